@@ -1,4 +1,4 @@
-//! Leads the wallet to the node that `synod join` runs, whichever port that has got.
+//! Records the RPC address of the node that `synod join` runs, so that the wallet finds the node on any port.
 
 use std::path::PathBuf;
 
@@ -16,19 +16,21 @@ use crate::wallet::network::{Network, Pin};
 
 const FILE_LIMIT: usize = 16 * 1024;
 
-/// The node that has joined a network last. Its file lies beside the network's usual folder.
+/// The location of the node that most recently joined a network. The record is stored next to the network's
+/// default data directory.
 #[derive(Serialize, Deserialize)]
 struct JoinedNode {
     folder: PathBuf,
     rpc: String,
 }
 
-/// The folder for this home's node of a network.
+/// Returns the default data directory for a node of the network with this genesis hash.
 pub(super) fn usual_folder(genesis: B256) -> Outcome<PathBuf> {
     Ok(Home::locate()?.networks().join(&genesis.to_string()[2..10]))
 }
 
-/// Records the node, and pins its network if the wallet has none. If it has another, returns the command that switches.
+/// Records the node's location, and pins the wallet to its network if the wallet has no network yet. If the
+/// wallet is pinned to a different network, returns the command that switches it.
 pub(super) fn connect(config: &Config, genesis: &Genesis) -> Outcome<Option<String>> {
     let home = Home::locate()?;
     let hash = genesis.hash();
@@ -45,17 +47,17 @@ pub(super) fn connect(config: &Config, genesis: &Genesis) -> Outcome<Option<Stri
     Ok(is_other.then(|| format!("synod wallet network --accept {hash} --rpc {rpc}")))
 }
 
-/// The address of the joined node of the wallet's network, while that node runs.
+/// Returns the RPC URL of the local node that joined the wallet's network, if that node is running.
 pub(crate) fn running_node() -> Option<String> {
     joined_node().filter(|node| home::is_locked(&node.folder)).map(|node| node.rpc)
 }
 
-/// The configuration file of the joined node of the wallet's network.
+/// Returns the configuration file of the local node that joined the wallet's network.
 pub(crate) fn joined_config() -> Option<PathBuf> {
     Some(joined_node()?.folder.join(super::init::CONFIG_FILE)).filter(|file| file.exists())
 }
 
-/// Replaces the general advice to start some node by the command that restarts the joined node of the wallet's network.
+/// Replaces a generic "start a node" hint with the command that restarts the user's own joined node.
 pub(crate) fn with_restart_hint(failure: Failure) -> Failure {
     if !matches!(failure.next_step(), Some(START_ANY_NODE | START_TESTNET)) {
         return failure;

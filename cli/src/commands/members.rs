@@ -4,7 +4,7 @@ use synod_consensus::epaxos;
 use synod_types::genesis::Ordering;
 use synod_types::{B256, PublicKey};
 
-/// Reads the public key for a member's votes.
+/// Parses a validator public key from 64 hex digits.
 pub(crate) fn parse_key(text: &str) -> Result<PublicKey, String> {
     let key = text.parse::<B256>().map(|bytes| PublicKey(bytes.0));
     key.ok()
@@ -12,7 +12,7 @@ pub(crate) fn parse_key(text: &str) -> Result<PublicKey, String> {
         .ok_or_else(|| "a key must be 64 hex digits and a valid public key for signatures".to_owned())
 }
 
-/// Why an ordering should not have so many members. Only EPaxos has a limit.
+/// Returns an explanation if `members` exceeds the size limit of `ordering`. Only EPaxos has its own limit.
 pub(crate) fn too_many(ordering: &str, members: usize) -> Option<String> {
     let most = *epaxos::SIZES.end();
     (ordering == Ordering::EPaxos.name() && members > most).then(|| {

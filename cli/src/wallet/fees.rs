@@ -1,4 +1,4 @@
-//! The flags for fees.
+//! Defines the command-line flags for transaction fees, gas limit and expiry.
 
 use clap::Args;
 use synod_api::types::FeesView;
@@ -6,25 +6,25 @@ pub(crate) use synod_wallet::payments::fees::*;
 
 use crate::failure::Outcome;
 
-/// The fee flags that every paying command has.
+/// The fee flags shared by all paying commands.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct FeeOptions {
-    /// The most to pay per unit of gas, tip included: 3gwei
+    /// Maximum fee per unit of gas, including the tip, such as 3gwei
     #[arg(long, value_name = "FEE", value_parser = parse_fee, help_heading = "Fees")]
     pub(crate) max_fee: Option<u128>,
-    /// The tip for the block's maker, per unit of gas: 1gwei
+    /// Tip (priority fee) per unit of gas for the block producer, such as 1gwei
     #[arg(long, value_name = "FEE", value_parser = parse_fee, help_heading = "Fees")]
     pub(crate) tip: Option<u128>,
-    /// The most gas to use; by default as much as the transaction needs
+    /// Gas limit of the transaction [default: estimated]
     #[arg(long, value_name = "GAS", help_heading = "Fees")]
     pub(crate) gas_limit: Option<u64>,
-    /// Give up if no block up to this height includes the transaction
+    /// Last block height at which the transaction may be included
     #[arg(long, value_name = "HEIGHT", help_heading = "Fees")]
     pub(crate) valid_until: Option<u64>,
 }
 
 impl FeeOptions {
-    /// As [`FeeChoice::decide`].
+    /// Chooses the fees from the flags and the node's suggestion. See [`FeeChoice::decide`].
     pub(crate) fn decide(&self, seen: Option<&FeesView>, needed: u64) -> Outcome<Fees> {
         let Self { max_fee, tip, gas_limit, valid_until } = *self;
         FeeChoice { max_fee, tip, gas_limit, valid_until }.decide(seen, needed)

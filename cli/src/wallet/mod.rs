@@ -1,6 +1,7 @@
-//! The command's side of [`synod_wallet`]: flags and prompts.
+//! The command-line layer over [`synod_wallet`], with its flags and prompts.
 //!
-//! - [`fees`], [`values`]: flags. [`password`], [`secret`], [`terminal`]: secrets that are read, typed or pasted.
+//! - [`fees`] and [`values`] define flags and parse their values.
+//! - [`password`], [`secret`] and [`terminal`] read secrets from files or from the terminal.
 
 pub(crate) mod fees;
 pub(crate) mod password;

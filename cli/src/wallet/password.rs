@@ -1,7 +1,7 @@
-//! Gets passwords: from `--password-file`, `SYNOD_PASSWORD_FILE`, or a prompt on the terminal.
+//! Reads passwords from `--password-file`, from `SYNOD_PASSWORD_FILE`, or from a terminal prompt.
 //!
-//! A password cannot be an argument: other users of the machine can see arguments, and shells store them in their
-//! history.
+//! A password cannot be passed as an argument, because other users of the machine can see arguments, and
+//! shells save them in their history.
 
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
@@ -13,15 +13,15 @@ use zeroize::Zeroizing;
 use crate::failure::{Failure, Outcome};
 use crate::output::Output;
 
-/// The longest password file that is read.
+/// The maximum size of a password file, in bytes.
 const LENGTH_LIMIT: usize = 16 * 1024;
-/// A new password with fewer characters causes a warning.
+/// The minimum recommended password length, in characters. A shorter new password triggers a warning.
 const SHORT: usize = 8;
 
-/// The flag that names a password file.
+/// The source of a password: the file given with `--password-file`, or otherwise a terminal prompt.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct PasswordSource {
-    /// Read the password from this file's first line instead of asking
+    /// Read the password from the first line of this file instead of prompting
     #[arg(long, env = "SYNOD_PASSWORD_FILE", value_name = "FILE", hide_env_values = true)]
     password_file: Option<PathBuf>,
 }
@@ -31,7 +31,7 @@ pub(crate) struct PasswordSource {
 pub(crate) struct PasswordChange {
     #[command(flatten)]
     pub(crate) old: PasswordSource,
-    /// Read the new password from this file's first line instead of asking
+    /// Read the new password from the first line of this file instead of prompting
     #[arg(long, value_name = "FILE")]
     new_password_file: Option<PathBuf>,
 }
@@ -39,15 +39,15 @@ pub(crate) struct PasswordChange {
 pub(crate) use synod_node::identity::Password;
 
 impl PasswordChange {
-    /// Whether a file gives the new password.
+    /// Returns true if `--new-password-file` was given.
     pub(crate) fn has_new_file(&self) -> bool {
         self.new_password_file.is_some()
     }
 
-    /// The new password.
+    /// Reads the new password from its file or from the terminal.
     ///
     /// # Errors
-    /// As [`PasswordSource::choose`].
+    /// Fails in the same cases as [`PasswordSource::choose`].
     pub(crate) fn choose(&self, of: &str, output: &Output) -> Outcome<Password> {
         let chosen = PasswordSource::from_file(self.new_password_file.clone()).choose(of, output);
         chosen.map_err(|failure| match failure.code() {
@@ -60,15 +60,15 @@ impl PasswordChange {
 }
 
 impl PasswordSource {
-    /// Reads the password from this file; without one, asks on the terminal.
+    /// Creates a source that reads `password_file`, or that prompts on the terminal if it is `None`.
     pub(crate) fn from_file(password_file: Option<PathBuf>) -> Self {
         Self { password_file }
     }
 
-    /// The password of an existing key.
+    /// Reads the password of an existing key. `of` names the key in the prompt.
     ///
     /// # Errors
-    /// When the file cannot be read, or there is no terminal.
+    /// Fails if the password file cannot be read, or if there is neither a file nor a terminal.
     pub(crate) fn ask(&self, of: &str) -> Outcome<Password> {
         match &self.password_file {
             Some(path) => read_file(path),
@@ -76,16 +76,17 @@ impl PasswordSource {
         }
     }
 
-    /// A password for a new key, asked for twice.
+    /// Reads the password for a new key. On a terminal, the user must type it twice.
     ///
     /// # Errors
-    /// As [`PasswordSource::ask`], and for an empty or mistyped one.
+    /// Fails in the same cases as [`PasswordSource::ask`], and if the password is empty or the two entries
+    /// differ.
     pub(crate) fn choose(&self, of: &str, output: &Output) -> Outcome<Password> {
         let password = match &self.password_file {
             Some(path) => read_file(path)?,
             None => {
                 let first = prompt(&format!("New password for {of}: "))?;
-                if first != prompt("The same again: ")? {
+                if first != prompt("Type the password again: ")? {
                     return Err(Failure::usage("password_mismatch", "the two passwords differ")
                         .hint("run the command again"));
                 }
@@ -93,8 +94,8 @@ impl PasswordSource {
             }
         };
         if password.is_empty() {
-            return Err(Failure::usage("password_empty", "an empty password protects nothing")
-                .hint("choose one of at least 8 characters"));
+            return Err(Failure::usage("password_empty", "the password must not be empty")
+                .hint("choose a password of at least 8 characters"));
         }
         if password.length() < SHORT {
             output.warning("the password is short: anybody who gets the key file may guess it");
@@ -117,8 +118,8 @@ fn read_file(path: &Path) -> Outcome<Password> {
 
 fn prompt(text: &str) -> Outcome<Password> {
     let nobody = || {
-        Failure::usage("password_needed", "a password is needed, and there is no terminal to ask on")
-            .hint("give --password-file FILE, or set SYNOD_PASSWORD_FILE")
+        Failure::usage("password_needed", "a password is needed, but there is no terminal to prompt on")
+            .hint("pass --password-file FILE, or set SYNOD_PASSWORD_FILE")
     };
     if !std::io::stdin().is_terminal() {
         return Err(nobody());

@@ -1,5 +1,5 @@
-//! Recognises a secret in everything that people keep of it: words, hex digits, key files, Ethereum keystores, and the
-//! output of this wallet.
+//! Detects and parses the formats in which users keep an account's secret: recovery phrases, hex keys, key
+//! files, Ethereum keystores, and this wallet's own output.
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -15,45 +15,48 @@ use super::terminal::Next;
 use super::v3::{self, KeystoreError};
 use crate::failure::{Failure, Outcome};
 
-/// The length of a seed or a private key.
+/// The length of a seed or private key, in hex digits.
 const SEED_DIGITS: usize = 64;
 
-/// The secret that was read.
+/// An account secret, parsed from the user's input.
 pub(crate) enum Secret {
-    /// An account's key.
+    /// A private key whose account kind is known.
     Key(AccountKey),
-    /// Words or hex digits that do not say their kind: the native key, and the address that Ethereum's tools show.
+    /// A recovery phrase or hex key of unspecified kind. Holds the native key, and the address that Ethereum
+    /// tools derive from the same secret.
     Either(AccountKey, Option<Address>),
-    /// A key file, still protected by its password.
+    /// A Synod key file, still encrypted with its password.
     File(KeyFile),
-    /// The same in Ethereum's format.
+    /// An Ethereum version 3 keystore, still encrypted with its password.
     Ethereum(v3::Keystore),
 }
 
-/// Which account to import, if a secret has several.
+/// Selects which account to import from a secret that can derive several.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Choice {
-    /// `None` if the user does not say it.
+    /// The account kind given with `--kind`, if any.
     pub(crate) kind: Option<Kind>,
-    /// The number of the account to derive from words.
+    /// The index of the account to derive from a recovery phrase.
     pub(crate) index: u32,
 }
 
-/// Whether the input so far may be the beginning of a secret. The first 12 of 24 words can be a valid mnemonic, too,
-/// so call this only when no more input is arriving.
+/// Decides whether `text` is an incomplete secret, and if so returns a prompt for the rest.
+///
+/// The first 12 of 24 words can also be a valid recovery phrase, so call this only once input has stopped
+/// arriving.
 pub(crate) fn what_is_missing(text: &str, choice: Choice) -> Next {
     if text.contains('{') {
         let document = serde_json::from_str::<IgnoredAny>(&files::json(text));
         return match document.is_err_and(|error| error.is_eof()) {
             true => Next::More(
-                "The JSON document has no end yet. Type the rest, or press Enter to stop:".to_owned(),
+                "The JSON document is incomplete. Type the rest, or press Enter to stop:".to_owned(),
             ),
             false => Next::End,
         };
     }
     if let Some(digits) = digits(text).filter(|digits| *digits < SEED_DIGITS) {
         return Next::More(format!(
-            "{digits} of {SEED_DIGITS} hex digits so far. Type the others, or press Enter to stop:"
+            "{digits} of {SEED_DIGITS} hex digits so far. Type the rest, or press Enter to stop:"
         ));
     }
     let count = Words::count(text);
@@ -66,11 +69,12 @@ pub(crate) fn what_is_missing(text: &str, choice: Choice) -> Next {
     }
     let words = if count == 1 { "word" } else { "words" };
     Next::More(format!(
-        "{count} {words} so far, which is not a complete mnemonic. Type the next words, or press Enter to stop:"
+        "{count} {words} so far, which is not a complete recovery phrase. Type the next words, or \
+         press Enter to stop:"
     ))
 }
 
-/// How many hex digits a text has; `None` if it is something else.
+/// Returns the number of hex digits in `text`, or `None` if it is not hex.
 fn digits(text: &str) -> Option<usize> {
     match files::hex(text).map(Zeroizing::new) {
         _ if !text.contains(|character: char| character.is_ascii_digit()) => None,
@@ -80,24 +84,25 @@ fn digits(text: &str) -> Option<usize> {
     }
 }
 
-/// The seed in the output of `wallet export`, copied together with the warning above it.
+/// Extracts the seed from `wallet export` output that was copied together with its warning.
 fn seed_line(text: &str) -> Option<&str> {
     let mut seeds = text.lines().filter(|line| digits(line) == Some(SEED_DIGITS));
     let seed = seeds.next()?;
     seeds.next().is_none().then_some(seed)
 }
 
-/// Reads a secret.
+/// Parses a secret in any supported format.
 ///
 /// # Errors
-/// When the text is none, or `choice` does not fit it.
+/// Fails if `text` is not a valid secret, or if `choice` does not apply to it.
 pub(crate) fn recognise(text: &str, choice: Choice) -> Outcome<Secret> {
     let text = text.trim();
     if text.is_empty() {
         return Err(Failure::usage("no_secret", "there is nothing to import: the input is empty")
-            .hint("give 12 to 24 words, 64 hex digits, or a key file"));
+            .hint("provide a recovery phrase of 12 to 24 words, 64 hex digits, or a key file"));
     }
-    // Neither words nor digits have a brace. So JSON with something before it is told what is wrong with it.
+    // Only JSON contains a brace. Searching the whole text gives JSON with stray leading characters a JSON
+    // error.
     if text.contains('{') {
         return document(text, choice);
     }
@@ -131,7 +136,7 @@ fn either(key: impl Fn(Kind) -> Outcome<AccountKey>) -> Outcome<Secret> {
 fn words(text: &str) -> Outcome<Words> {
     Words::parse(text).map_err(|error| {
         Failure::usage("bad_mnemonic", error.to_string())
-            .hint("give 12 to 24 words, 64 hex digits, or a key file")
+            .hint("provide a recovery phrase of 12 to 24 words, 64 hex digits, or a key file")
     })
 }
 
@@ -139,7 +144,7 @@ fn seed(bytes: &[u8], index: u32) -> Outcome<Zeroizing<[u8; 32]>> {
     if index != 0 {
         return Err(Failure::usage(
             "bad_index",
-            "--index works only with words, which have several accounts; a seed has just one",
+            "--index works only with a recovery phrase; a seed has just one account",
         ));
     }
     <[u8; 32]>::try_from(bytes).map(Zeroizing::new).map_err(|_| {
@@ -148,10 +153,10 @@ fn seed(bytes: &[u8], index: u32) -> Outcome<Zeroizing<[u8; 32]>> {
     })
 }
 
-/// The key of a kind with these 32 bytes.
+/// Builds an account key of the given kind from 32 secret bytes.
 ///
 /// # Errors
-/// When it is not valid for Ethereum.
+/// Fails if an Ethereum key is requested and the bytes are not a valid secp256k1 key.
 fn key_of(secret: &[u8; 32], kind: Kind) -> Outcome<AccountKey> {
     match kind {
         Kind::Native => Ok(AccountKey::Native(SecretKey::from_seed(secret))),
@@ -190,7 +195,7 @@ fn document(text: &str, choice: Choice) -> Outcome<Secret> {
             }
             (None, None) => return key_file(&text),
         };
-    // Without --kind, the kind whose address the document has.
+    // Without `--kind`, choose the kind that produces the document's address.
     let is_named = |kind: Kind| {
         let address = key(kind).map(|key| format_address(&key.address()));
         named.as_ref().is_some_and(|named| address.is_ok_and(|address| named.eq_ignore_ascii_case(&address)))
@@ -222,7 +227,7 @@ fn key_file(text: &str) -> Outcome<Secret> {
     }
 }
 
-/// The failure for a keystore that does not open.
+/// Converts an error from parsing or decrypting an Ethereum keystore into a user-facing error.
 pub(crate) fn of_keystore(error: &KeystoreError) -> Failure {
     match error {
         KeystoreError::Form(_) => Failure::usage("key_file", error.to_string()),
@@ -269,11 +274,11 @@ mod tests {
         assert!(matches!(read, Ok(Secret::Either(key, Some(_))) if key.address() == native));
     }
 
-    /// Typed line by line, or pasted over a slow connection.
+    /// A secret arrives in parts when it is typed line by line or pasted over a slow connection.
     #[test]
     fn half_a_document_and_half_a_seed_are_asked_for_the_rest() {
         for half in ["{", "{\n  \"mnemonic\": \"soap swift", "{\"a\": [1,\n"] {
-            assert!(missing(half).unwrap().contains("no end yet"), "{half}");
+            assert!(missing(half).unwrap().contains("is incomplete"), "{half}");
         }
         for (half, digits) in [("0x12\n", 2), (&*"a1".repeat(16), 32), (&"a1b".repeat(21), 63)] {
             assert!(missing(half).unwrap().starts_with(&format!("{digits} of 64")), "{half}");

@@ -1,10 +1,11 @@
-//! Reads a secret that is typed or pasted at the terminal, so that it is neither shown nor passed to the shell.
+//! Reads a typed or pasted secret from the terminal without echoing it or leaking it to the shell.
 //!
-//! A paste of several lines arrives like fast typing. If a program reads one line and ends, the shell runs the other
-//! lines and keeps them in its history. So this module reads until the terminal is quiet, and discards any remaining
-//! input at the end, even after an error.
+//! A multi-line paste looks like fast typing. If a program exits after reading one line, the shell executes
+//! the remaining lines and saves them in its history. This module therefore reads until the input is idle,
+//! and discards any remaining input at the end, even after an error.
 //!
-//! The terminal's own timer (`VTIME`) measures the quiet, because `poll` does not work on `/dev/tty` under macOS.
+//! The terminal's own timer (`VTIME`) detects idle input, because `poll` does not work on `/dev/tty` under
+//! macOS.
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
@@ -17,42 +18,43 @@ use rustix::termios::{
 };
 use zeroize::Zeroizing;
 
-/// A paste has ended when nothing arrives for this many tenths of a second. The gaps on a slow connection are shorter.
+/// The idle time that marks the end of a paste, in tenths of a second. Gaps within a paste are shorter, even
+/// on a slow connection.
 const QUIET_TENTHS: u8 = 3;
-/// How long the remaining input is discarded at most.
+/// The maximum time spent discarding leftover terminal input.
 const LONGEST_REST: Duration = Duration::from_secs(10);
-/// The longest input that is read; every secret is shorter.
+/// The maximum length of the terminal input, in bytes. Every supported secret is shorter.
 const LENGTH_LIMIT: usize = 16 * 1024;
 
-/// Whether more input is needed.
+/// The caller's decision on whether a secret being typed needs more input.
 pub(crate) enum Next {
-    /// The input is complete, or wrong.
+    /// Stop reading, because the input is complete or cannot become valid.
     End,
-    /// More is needed; the text is shown to the user.
+    /// Show this prompt and keep reading.
     More(String),
 }
 
-/// How reading ended.
+/// The result of reading a secret from the terminal.
 pub(crate) enum Typed {
-    /// With a text.
+    /// The text that the user entered.
     Text(Zeroizing<String>),
-    /// With Ctrl-C.
+    /// The user pressed Ctrl-C.
     Interrupted,
 }
 
-/// The terminal, with its echo off until this is dropped.
+/// A terminal whose echo is disabled until this guard is dropped.
 pub(crate) struct Unseen {
     terminal: File,
     before: Termios,
-    /// A character that has arrived and is not used yet.
+    /// A lookahead byte that has been read from the terminal but not yet consumed.
     next: Option<u8>,
 }
 
 impl Unseen {
-    /// The terminal of this process.
+    /// Opens the process's controlling terminal, and disables its echo.
     ///
     /// # Errors
-    /// When it has none.
+    /// Fails if the process has no terminal.
     pub(crate) fn begin() -> io::Result<Self> {
         Self::on(File::options().read(true).write(true).open("/dev/tty")?)
     }
@@ -60,8 +62,8 @@ impl Unseen {
     fn on(terminal: File) -> io::Result<Self> {
         let before = tcgetattr(&terminal)?;
         let mut unseen = before.clone();
-        // Single characters, so that an unfinished line counts as input, too. Ctrl-C is read as a character: its
-        // signal would end the process before the rest of a paste has arrived.
+        // Disable line buffering, so that an unfinished line also counts as input. Read Ctrl-C as a
+        // character, because its signal would end the process before the rest of a paste is discarded.
         unseen
             .local_modes
             .remove(LocalModes::ECHO | LocalModes::ECHONL | LocalModes::ICANON | LocalModes::ISIG);
@@ -69,11 +71,13 @@ impl Unseen {
         Ok(Self { terminal, before, next: None })
     }
 
-    /// Asks `question`, and reads until the terminal is quiet after a line end and `next` says that the input is
-    /// complete. An empty line and Ctrl-D end it, too.
+    /// Prints the prompt `question` and reads a secret.
+    ///
+    /// Reading stops when the input is idle after a newline and `next` reports that it is complete. An empty
+    /// line or Ctrl-D also ends the input.
     ///
     /// # Errors
-    /// When the terminal is gone.
+    /// Fails if the terminal has been closed.
     pub(crate) fn read(&mut self, question: &str, next: impl Fn(&str) -> Next) -> io::Result<Typed> {
         self.say(question)?;
         let mut text = Zeroizing::new(Vec::with_capacity(LENGTH_LIMIT + 1));
@@ -95,7 +99,8 @@ impl Unseen {
                     return Ok(Typed::Interrupted);
                 }
                 None | Some(4) => return self.end(&text),
-                // Backspace removes one character of this line, Ctrl-U all of them.
+                // Backspace deletes the last UTF-8 character of the current line, and Ctrl-U deletes the
+                // whole line.
                 Some(8 | 0x7F) => {
                     while text.len() > asked_at && text.pop_if(|last| *last & 0xC0 == 0x80).is_some() {}
                     if text.len() > asked_at {
@@ -118,7 +123,7 @@ impl Unseen {
         self.terminal.write_all(text.as_bytes())
     }
 
-    /// Whether more input arrives within [`QUIET_TENTHS`].
+    /// Returns true if more input arrives within [`QUIET_TENTHS`].
     fn has_more(&mut self) -> io::Result<bool> {
         if self.next.is_none() {
             self.next = self.read_within(QUIET_TENTHS)?;
@@ -133,7 +138,8 @@ impl Unseen {
         }
     }
 
-    /// The next character, unless the input ends or `tenths` of a second pass. With 0 there is no time limit.
+    /// Reads one byte, waiting at most `tenths` tenths of a second, or indefinitely for 0. Returns `None` on
+    /// a timeout or at the end of input.
     fn read_within(&mut self, tenths: u8) -> io::Result<Option<u8>> {
         let mut settings = tcgetattr(&self.terminal)?;
         settings.special_codes[SpecialCodeIndex::VMIN] = u8::from(tenths == 0);
@@ -164,17 +170,18 @@ impl Drop for Unseen {
     }
 }
 
-/// Whether a file to read is the terminal: `-` or `/dev/stdin` without a pipe, or `/dev/tty`.
+/// Returns true if `file` refers to a terminal: `/dev/tty`, or `-` or `/dev/stdin` without redirection.
 pub(crate) fn is_terminal(file: &Path) -> bool {
     if file.as_os_str() == "-" {
         return io::stdin().is_terminal();
     }
-    // A pipe is not opened here: its writer would fail when this end closes again.
+    // Open only character devices. Opening and closing a pipe would make its writer fail.
     let is_device = std::fs::metadata(file).is_ok_and(|about| about.file_type().is_char_device());
     is_device && File::open(file).is_ok_and(|file| file.is_terminal())
 }
 
-/// Discards the terminal's pending input when dropped: for a command that may end before it has read a pasted secret.
+/// A guard that discards pending terminal input when dropped, in case a command exits before reading a pasted
+/// secret.
 pub(crate) struct NothingLeft;
 
 impl Drop for NothingLeft {
@@ -189,7 +196,7 @@ mod tests {
     use super::*;
     use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 
-    /// A terminal: the user's end, and the program's end.
+    /// Opens a pseudo-terminal, and returns the user's end and the program's end.
     fn terminal() -> (File, File) {
         let person = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
         grantpt(&person).unwrap();
@@ -199,7 +206,7 @@ mod tests {
         (File::from(person), program)
     }
 
-    /// Asks for three words at a terminal where the user typed `typed`.
+    /// Prompts for three words on a pseudo-terminal that has received the input `typed`.
     fn reads(typed: &str) -> (Typed, File, File) {
         let (mut person, program) = terminal();
         let mut unseen = Unseen::on(program.try_clone().unwrap()).unwrap();

@@ -1,4 +1,4 @@
-//! The wallet's enums as values of flags.
+//! Provides the clap parsers and help texts for the values of `--wait`, `--kind` and `--decimal`.
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 
@@ -8,10 +8,12 @@ use crate::table::Mark;
 
 pub(crate) fn wait() -> impl TypedValueParser<Value = Wait> {
     one_of([Wait::Submitted, Wait::Included, Wait::Final], |wait| match wait {
-        Wait::Submitted => PossibleValue::new("submitted").help("Until a node holds it"),
-        Wait::Included => PossibleValue::new("included").help("Until it is in a block"),
+        Wait::Submitted => {
+            PossibleValue::new("submitted").help("Wait until a node has accepted the transaction")
+        }
+        Wait::Included => PossibleValue::new("included").help("Wait until the transaction is in a block"),
         Wait::Final => {
-            PossibleValue::new("final").help("Until its block is final, or settled under proof of work")
+            PossibleValue::new("final").help("Wait until the block is final, or settled under proof of work")
         }
     })
 }
@@ -19,11 +21,10 @@ pub(crate) fn wait() -> impl TypedValueParser<Value = Wait> {
 pub(crate) fn kind() -> impl TypedValueParser<Value = Kind> {
     one_of([Kind::Native, Kind::Ethereum], |kind| match kind {
         Kind::Native => {
-            PossibleValue::new("native").help("Synod's own, with ed25519 keys: m/44'/501'/INDEX'")
+            PossibleValue::new("native").help("Native Synod account with an ed25519 key (m/44'/501'/INDEX')")
         }
-        Kind::Ethereum => {
-            PossibleValue::new("ethereum").help("As in MetaMask, with secp256k1 keys: m/44'/60'/0'/0/INDEX")
-        }
+        Kind::Ethereum => PossibleValue::new("ethereum")
+            .help("Ethereum account with a secp256k1 key, as in MetaMask (m/44'/60'/0'/0/INDEX)"),
     })
 }
 
@@ -39,6 +40,8 @@ fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(
     word: fn(T) -> PossibleValue,
 ) -> impl TypedValueParser<Value = T> {
     PossibleValuesParser::new(all.map(word)).map(move |text| {
-        all.into_iter().find(|one| word(*one).matches(&text, true)).expect("clap has found it")
+        all.into_iter()
+            .find(|one| word(*one).matches(&text, true))
+            .expect("clap has already validated the value")
     })
 }

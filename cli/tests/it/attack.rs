@@ -30,7 +30,7 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
     assert_eq!((&lied["node"], &lied["kind"]), (&json!("node3"), &json!("equivocate")));
     net.until("the doctor to name the liar", || {
         net.pay(1);
-        String::from_utf8_lossy(&net.synod(&["doctor"]).stdout).contains("node3 has lied")
+        String::from_utf8_lossy(&net.synod(&["doctor"]).stdout).contains("node3 has misbehaved")
     });
     net.until("evidence in the metrics", || (0..2).any(|node| net.metric(node, "synod_evidence") > Some(0)));
     let refusal = |line: &[&str]| support::ran(net.synod(&[line, &["--json"]].concat())).error_code(3);
@@ -44,7 +44,7 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
     net.agree(&[0, 1, 2, 3]);
     let doctor = String::from_utf8(net.synod(&["doctor"]).stdout).unwrap();
     assert!(
-        doctor.lines().nth(1).unwrap().contains("node3 has lied") && !doctor.contains("rejoin"),
+        doctor.lines().nth(1).unwrap().contains("node3 has misbehaved") && !doctor.contains("rejoin"),
         "{doctor}"
     );
     let members = || ["connected", "voting"].map(|kind| net.metric(3, &format!("synod_members_{kind}")));

@@ -227,7 +227,7 @@ fn damaged_records_are_left_out_and_counted() {
     assert_eq!((ran.code, &found["agreed"]["height"]), (0, &json!(6)), "{ran:?}");
     assert_eq!((&found["nodes"][0]["damaged"], &found["nodes"][1]["damaged"]), (&json!(0), &json!(1)));
     let told = home.run(&["chain", "audit", "paris", "oslo"]);
-    assert!(told.stdout.contains("certified up to 6; 1 damaged record left out"), "{told:?}");
+    assert!(told.stdout.contains("certified up to 6; 1 damaged record skipped"), "{told:?}");
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn a_stranger_and_a_denied_node_get_nothing_and_pass_nothing_on() {
     let closed = net.synod(&["validator", "set", "closed=true", "--yes"]);
     let said = String::from_utf8(closed.stderr).unwrap();
     assert!(
-        closed.status.success() && said.contains("will be cut off") && said.contains("ask for no token"),
+        closed.status.success() && said.contains("will be cut off") && said.contains("require no token"),
         "{said}"
     );
 

@@ -95,7 +95,7 @@ fn members_come_and_go_and_proofs_lead_over_every_epoch() {
 fn a_member_that_lost_its_disk_votes_again_once_the_committee_took_it_back() {
     let net = committee();
     net.pay(0);
-    assert_eq!(net.refuses(&["validator", "rejoin", "3"], "still has its votes")["exit"], 3);
+    assert_eq!(net.refuses(&["validator", "rejoin", "3"], "still has its vote journal")["exit"], 3);
     net.json(&["testnet", "stop", "3", "--kill"]);
     let folder = net.0.path().join("testnet/node3");
     for lost in ["votes", "blocks", "certificates", "index", "follower"] {

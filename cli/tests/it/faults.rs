@@ -48,7 +48,7 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
         &net,
         &[
             "not from node0 to node1",
-            "all members run, so mend the connections between them",
+            "all members are running, so repair the connections between them",
             "answers take long between node0 and node2",
             "data arrives damaged between node1 and node2",
             "node2 gets messages twice or out of order",

@@ -509,6 +509,6 @@ fn cancun_has_no_rule_that_earlier_releases_lack_and_a_risk_is_named() {
     assert!(
         make("open", &["--unprotected-transactions"]).json()["warnings"]
             .to_string()
-            .contains("anybody can repeat")
+            .contains("anyone can replay")
     );
 }

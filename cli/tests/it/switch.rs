@@ -164,7 +164,7 @@ fn a_switch_after_which_nobody_could_decide_is_refused() {
     let told = refusal(&net, &["validator", "order", "pbft"], 3);
     assert_eq!(told["code"], "not_ready", "{told}");
     let message = told["message"].as_str().unwrap();
-    let expected = "4 of 5 members must vote, and 3 are ready: node3 does not answer; node4 does not answer";
+    let expected = "4 of 5 members must vote, and 3 are ready: node3 does not respond; node4 does not respond";
     assert!(message.contains(expected), "{message}");
     net.pay(1);
     // Without one of the two stopped members, the other three are enough.
@@ -180,7 +180,7 @@ fn after_a_switch_commands_name_the_present_ordering_and_not_that_of_the_genesis
     let twice = refusal(&net, &["validator", "order", "pbft", "--add", "node2"], 2);
     assert_eq!(twice["message"], "node2 is a member already");
     let unknown = refusal(&net, &["validator", "order", "pbft", "--add", "paris"], 2);
-    assert_eq!(unknown["hint"], "give the public key for its votes as --add NAME=KEY");
+    assert_eq!(unknown["hint"], "pass the node's validator public key as --add NAME=KEY");
     let told = net.json(&["validator", "order", "PBFT", "--add", "node3"]);
     assert_eq!((&told["ordering"], &told["quorum"]), (&json!("pbft"), &json!(3)), "{told}");
     net.until_fact(3, "votes", "true");

@@ -128,7 +128,7 @@ impl Treasurer {
             self.succeed(&advice);
         }
         self.check_balances();
-        assert!(skipped.is_empty() || told.stdout.contains("NOT paid now"), "{told:?}");
+        assert!(skipped.is_empty() || told.stdout.contains("already paid"), "{told:?}");
         self.rows.truncate(6);
     }
 
@@ -161,7 +161,7 @@ impl Treasurer {
         self.proxy.hold_after(passing);
         if self.below(4) == 0 {
             let ended = self.run(&format!("{pay} --timeout 1"));
-            assert!(ended.code == 5 && ended.stderr.contains("on the way"), "{ended:?}");
+            assert!(ended.code == 5 && ended.stderr.contains("already submitted may still be paid"), "{ended:?}");
         } else {
             let mut child = self.command(pay).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
             self.net.until("the command submits", || self.proxy.is_holding());
@@ -173,7 +173,7 @@ impl Treasurer {
         let mistyped = (is_named && self.below(2) == 0).then(|| self.run(&format!("{pay}x")));
         self.proxy.open(arrive_late);
         if let Some(stopped) = mistyped {
-            assert!(stopped.code == 5 && stopped.stderr.contains("was not begun"), "{stopped:?}");
+            assert!(stopped.code == 5 && stopped.stderr.contains("was not started"), "{stopped:?}");
             self.succeed(&advice(&stopped, pay).pop_first().unwrap());
         }
     }

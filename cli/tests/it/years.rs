@@ -121,7 +121,7 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
     // An export that was interrupted goes on, and restores a node that has nothing.
     let length = std::fs::metadata(&second).unwrap().len();
     std::fs::File::options().write(true).open(&second).unwrap().set_len(length - 500).unwrap();
-    net.refuses(&["chain", "check", text(&second)], "cut short");
+    net.refuses(&["chain", "check", text(&second)], "is truncated");
     let reversed = net.synod(&["chain", "export", "node0", text(&second), "--from", "5", "--to", "2"]);
     assert_eq!(reversed.status.code(), Some(2));
     let last = net.json(&["chain", "export", "node0", text(&second)])["last"].clone();

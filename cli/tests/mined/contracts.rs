@@ -297,7 +297,7 @@ fn money_goes_to_contracts_that_take_it_and_stays_where_none_is() {
     }
     assert_eq!(pay("till", &[]).json()["to"], till, "a contract is paid by its name, too");
 
-    // Payments to a contract are refused while its creation is in no block.
+    // Payments to a contract are refused while its creation has not been included in a block.
     let list = net.0.folder().join("contracts");
     let book = std::fs::read_dir(list).unwrap().next().unwrap().unwrap().path();
     let creation = format!("0x{}", "11".repeat(32));
@@ -306,7 +306,7 @@ fn money_goes_to_contracts_that_take_it_and_stays_where_none_is() {
     for refused in [net.run(&["contract", "send", "soon", "--from", "dev0"]), pay(nobody, &[])] {
         let error = refused.error(1);
         assert_eq!(error["code"], "no_code");
-        assert!(error["message"].as_str().unwrap().contains("its creation is in no block"), "{error}");
+        assert!(error["message"].as_str().unwrap().contains("its creation has not been included in a block"), "{error}");
     }
 }
 

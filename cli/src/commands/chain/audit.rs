@@ -1,5 +1,5 @@
-//! `synod chain audit`: compares the certificates of several nodes, and names the members that signed two blocks at one
-//! place.
+//! `synod chain audit` compares the certificates of several nodes, and identifies the members that signed two
+//! different blocks for the same consensus slot.
 
 mod compare;
 mod source;
@@ -16,37 +16,38 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shown};
 
-/// Compare the certificates of several nodes, and name the members that signed two blocks at one place
+/// Compare the certificates of several nodes, and identify members that signed conflicting blocks
 ///
-/// Two certified blocks at one place mean that more members lied than the committee tolerates. Those that signed both
-/// are named, with the proof in --json. Without such a fork, the command says up to which block all nodes agree.
+/// Two certified blocks for the same slot mean that more members (validators) are Byzantine than the
+/// committee tolerates. The audit lists the members that signed both blocks, and --json includes the proof.
+/// If there is no fork, the audit reports the highest block on which all nodes agree.
 ///
-/// A folder is only read, so its node may run, or be too damaged to start.
+/// Data directories are only read, so you can audit a node that is running or too damaged to start.
 ///
-/// Exit code 6 means that a member signed two blocks at one place. 1 means that the nodes have different blocks, but no
-/// member is proven to have signed both.
+/// Exit code 6 means that a member signed conflicting blocks. Exit code 1 means that the nodes have different
+/// blocks, but no member is proven to have signed both.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain audit node0 node1 node2 node3\n  synod chain audit http://10.0.0.2:8545 /var/lib/synod"
 )]
 pub(crate) struct Audit {
-    /// Nodes of the local network (node0, or just 0), http://HOST:PORT, or nodes' folders
+    /// Nodes to compare: local node names (node0, or just 0), http://HOST:PORT, or data directories
     #[arg(required = true, num_args = 2..=64, value_name = "NODE")]
     nodes: Vec<String>,
 }
 
-/// The result.
+/// The output of `synod chain audit`.
 #[derive(Debug, Serialize)]
 struct Audited {
     nodes: Vec<Checked>,
-    /// The highest block that all nodes have and that is certified.
+    /// The highest certified block that all nodes have in common.
     agreed: Place,
     /// The first height at which nodes have different blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     parted: Option<Height>,
-    /// Different certified blocks at one place.
+    /// The conflicting blocks that are certified for the same consensus slot.
     fork: Vec<Certified>,
-    /// The members that signed two blocks at one place.
+    /// The members that signed two different blocks for the same consensus slot.
     liars: Vec<Named>,
 }
 
@@ -55,7 +56,7 @@ struct Checked {
     node: String,
     height: Height,
     certified: Height,
-    /// How many damaged records of a folder were left out.
+    /// The number of damaged records that were skipped in the node's data directory.
     damaged: u64,
 }
 
@@ -71,9 +72,9 @@ struct Certified {
     height: Height,
     position: Position,
     hash: String,
-    /// The members that signed it, by index.
+    /// The committee indexes of the members that signed the block.
     signers: Vec<u8>,
-    /// The nodes that have the certificate.
+    /// The names of the nodes that hold the block's certificate.
     nodes: Vec<String>,
 }
 
@@ -83,7 +84,7 @@ struct Named {
     member: u8,
     name: String,
     key: PublicKey,
-    /// The two signed statements, in the form that `synod chain evidence` prints.
+    /// The member's two conflicting signed statements, encoded as in `synod chain evidence`.
     evidence: Bytes,
 }
 
@@ -98,7 +99,7 @@ impl Audit {
         }
         let Extent { agreed, parted } = extent(&sources)?;
         let Findings { fork, liars } = contradictions(&sources, parted)?;
-        // A certificate covers all blocks below, too.
+        // A certificate also finalises all ancestors of its block.
         let certified = sources.iter().map(Source::certified).max().unwrap_or(Height(0));
         let height = agreed.min(certified);
         let hash = hash_at(&sources, height)?.map(|hash| hash.to_string());
@@ -162,12 +163,14 @@ impl Audited {
                 format!("two blocks are certified at height {height}: {names} signed both"),
             )
             .hint(
-                "more members lied than the committee tolerates: the honest members must agree on one chain",
+                "more members are Byzantine than the committee tolerates: the honest members must \
+                 agree on one chain",
             )),
-            (None, _) if !self.liars.is_empty() => {
-                Err(lied("contradiction", format!("signed two blocks at one place: {names}"))
-                    .hint("`synod validator remove NAME` removes a member"))
-            }
+            (None, _) if !self.liars.is_empty() => Err(lied(
+                "contradiction",
+                format!("these members signed two blocks for the same slot: {names}"),
+            )
+            .hint("`synod validator remove NAME` removes a member")),
             (None, Some(height)) => Err(Failure::failed(
                 "chains_differ",
                 format!("nodes have different blocks at height {height}"),
@@ -191,7 +194,7 @@ impl fmt::Display for Audited {
         for Checked { node, height, certified, damaged } in &self.nodes {
             write!(formatter, "\n  {node:<width$}  block {height}, certified up to {certified}")?;
             if *damaged > 0 {
-                write!(formatter, "; {} left out", count(*damaged, "damaged record"))?;
+                write!(formatter, "; {} skipped", count(*damaged, "damaged record"))?;
             }
         }
         for Certified { height, hash, signers, nodes, .. } in &self.fork {
@@ -202,7 +205,7 @@ impl fmt::Display for Audited {
         for Named { epoch, member, name, .. } in &self.liars {
             write!(
                 formatter,
-                "\n✗ member {member} ({}) of epoch {epoch} signed two blocks at one place",
+                "\n✗ member {member} ({}) of epoch {epoch} signed two blocks for the same slot",
                 shown(name)
             )?;
         }

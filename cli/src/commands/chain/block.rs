@@ -1,4 +1,4 @@
-//! `synod chain block`: one block.
+//! `synod chain block` fetches a block, verifies it and prints it.
 
 use std::fmt;
 
@@ -16,14 +16,14 @@ use crate::commands::wallet::payment::finality_words;
 use crate::context::{Context, Reading, has_committee};
 use crate::failure::Outcome;
 
-/// How many transactions the text lists; JSON has all.
+/// The maximum number of transactions listed in the text output. The JSON output lists all of them.
 const LISTED: usize = 20;
 
 /// Show a block
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod chain block\n  synod chain block 17 --full --json")]
 pub(crate) struct Block {
-    /// latest, safe, settled, genesis, a height, or a hash
+    /// Block to show: latest, safe, settled, genesis, a height, or a hash
     #[arg(default_value = "latest")]
     reference: BlockReference,
     /// Show full transactions instead of their ids
@@ -33,7 +33,7 @@ pub(crate) struct Block {
     checks: CheckFlags,
 }
 
-/// The node's answer, and the outcome of its check.
+/// The output of `synod chain block`: the node's response and the result of verifying it.
 #[derive(Debug, Serialize)]
 struct Shown {
     #[serde(flatten)]

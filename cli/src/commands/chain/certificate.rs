@@ -1,4 +1,4 @@
-//! `synod chain certificate`: the proof that a block is final.
+//! `synod chain certificate` prints the committee's proof that a block is final.
 
 use std::fmt;
 
@@ -12,25 +12,25 @@ use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
 
-/// Show the certificate that proves a block final, under a committee
+/// Show the committee certificate that proves a block is final
 ///
-/// A certificate covers its block and every block below. If a block has none of its own, the lowest certificate above
-/// it is shown.
+/// A certificate finalises its block and all earlier blocks. If the requested block has no certificate of its
+/// own, the certificate of the next certified block is shown.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain certificate\n  synod chain certificate 12 --json | jq -r .certificate"
 )]
 pub(crate) struct Certificate {
-    /// The block's height [default: the newest certified one]
+    /// Height of the block [default: the latest certified block]
     height: Option<u64>,
 }
 
-/// The node's answer, unchanged in JSON.
+/// The output of `synod chain certificate`. The JSON form includes the node's response unchanged.
 #[derive(Debug, Serialize)]
 struct Shown {
     #[serde(flatten)]
     view: CertificateView,
-    /// The assumption about the members that the proof rests on.
+    /// The assumption about the committee members' behaviour under which the certificate is safe.
     #[serde(skip_serializing_if = "Option::is_none")]
     assumes: Option<String>,
     #[serde(skip)]
@@ -44,7 +44,8 @@ impl Certificate {
         let view = node.certificate(at).settle()?;
         let assumes = match &view.weakest {
             Some(weakest) => Some(weakest.assumes.clone()),
-            // Nodes of the first release do not say it, and never changed their ordering.
+            // Nodes of the first release do not report the assumption. They could not change their ordering,
+            // so derive it from the current one.
             None => {
                 let present = node.validators().settle()?;
                 let is_present = present.epoch == view.position.epoch.0;

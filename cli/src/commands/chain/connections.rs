@@ -1,4 +1,5 @@
-//! `synod chain peers` on a mined network: the node's own connections.
+//! Formats the output of `synod chain peers` on a proof-of-work network, which lists the node's own
+//! connections.
 
 use std::fmt;
 

@@ -1,8 +1,8 @@
-//! `synod chain diff`: finds where two nodes' chains part, and which accounts differ.
+//! `synod chain diff` finds where two nodes' chains diverge, and which accounts differ.
 //!
-//! Blocks name their parents, so two chains agree up to one height and differ above it. A binary search finds that
-//! height. Equal blocks must lead to equal states, so the command also compares the accounts that the last common
-//! blocks touched.
+//! Each block contains its parent's hash, so two chains agree up to some height and differ above it. A binary
+//! search finds that height. Equal blocks must produce equal states, so the command also compares the
+//! accounts that the last common blocks touched.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -21,35 +21,36 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, row};
 use crate::wallet::draft::Wei;
 
-/// How many blocks on each side to take accounts from.
+/// The number of recent blocks on each node that are scanned for accounts to compare.
 const BLOCKS_LOOKED_AT: u64 = 32;
-/// How many accounts are compared at most.
+/// The maximum number of accounts that are compared between the two nodes.
 const ACCOUNTS_LOOKED_AT: usize = 1_000;
 
 /// Find the first block or account in which two nodes differ
 ///
-/// Exit code 0 means that one chain continues the other. 1 means that they part, which resolves itself under proof of
-/// work. 6 means that equal blocks led to different accounts: then one of the nodes is wrong.
+/// Exit code 0 means that the chains are equal or that one extends the other. Exit code 1 means that the
+/// chains diverge; under proof of work, such a fork resolves itself. Exit code 6 means that equal blocks
+/// produced different account states, so one of the nodes is faulty.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain diff node0 node3\n  synod chain diff http://127.0.0.1:8545 http://10.0.0.2:8545"
 )]
 pub(crate) struct Diff {
-    /// A node of the local network (node0, or just 0), or http://HOST:PORT
+    /// First node: a local node name (node0, or just 0), or http://HOST:PORT
     left: String,
-    /// Another one
+    /// Second node: a local node name, or http://HOST:PORT
     right: String,
 }
 
-/// The result.
+/// The output of `synod chain diff`.
 #[derive(Debug, Serialize)]
 struct Difference {
-    /// Whether one chain continues the other, and the accounts agree.
+    /// True if neither chain diverges from the other and all compared accounts are equal.
     agree: bool,
     common: Place,
     left: Tip,
     right: Tip,
-    /// The names of the fields in which the first different blocks differ.
+    /// The names of the fields that differ between the two nodes' first blocks after the fork.
     first_different_fields: Vec<String>,
     accounts_compared: usize,
     accounts: Vec<DifferentAccount>,
@@ -66,7 +67,7 @@ struct Tip {
     node: String,
     height: Height,
     hash: String,
-    /// The first block after the common one.
+    /// The hash of this node's first block after the last common block.
     first_own_block: Option<String>,
 }
 
@@ -81,12 +82,13 @@ struct DifferentAccount {
 struct Holding {
     nonce: u64,
     balance: Wei,
-    /// Rewards that are not part of the balance until they mature. The branches of two miners differ in them first.
+    /// Mining rewards that are excluded from the balance until they mature. Competing branches differ in
+    /// these rewards first.
     immature: Wei,
     code_hash: Option<B256>,
 }
 
-/// One of the two nodes, with its tip as it was at the start.
+/// One of the two compared nodes, with the chain tip that it had when the command started.
 struct Side {
     name: String,
     node: Node,
@@ -114,7 +116,7 @@ impl Diff {
             (_, true) => Ok(()),
             (true, false) => Err(Failure::failed(
                 "chains_differ",
-                format!("the chains part after block {}", found.common.height),
+                format!("the chains diverge after block {}", found.common.height),
             )
             .hint("under proof of work, the nodes agree on the heavier chain once they are connected")),
             (false, false) => Err(Failure::new(
@@ -122,7 +124,10 @@ impl Diff {
                 "state_differs",
                 "equal blocks led to different accounts, so one of the nodes is wrong",
             )
-            .hint("stop that node, delete its index/ folder and start it again: it rebuilds its state from its blocks")),
+            .hint(
+                "stop the faulty node, delete its index/ directory and restart it; the node rebuilds its \
+                 state from its blocks",
+            )),
         }
     }
 }
@@ -139,7 +144,7 @@ impl Side {
         self.node.block(BlockReference::Height(height), false).settle()
     }
 
-    /// The accounts that this side's blocks in a range of heights touched.
+    /// Returns the senders, recipients and fee recipients of this node's blocks at `heights`.
     fn touched(&self, heights: std::ops::RangeInclusive<u64>) -> Outcome<BTreeSet<Address>> {
         let mut touched = BTreeSet::new();
         for height in heights {
@@ -171,7 +176,8 @@ fn compare(left: &Side, right: &Side) -> Outcome<Difference> {
     let first_left = left.first_block_after(common.height)?;
     let first_right = right.first_block_after(common.height)?;
     let parted = first_left.is_some() && first_right.is_some();
-    // If the chains part, compare the states at the two tips; otherwise at the last common block.
+    // If the chains diverge, compare the states at the two tips. Otherwise compare them at the last common
+    // block.
     let (at_left, at_right) =
         if parted { (left.height, right.height) } else { (common.height, common.height) };
     let mut touched = BTreeSet::new();
@@ -205,7 +211,7 @@ fn compare(left: &Side, right: &Side) -> Outcome<Difference> {
     })
 }
 
-/// The highest block that both have; at least the genesis block.
+/// Returns the highest block that both nodes have in common, which may be the genesis block.
 fn last_common(left: &Side, right: &Side) -> Outcome<BlockView> {
     let mut agreed = 0;
     let mut parted = left.height.0.min(right.height.0) + 1;
@@ -217,7 +223,7 @@ fn last_common(left: &Side, right: &Side) -> Outcome<BlockView> {
     left.block(Height(agreed))
 }
 
-/// The names of the header's and the commitment's fields that differ.
+/// Returns the names of the header and commitment fields that differ between two blocks.
 fn fields(one: &BlockView, other: &BlockView) -> Vec<String> {
     let value =
         |block: &BlockView| serde_json::json!({"header": block.header, "commitment": block.commitment});
@@ -245,7 +251,7 @@ impl From<AccountView> for Holding {
 }
 
 impl DifferentAccount {
-    /// The fields that differ.
+    /// Describes each account field that differs between the two nodes.
     fn differences(&self) -> Vec<String> {
         let Self { left, right, .. } = self;
         let money = |amount: &Wei| format!("{} SYN", format_syn(amount.0));
@@ -276,7 +282,7 @@ impl fmt::Display for Difference {
                 Some(first) => {
                     row!(
                         formatter,
-                        "{} has {} of its own, from {first} on",
+                        "{} has {} of its own, starting at {first}",
                         tip.node,
                         count(own, "more block")
                     )?;
@@ -285,7 +291,11 @@ impl fmt::Display for Difference {
             }
         }
         if !self.first_different_fields.is_empty() {
-            row!(formatter, "the first of them differ in {}", self.first_different_fields.join(", "))?;
+            row!(
+                formatter,
+                "the first blocks after the fork differ in {}",
+                self.first_different_fields.join(", ")
+            )?;
         }
         for account in &self.accounts {
             row!(formatter, "{}: {}", account.address, account.differences().join(", "))?;

@@ -1,4 +1,5 @@
-//! `synod chain evidence`: shows the members that this node saw contradict themselves, with both of their statements.
+//! `synod chain evidence` lists the members that the node has seen equivocate, and prints their conflicting
+//! statements side by side.
 
 use std::fmt;
 
@@ -15,23 +16,25 @@ use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::{count, shown};
 
-/// How many fields of two statements are shown. View changes can have hundreds.
+/// The maximum number of fields shown when two statements are compared. A view-change message can have
+/// hundreds.
 const ROWS: usize = 12;
-/// The width of a statement's column.
+/// The width of each statement's column in the side-by-side table, in characters.
 const COLUMN: usize = 27;
 
-/// Show the members that this node saw contradict themselves
+/// Show evidence of members that signed conflicting statements
 ///
-/// A member that casts two different votes in one place has signed both. The node keeps the two signed statements, and
-/// --json prints them in full, so that anybody who knows the committee can check them. Some lies leave no such evidence:
-/// silence, late answers, and statements that only the liar has seen.
+/// When a member (validator) casts two conflicting votes, the node keeps both signed statements. --json
+/// prints them in full, so that anyone who knows the committee can verify them. Some Byzantine behaviour
+/// leaves no such evidence: staying silent, responding late, and signing statements that no other node has
+/// seen.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain evidence\n  synod chain evidence --json | jq -r '.[].evidence'"
 )]
 pub(crate) struct Evidence {}
 
-/// The node's answer. In JSON, the statements are added to it.
+/// The output of `synod chain evidence`: the node's response, extended with the decoded statements.
 #[derive(Debug, Serialize)]
 #[serde(transparent)]
 struct Shown(Vec<Finding>);
@@ -40,16 +43,16 @@ struct Shown(Vec<Finding>);
 struct Finding {
     #[serde(flatten)]
     view: EvidenceView,
-    /// The two statements of a contradiction.
+    /// The two conflicting statements that the member signed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     statements: Vec<Statement>,
 }
 
-/// A signed statement that can be read.
+/// A member's signed statement, decoded for display.
 #[derive(Debug, Serialize)]
 struct Statement {
     kind: String,
-    /// Pairs of a name and a value.
+    /// The statement's fields, as pairs of name and value.
     #[serde(serialize_with = "as_object")]
     fields: Vec<(String, String)>,
     signature: String,
@@ -77,7 +80,7 @@ impl Finding {
     }
 }
 
-/// Both statements; `None` if this release does not know their kind.
+/// Decodes both conflicting statements. Returns `None` if this release does not know their message type.
 fn statements(view: &ContradictionView) -> Option<Vec<Statement>> {
     const LIMIT: usize = 2 * STATEMENT_LIMIT + 1024;
     let Statements { first, second, .. } = codec::decode::<_, LIMIT>(&view.evidence).ok()?;
@@ -122,8 +125,8 @@ fn contradiction(
     write!(formatter, "  id           {id}")
 }
 
-/// A row for each field that one of the two has, and one that names the different fields. Of many fields, only the
-/// different ones are shown.
+/// Writes two statements side by side, with one row per field and a last row that lists the differing fields.
+/// If there are more than `ROWS` fields, only those that differ are shown.
 fn side_by_side(first: &Statement, second: &Statement, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
     let mut names: Vec<&str> = first.fields.iter().map(|(name, _)| name.as_str()).collect();
     for (name, _) in &second.fields {
@@ -156,14 +159,14 @@ fn side_by_side(first: &Statement, second: &Statement, formatter: &mut fmt::Form
 }
 
 impl Statement {
-    /// The value of a field; empty if the statement has no such field.
+    /// Returns the value of the named field, or an empty string if the statement has no such field.
     fn value(&self, name: &str) -> &str {
         self.fields.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)
     }
 }
 
-/// The value with shortened hashes and signatures, so that it fits beside the `other` statement's value. If two hashes
-/// begin alike, the digits around their first difference are kept, too.
+/// Abbreviates the hashes and signatures in `value`, so that it fits next to the `other` statement's value.
+/// If two hashes share a prefix, the digits around their first difference are also kept.
 fn shortened(value: &str, other: &str) -> String {
     const DIGITS: usize = 2 + 64;
     const START: usize = 14;
@@ -207,7 +210,7 @@ mod tests {
 
     use super::*;
 
-    /// Member 1 voted for two payloads in one place.
+    /// Renders the evidence that member 1 voted for two payloads in the same slot and view.
     fn two_votes<P: Phase>(ordering: &str, phase: P) -> String {
         let keys: Vec<_> = (1..=4).map(|seed| SecretKey::from_seed(&[seed; 32])).collect();
         let members =

@@ -1,4 +1,4 @@
-//! `synod chain`: shows the node's chain, and checks proofs without a node.
+//! The `synod chain` commands inspect a node's chain, manage archives, and verify proofs offline.
 
 mod audit;
 mod block;
@@ -22,7 +22,7 @@ use crate::failure::Outcome;
 
 pub(crate) use status::hash_rate;
 
-/// The commands about the chain.
+/// The subcommands of `synod chain`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Chain {
     Status(status::Status),
@@ -43,7 +43,7 @@ pub(crate) enum Chain {
 }
 
 impl Chain {
-    /// Runs the command.
+    /// Runs the selected `synod chain` subcommand.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self {
             Self::Status(command) => command.run(context),

@@ -1,8 +1,8 @@
-//! `synod chain peers`: shows the connections between the members.
+//! `synod chain peers` shows the connections between the committee members.
 //!
-//! Each member signs a list of the members that it is connected to, and the members pass these lists on. So one node
-//! knows the connections of all, even of members that it does not reach itself. Members of an older release send no
-//! list.
+//! Each member signs a list of the members that it is connected to, and the members relay these lists. A
+//! single node therefore knows every member's connections, even for members that it cannot reach directly.
+//! Members that run an older release send no list.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -18,53 +18,54 @@ use crate::context::{Context, has_committee};
 use crate::failure::Outcome;
 use crate::output::{count, shown};
 
-/// The pause before members that seem apart are looked at again.
+/// The polling interval while waiting for members to connect to each other.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Show the node's peers, or which members are connected to each other
+/// Show the node's peers, or the connections between committee members
 ///
-/// On a mined network, it lists each peer with its address, height and version.
+/// On a proof-of-work network, lists each peer with its address, height and version.
 ///
-/// All members of a committee must be able to reach each other. The command names each pair that is not connected,
-/// and says what to do.
+/// In a committee, all members (validators) must be able to reach each other. Each pair that is not connected
+/// is reported, with advice on how to connect it.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod chain peers\n  synod chain peers --json | jq -r '.apart[]'")]
 pub(crate) struct Peers {}
 
-/// The members' connections.
+/// The output of `synod chain peers` on a committee network.
 #[derive(Debug, Serialize)]
 struct Shown {
     epoch: u64,
     members: Vec<Connected>,
-    /// One sentence for each pair of running members that are not connected.
+    /// A message for each pair of running members that are not connected to each other.
     apart: Vec<String>,
 }
 
-/// One member with its connections.
+/// A committee member and its connections to other members.
 #[derive(Debug, Serialize)]
 struct Connected {
     index: u8,
     name: String,
     state: State,
-    /// The names of the members that it is connected to; none until it has sent its list.
+    /// The names of the members that this member is connected to. `None` until it has reported its
+    /// connections.
     connected_to: Option<Vec<String>>,
-    /// The addresses that it announces.
+    /// The peer-to-peer addresses that the member announces.
     addresses: Vec<String>,
     peer_id: Option<String>,
-    /// Its version, if it is the node that was asked, or connected to it.
+    /// The member's software version, which is known only for the queried node and its direct peers.
     version: Option<String>,
 }
 
-/// A member's state, as far as this node knows.
+/// A member's connection state, as seen by the queried node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum State {
     ThisNode,
-    /// Connected to this node.
+    /// The member is directly connected to the queried node.
     Connected,
-    /// Not connected to this node, but to another one that is.
+    /// The member is reachable only through other members.
     Elsewhere,
-    /// Connected to no member that this node hears of.
+    /// No member that the queried node can reach reports a connection to this member.
     NotHeard,
 }
 
@@ -112,7 +113,7 @@ impl Shown {
         }
     }
 
-    /// Adds the version of the node that was asked, and those that its peers have named.
+    /// Fills in the software versions of the queried node and its direct peers.
     fn with_versions(mut self, own: &str, peers: &[PeerView]) -> Self {
         for member in &mut self.members {
             let peer = peers.iter().find(|peer| Some(&peer.peer_id) == member.peer_id.as_ref());
@@ -141,7 +142,7 @@ impl fmt::Display for Shown {
                 Some(others) if others.is_empty() => "reaches nobody".to_owned(),
                 Some(others) => format!("reaches {}", shown(&others.join(", "))),
                 None if member.state == State::NotHeard => "-".to_owned(),
-                // A list from the epoch before does not count: its indexes are others.
+                // A report from the previous epoch is ignored, because member indexes change between epochs.
                 None if member.peer_id.is_some() => "has not reported its connections yet".to_owned(),
                 None => "has not reported its connections (a new member, or an older release)".to_owned(),
             };
@@ -162,13 +163,15 @@ impl fmt::Display for Shown {
     }
 }
 
-/// One sentence for each pair of running members that stay without a connection to each other, with what to do. Members
-/// report about once a second, and dial each other within some seconds after a start or a change. So this asks until
-/// all are connected, or until `patience` ends. In a new epoch nothing is known at first, so it also waits for all
-/// members' reports, but no longer than `reports`: a member may be down.
+/// Returns a message with advice for each pair of running members that remain disconnected.
+///
+/// Members report their connections about once a second, and dial each other within seconds of a start or a
+/// committee change. This function therefore polls until all members are connected or `patience` expires. A
+/// new epoch starts without reports, so it also waits for every member to report. That wait is limited to
+/// `reports`, because a member may be down.
 ///
 /// # Errors
-/// Those of `ask`.
+/// Fails if `ask` fails.
 pub(crate) fn members_that_stay_apart(
     mut ask: impl FnMut() -> Outcome<CommitteeView>,
     patience: Duration,
@@ -187,7 +190,8 @@ pub(crate) fn members_that_stay_apart(
     }
 }
 
-/// The pairs that are not connected now; empty when all is well or nothing is known.
+/// Returns a message for each pair of running members that are currently disconnected. The list is also empty
+/// if no member has reported its connections.
 fn members_apart(view: &CommitteeView) -> Vec<String> {
     let running = running(view);
     let members: Vec<&MemberView> =
@@ -202,8 +206,8 @@ fn members_apart(view: &CommitteeView) -> Vec<String> {
         .collect()
 }
 
-/// The members that run, as far as known: this node, the members that it is connected to, those that they are
-/// connected to, and so on. The last report of a member that has gone away does not count.
+/// Returns the indexes of the members known to be running: the queried node, and every member reachable from
+/// it through reported connections. The stale report of an unreachable member is ignored.
 fn running(view: &CommitteeView) -> BTreeSet<u8> {
     let is_here = |member: &&MemberView| member.this_node || member.connected || member.votes.is_some();
     let mut running: BTreeSet<u8> = view.members.iter().filter(is_here).map(|member| member.index).collect();
@@ -216,7 +220,7 @@ fn running(view: &CommitteeView) -> BTreeSet<u8> {
     running
 }
 
-/// Whether at least one of two running members reports its connections, and neither names the other.
+/// Returns true if at least one of the two members has reported its connections, and neither lists the other.
 fn are_apart(first: &MemberView, second: &MemberView) -> bool {
     let names = |one: &MemberView, other: &MemberView| {
         let is_heard = one.this_node && other.connected;
@@ -324,7 +328,7 @@ mod tests {
         assert!(apart[0].starts_with("oslo and rome are not connected"), "{apart:?}");
     }
 
-    /// In a new epoch no member has reported yet. That is no proof that all is well.
+    /// At the start of an epoch no member has reported yet, which must not be taken as full connectivity.
     #[test]
     fn members_that_have_not_reported_are_waited_for() {
         let mut asked = 0;

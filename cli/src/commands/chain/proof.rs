@@ -1,4 +1,5 @@
-//! `synod chain proof`: fetches a proof of a balance or of a payment, so that nobody has to trust the node.
+//! `synod chain proof` fetches a proof of a balance or a payment, which anyone can verify without trusting
+//! the node.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -23,18 +24,18 @@ use crate::output::shell_word;
     after_help = "Example:\n  synod chain proof alice --out alice.proof.json\n  synod chain verify alice.proof.json\n  synod chain proof --payment 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8 --out receipt.json"
 )]
 pub(crate) struct Proof {
-    /// A name or an address
+    /// Account whose balance to prove (name or address)
     #[arg(required = true)]
     account: Option<String>,
-    /// Prove this transaction and its receipt instead
+    /// Prove this transaction and its receipt instead of a balance
     #[arg(long, value_name = "ID", value_parser = parse_id, conflicts_with = "account")]
     payment: Option<TransactionId>,
-    /// Write to this file instead of standard output
+    /// Write the proof to this file instead of standard output
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
 
-/// The message after the proof was written to a file.
+/// The summary that is printed after a proof has been written to a file.
 #[derive(Debug, Serialize)]
 struct Written {
     file: String,
@@ -42,12 +43,12 @@ struct Written {
     subject: Subject,
     height: Height,
     block_hash: String,
-    /// The flag for `synod chain verify` that says which network or block to trust.
+    /// The `synod chain verify` flag that specifies the trusted genesis or block for this proof.
     #[serde(skip)]
     trust: String,
 }
 
-/// What a proof is about.
+/// The account or transaction that a proof covers.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Subject {
@@ -55,7 +56,7 @@ enum Subject {
     Id(String),
 }
 
-/// A proof as text, and its block.
+/// A fetched proof in JSON form, with the block that it refers to.
 struct Fetched {
     text: String,
     subject: Subject,
@@ -78,6 +79,7 @@ impl Proof {
             return Err(Failure::failed("exists", message).hint("choose another file with --out"));
         }
         std::fs::write(&path, text).map_err(|error| Failure::file(&path, &error))?;
+        // A certificate can be verified from the genesis. Without one, the verifier must trust a block hash.
         let trust = match proof.certificate {
             Some(_) => {
                 let local = context.home()?.testnet().join("genesis.json");

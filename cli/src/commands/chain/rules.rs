@@ -1,4 +1,4 @@
-//! `synod chain rules`: the rules, since when they hold, and who is listed.
+//! `synod chain rules` shows the chain's rules, the block at which each took effect, and the allowlists.
 
 use std::fmt;
 
@@ -16,31 +16,32 @@ use crate::failure::Outcome;
 use crate::output::shown;
 use crate::rules::value;
 
-/// Show the rules and since when they hold, the listed nodes and accounts, and the supply
+/// Show the chain's rules, the allowlisted nodes and accounts, and the coin supply
 ///
-/// `synod validator set`, `allow`, `deny` and `mint` change them.
+/// Each rule is shown with the block at which it took effect. To make changes, use `synod validator set`,
+/// `allow`, `deny` and `mint`.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain rules\n  synod chain rules --account alice\n  synod chain rules --at 1200"
 )]
 pub(crate) struct Rules {
-    /// Of the listed accounts, show only this one
+    /// Show only this account's allowlist entry
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
-    /// Show the rules under which this block ran [default: those of the next block]
+    /// Show the rules that applied to this block [default: the next block]
     #[arg(long, value_name = "HEIGHT")]
     at: Option<u64>,
 }
 
-/// The node's answer, unchanged in JSON.
+/// The output of `synod chain rules`. The JSON form is the node's response, unchanged.
 #[derive(Debug, Serialize)]
 struct Shown {
     #[serde(flatten)]
     view: RulesView,
-    /// The listed accounts' names in this wallet.
+    /// The wallet's names for the allowlisted accounts.
     #[serde(skip)]
     names: Vec<String>,
-    /// The account that was asked for.
+    /// The account given with `--account`.
     #[serde(skip)]
     asked: Option<String>,
 }
@@ -90,7 +91,7 @@ impl fmt::Display for Shown {
                 writeln!(formatter, "  {} is not listed", shown(asked))?;
             }
             None if (view.accounts.len() as u64) < view.listed_accounts => {
-                writeln!(formatter, "  and more; --account asks for one")?;
+                writeln!(formatter, "  and more; use --account to look up a specific account")?;
             }
             _ => {}
         }

@@ -1,4 +1,4 @@
-//! `synod chain status`: a summary of the node.
+//! `synod chain status` prints a summary of the node's chain, consensus state, peers and mempool.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,12 +16,12 @@ use crate::output::{count, row, shown};
 use crate::reach;
 use crate::wallet::network::Network;
 
-/// Show the node's chain, peers, pool and miner
+/// Show the status of the node's chain, peers, mempool and miner
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod chain status --json | jq .head.height")]
 pub(crate) struct Status {}
 
-/// The node's answer, unchanged in JSON.
+/// The output of `synod chain status`. The JSON form is the node's response, unchanged.
 #[derive(Debug, Serialize)]
 #[serde(transparent)]
 struct Shown(StatusView);
@@ -87,7 +87,7 @@ impl fmt::Display for Shown {
         }
         let pool = &status.mempool;
         let transactions = count(pool.transactions, "transaction");
-        row!(formatter, "  pool     {transactions}, {} bytes", pool.bytes)?;
+        row!(formatter, "  mempool  {transactions}, {} bytes", pool.bytes)?;
         match &status.mining {
             Some(mining) if mining.enabled => {
                 let rate = hash_rate(mining.hash_rate);
@@ -105,7 +105,11 @@ impl fmt::Display for Shown {
                 }
             }
             Some(mining) => {
-                row!(formatter, "  mining   waits for work, {} found", count(mining.blocks_found, "block"))?;
+                row!(
+                    formatter,
+                    "  mining   waiting for work, {} found",
+                    count(mining.blocks_found, "block")
+                )?;
             }
             _ if status.ordering == "pow" => row!(formatter, "  mining   off")?,
             _ => {}
@@ -131,7 +135,8 @@ fn warnings_and_version(formatter: &mut fmt::Formatter<'_>, status: &StatusView)
     write!(formatter, "  version  {}", shown(&status.full_version()))
 }
 
-/// The committee's part of the status: the final height, the leader, the votes needed, and what ordering waits for.
+/// Writes the consensus rows of the status: the final height, the leader, the quorum size, and what the
+/// protocol is waiting for.
 fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Result {
     let fact = |name: &str| status.facts.get(name).map_or("?", String::as_str);
     let behind = status.head.height.0.saturating_sub(status.settled_height.0);
@@ -158,7 +163,7 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
             open => format!("no leader; {open} open payloads, the oldest for {} ms", fact("oldest_uncut_ms")),
         },
         "bpcon" => {
-            let began = if fact("ballot_active") == "true" { "" } else { " (not begun yet)" };
+            let began = if fact("ballot_active") == "true" { "" } else { " (not started yet)" };
             format!(
                 "ballot {}{began}, primary member {}{}",
                 fact("ballot"),
@@ -167,7 +172,7 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
             )
         }
         _ => {
-            let began = if fact("view_active") == "true" { "" } else { " (not begun yet)" };
+            let began = if fact("view_active") == "true" { "" } else { " (not started yet)" };
             format!("view {}{began}, primary member {}{}", fact("view"), fact("primary"), own("is_primary"))
         }
     };
@@ -194,29 +199,30 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
     row!(formatter, "  waits    for {}", status.waits_for)
 }
 
-/// How a node's own payloads fared under EPaxos: how many were decided at once, and how many touched the accounts of
-/// another member's open payload.
+/// Summarises the node's own EPaxos proposals: the share decided on the fast path, and the share that touched
+/// the same accounts as another member's undecided payload.
 fn exchanges(facts: &BTreeMap<String, String>) -> String {
     let number = |name: &str| facts.get(name).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
     let fast = number("fast_commits");
     let all = number("fast_commits") + number("slow_commits");
     if all == 0 {
-        return "this node has proposed nothing since its start".to_owned();
+        return "this node has proposed nothing since it started".to_owned();
     }
     format!(
-        "{} proposed by this node, {} % decided in one exchange of messages; {} % touched accounts of another one",
+        "{} proposed by this node, {} % decided in one exchange of messages; {} % touched accounts \
+         of another payload",
         count(all, "payload"),
         fast * 100 / all,
         number("interfering") * 100 / all
     )
 }
 
-/// How long ago a block's time is, on a network whose time was moved by `ahead_ms`.
+/// Formats the age of a block, on a network whose clock has been moved forward by `ahead_ms`.
 pub(super) fn block_age(time: UnixMillis, ahead_ms: u64) -> String {
     ago(UnixMillis(time.0.saturating_sub(ahead_ms)))
 }
 
-/// How long ago a time of this machine is, in words.
+/// Formats `time` relative to the local clock, such as `5 min ago`.
 pub(crate) fn ago(time: UnixMillis) -> String {
     let now = crate::date::now().seconds();
     match now.checked_sub(time.seconds()) {
@@ -228,7 +234,7 @@ pub(crate) fn ago(time: UnixMillis) -> String {
     }
 }
 
-/// A hash rate with a unit prefix: `33.2 MH/s`.
+/// Formats a hash rate with a unit prefix, such as `33.2 MH/s`.
 pub(crate) fn hash_rate(rate: u64) -> String {
     let scaled = |unit: u64, name: &str| format!("{}.{} {name}/s", rate / unit, rate % unit * 10 / unit);
     match rate {

@@ -1,4 +1,5 @@
-//! `synod chain check`, `export` and `import`: they work on a node's folder, not through its RPC.
+//! Implements `synod chain check`, `export` and `import`. These commands work directly on a node's data
+//! directory and do not use RPC.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -18,82 +19,96 @@ use crate::output::{count, row, shell_word};
 use crate::ownership::keeping_owner;
 use crate::progress::Progress;
 
-/// Check a node's folder, or an archive
+/// Check a data directory or an archive for damage
 ///
-/// In a folder it reads everything that a start or an answer needs. It changes nothing, and the node may run. An archive is
-/// checked without a node. Exit code 6 means that something is damaged.
+/// In a data directory, reads everything that the node needs to start and to serve requests. Nothing is
+/// modified, so the node may keep running. Checking an archive needs no node.
+///
+/// Exit code 6 means that damage was found.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain check /var/lib/synod\n  synod chain check node0\n  synod chain check chain.synod --genesis genesis.json"
 )]
 pub(crate) struct Check {
-    /// The node's folder, a node of the local network (node0), or an archive
+    /// Data directory, local node name (node0), or archive to check
     folder: PathBuf,
-    /// The genesis that proves an archive [default: the one beside it, or that of the local network]
+    /// Genesis to verify an archive against [default: genesis.json next to the archive, or the local
+    /// network's genesis]
     #[arg(long, value_name = "FILE")]
     genesis: Option<PathBuf>,
 }
 
-/// Write a node's settled blocks and their certificates into an archive
+/// Export a node's settled blocks and their certificates to an archive
 ///
-/// The node may run. If the archive exists, the blocks that it lacks are added: run the same command every night, and
-/// it is a backup of the chain. Exit code 6 means that some settled blocks could not be read or proven.
+/// The node may keep running. If the archive exists, only the missing blocks are appended, so running the
+/// same command every night maintains a backup of the chain.
+///
+/// Exit code 6 means that some settled blocks could not be read or verified.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain export /var/lib/synod chain.synod\n  synod chain export node0 june.synod --after may.synod"
 )]
 pub(crate) struct Export {
-    /// The node's folder, or a node of the local network (node0)
+    /// Data directory or local node name (node0) to export from
     folder: PathBuf,
-    /// The archive to write or to continue
+    /// Archive file to create or append to
     archive: PathBuf,
-    /// Begin after the last block of this earlier archive
+    /// Start after the last block of this earlier archive
     #[arg(long, value_name = "ARCHIVE", conflicts_with = "from")]
     after: Option<PathBuf>,
-    /// The first block [default: the node's first one]
+    /// First block to export [default: the node's oldest block]
     #[arg(long, value_name = "HEIGHT")]
     from: Option<u64>,
-    /// The last block; under a committee, the first certified one from there on [default: the last settled one]
+    /// Last block to export; with a committee, rounded up to a certified block [default: the latest settled
+    /// block]
     #[arg(long, value_name = "HEIGHT")]
     to: Option<u64>,
 }
 
-/// Read archives into the folder of a stopped node
+/// Import archives into the data directory of a stopped node
 ///
-/// Only the folder's genesis is trusted: each certificate or proof of work is checked, and each block is executed. If the
-/// node lacks its first blocks and the archives have them, they are filled in.
+/// Only the genesis in the data directory is trusted: each certificate or proof of work is verified, and each
+/// block is executed. If the node lacks the start of the chain, those blocks are also restored from the
+/// archives.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain import /var/lib/synod chain.synod\n  synod chain import node3 may.synod june.synod"
 )]
 pub(crate) struct Import {
-    /// The node's folder, or a node of the local network (node0)
+    /// Data directory or local node name (node0) to import into
     folder: PathBuf,
-    /// The archives, in any order
+    /// Archive files to import, in any order
     #[arg(required = true, value_name = "ARCHIVE")]
     archives: Vec<PathBuf>,
 }
 
-/// A node's folder as it was named: itself, its `node.toml`, or a node of the local network.
+/// Resolves an argument to a data directory. The argument may be the directory, its `node.toml`, or the name
+/// of a node on the local network.
 fn node_folder(named: &Path, context: &Context) -> Outcome<PathBuf> {
     let testnet = context.home()?.testnet();
     let beside =
         named.parent().filter(|_| named.ends_with("node.toml")).map(|folder| Path::new(".").join(folder));
     let local = [testnet.join(named), testnet.join(format!("node{}", named.display()))];
     let mut candidates = [named.to_owned()].into_iter().chain(beside).chain(local);
-    candidates.find(|folder| folder.join(GENESIS_FILE).is_file() && folder.join("node.toml").is_file()).ok_or_else(|| {
-        Failure::usage("no_node_folder", format!("{} is not a node's folder", named.display()))
-            .hint("name the folder with node.toml and genesis.json first, or a node of the local network, such as node0")
-    })
+    candidates
+        .find(|folder| folder.join(GENESIS_FILE).is_file() && folder.join("node.toml").is_file())
+        .ok_or_else(|| {
+            Failure::usage("no_node_folder", format!("{} is not a node's data directory", named.display()))
+                .hint(
+                    "the first argument must be the directory with node.toml and genesis.json, or a node of \
+                 the local network, such as node0",
+                )
+        })
 }
 
 fn failure(error: &ArchiveError) -> Failure {
     let message = error.to_string();
     match error {
-        ArchiveError::Node(NodeError::Home(HomeError::Locked(_))) => {
-            Failure::failed("node_running", "the node is running, and an import needs its folder alone")
-                .hint("stop the node first; on the local network: `synod testnet stop NODE`")
-        }
+        ArchiveError::Node(NodeError::Home(HomeError::Locked(_))) => Failure::failed(
+            "node_running",
+            "the node is running, and an import needs exclusive access to its data directory",
+        )
+        .hint("stop the node first; on the local network: `synod testnet stop NODE`"),
         ArchiveError::Node(_) => Failure::failed("unreadable_folder", message),
         ArchiveError::File { path, source } => Failure::file(path, source),
         ArchiveError::Unreadable { .. } => Failure::new(Exit::Verification, "unreadable_archive", message),
@@ -114,7 +129,7 @@ fn tell(progress: &Progress) -> impl Fn(&str, Height, Height) {
     }
 }
 
-/// A result with its text for people.
+/// Wraps the result of a check, export or import to give it a human-readable `Display` form.
 #[derive(Serialize)]
 #[serde(transparent)]
 struct Told<T>(T);
@@ -125,8 +140,10 @@ impl Check {
             return self.archive(context);
         }
         let folder = node_folder(&self.folder, context).map_err(|failure| {
-            failure
-                .hint("name the folder with node.toml and genesis.json, a node such as node0, or an archive")
+            failure.hint(
+                "pass the directory with node.toml and genesis.json, a node such as node0, or an \
+                     archive",
+            )
         })?;
         let progress = context.output.progress("checking");
         let checked = check_folder(&folder, &|name, done, all| {
@@ -138,31 +155,32 @@ impl Check {
         let Some(first) = checked.0.damaged.first() else { return Ok(()) };
         let hint = match (first.block, first.file.as_str()) {
             (Some(block), _) => format!(
-                "a running node mends this from its peers when it reads there: ask it for `synod chain block {block}`, and \
-                 check again"
+                "a running node repairs a damaged block from its peers when the block is read: run \
+                 `synod chain block {block}` against the node, and check again"
             ),
             (None, "node.toml" | "validator.key") => {
                 "correct the file, or restore it from a backup".to_owned()
             }
             (None, "votes/") => {
-                "restart the node; if it is a member, `synod doctor` then says how it gets its vote back"
+                "restart the node; if it is a member, `synod doctor` then explains how to resume \
+                 voting"
                     .to_owned()
             }
             (None, "index/accounts/") => format!(
-                "stop the node, run `rm -r {}`, and start it: it makes the accounts again",
+                "stop the node, run `rm -r {}`, and start it again to rebuild the account state",
                 shell_word(folder.join("index/accounts").display().to_string())
             ),
             (None, "blocks/" | "certificates/") => {
-                "restart the node: it fetches what is lost from its peers".to_owned()
+                "restart the node: it fetches the lost data from its peers".to_owned()
             }
             (None, file) if file.starts_with("certificates/") && file.ends_with(".seg") => {
                 "nothing needs to be done: later certificates cover these blocks".to_owned()
             }
             (None, _) => {
-                "restart the node: it checks its files in the background, and mends this one".to_owned()
+                "restart the node: it checks its files in the background, and repairs this file".to_owned()
             }
         };
-        Err(Failure::new(Exit::Verification, "damaged", "the folder is damaged").hint(hint))
+        Err(Failure::new(Exit::Verification, "damaged", "the data directory is damaged").hint(hint))
     }
 
     fn archive(&self, context: &Context) -> Outcome<()> {
@@ -184,14 +202,20 @@ impl Check {
         drop(progress);
         if !checked.0.is_proven && checked.0.first <= checked.0.last {
             context.output.warning(match genesis {
-                Some(_) => "its signatures were not checked, because it begins after a change of the committee",
-                None => "its signatures or its difficulty were not checked: name the network's genesis with --genesis",
+                Some(_) => {
+                    "the archive's signatures were not checked, because it begins after a change of the \
+                     committee"
+                }
+                None => {
+                    "the archive's signatures or difficulty were not checked: pass the network's genesis \
+                     with --genesis"
+                }
             });
         }
         context.output.result(&checked);
         if checked.0.is_cut {
-            let failure = Failure::new(Exit::Verification, "incomplete_archive", "the archive is cut short");
-            return Err(failure.hint("export into it again, which completes it, or use another copy"));
+            let failure = Failure::new(Exit::Verification, "incomplete_archive", "the archive is truncated");
+            return Err(failure.hint("export to the same archive again to complete it, or use another copy"));
         }
         Ok(())
     }
@@ -238,13 +262,13 @@ impl Export {
                     "`synod chain check {}` says what to do; export again once the node has caught up, or from another node",
                     shell_word(self.folder.display().to_string())
                 )),
-                ArchiveError::Refused { .. } => failure(&error).hint("this archive cannot be continued: name a new file"),
+                ArchiveError::Refused { .. } => failure(&error).hint("cannot append to this archive; export to a new file"),
                 _ => failure(&error),
             })?;
         drop(progress);
         if exported.uncertified > 0 {
             let blocks = count(exported.uncertified, "newer block");
-            context.output.warning(format!("left out for lack of a certificate in this folder: {blocks}"));
+            context.output.warning(format!("skipped {blocks} without a certificate in this data directory"));
         }
         if exported.first > Height(1) && !is_partial {
             context.output.warning(format!(
@@ -279,16 +303,21 @@ impl Import {
         drop(progress);
         if imported.votes_outdated {
             context.output.warning(
-                "this data directory is a restored copy: the member has signed blocks that it never had. Its vote journal \
-                 was moved to votes.outdated, so the node follows without a vote until `synod validator rejoin`",
+                "this data directory is a restored copy: the member has signed blocks that the copy \
+                 never held. Its vote journal was moved to votes.outdated, so the node follows the \
+                 chain without voting until you run `synod validator rejoin`",
             );
         }
         if imported.is_cut {
-            context.output.warning("the last archive is incomplete, so its end was left out; exporting into it again completes it");
+            context.output.warning(
+                "the last archive is incomplete, so its end was skipped; export to it again to complete \
+                 it",
+            );
         }
         if imported.lacks_beginning {
             context.output.warning(
-                "older blocks are filled in only from block 1 on: add the archive that begins there",
+                "older blocks can be restored only starting at block 1: add the archive that begins \
+                 there",
             );
         }
         context.output.result(&Told(imported));

@@ -1,4 +1,4 @@
-//! `synod chain tx`: shows where a transaction stands.
+//! `synod chain tx` shows a transaction's status and receipt.
 
 use std::fmt;
 
@@ -30,14 +30,14 @@ use crate::wallet::payments::store::Store;
     after_help = "Example:\n  synod chain tx 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8"
 )]
 pub(crate) struct Tx {
-    /// The transaction's id
+    /// Id (hash) of the transaction
     #[arg(value_parser = parse_id)]
     id: TransactionId,
     #[command(flatten)]
     checks: CheckFlags,
 }
 
-/// The node's answer, the outcome of its check, and why the transaction failed.
+/// The output of `synod chain tx`: the node's response, its verification result, and any failure reason.
 #[derive(Debug, Serialize)]
 struct Shown {
     #[serde(flatten)]
@@ -73,8 +73,10 @@ impl Tx {
         Ok(())
     }
 
-    /// The error for a transaction that the node does not know. Another one with the same sender and nonce may have
-    /// replaced it. The node remembers that for a while, and this wallet as long as it keeps the signed transactions.
+    /// Builds the error for a transaction that the node does not know.
+    ///
+    /// Another transaction with the same sender and nonce may have replaced it. The node remembers
+    /// replacements for a limited time, and the wallet for as long as it keeps the signed transactions.
     fn missing(
         &self,
         context: &Context,
@@ -88,7 +90,7 @@ impl Tx {
                 .checking
                 .admit(&Check::Unproven(format!("the node says that {rival} has replaced it")))?;
             let failure = self.replaced(&node.checked_transaction(rival)?.value, has_committee);
-            // Without the transaction, nothing shows that the other one has its nonce.
+            // Without the original transaction, nothing proves that the replacement has the same nonce.
             return Ok(if node.checks_answers() { failure.at("not checked") } else { failure });
         }
         let network = Network::from(status);
@@ -129,7 +131,8 @@ impl Tx {
     }
 }
 
-/// Why a transaction failed in its block. Without revert data, only a trace tells.
+/// Returns the reason why an executed transaction failed. If there is no revert data, the reason comes from a
+/// trace.
 fn why_failed(view: &TransactionStatusView, node: &Node, names: &Names) -> Option<Reason> {
     let output = &view.receipt.as_ref().filter(|receipt| !receipt.succeeded)?.output;
     let stopped = match output.is_empty().then(|| node.trace(view.id).settle()).transpose() {

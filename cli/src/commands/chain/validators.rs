@@ -1,4 +1,4 @@
-//! `synod chain validators`: shows the committee.
+//! `synod chain validators` lists the members of the current committee.
 
 use std::fmt;
 
@@ -14,12 +14,12 @@ use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::{count, shown};
 
-/// Show the committee that orders this network's transactions
+/// Show the committee (validator set) that orders this network's transactions
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod chain validators")]
 pub(crate) struct Validators {}
 
-/// The node's answer, unchanged in JSON.
+/// The output of `synod chain validators`. The JSON form is the node's response, unchanged.
 #[derive(Debug, Serialize)]
 #[serde(transparent)]
 struct Shown(CommitteeView);
@@ -31,7 +31,7 @@ impl Validators {
     }
 }
 
-/// The assumption about the members that safety rests on.
+/// Returns the assumption about member behaviour that the protocol `ordering` needs for safety, if any.
 pub(super) fn assumption(ordering: &str) -> Option<&'static str> {
     Ordering::from_name(ordering).and_then(fault_model)?.assumption()
 }
@@ -48,7 +48,7 @@ impl fmt::Display for Shown {
             view.quorum,
             view.faults,
             match assumption(&view.ordering) {
-                None => "fail or lie".to_owned(),
+                None => "fail or be Byzantine".to_owned(),
                 Some(assumption) => format!("fail; safe if {assumption}"),
             }
         )?;

@@ -1,4 +1,4 @@
-//! `synod contract add`: gives a name to a contract that is deployed already.
+//! `synod contract add` saves a name and an optional ABI for an already deployed contract.
 
 use std::fmt;
 
@@ -13,17 +13,17 @@ use crate::failure::{Failure, Outcome};
 use crate::wallet::names::Name;
 use crate::wallet::names::book::Entry;
 
-/// Give a name to a deployed contract
+/// Save a name and interface (ABI) for a deployed contract
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod contract add gold 0x5FbDB2315678afecb367f032d93F642f64180aa3 vm/contracts/out/Token.json"
 )]
 pub(crate) struct Add {
-    /// The contract's name in this wallet
+    /// Name to give the contract in this wallet
     name: String,
-    /// The contract's address
+    /// Address of the contract
     address: String,
-    /// A compiler's artifact with the contract's interface
+    /// Compiler artifact that contains the contract's ABI
     artifact: Option<String>,
 }
 

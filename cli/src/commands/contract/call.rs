@@ -1,4 +1,4 @@
-//! `synod contract call`: runs a contract's function on the node, without a transaction.
+//! `synod contract call` simulates a contract call on the node, without sending a transaction.
 
 use std::fmt;
 
@@ -17,9 +17,10 @@ use crate::contract::interface::functions;
 use crate::contract::show;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// Call a contract without a transaction
+/// Call a contract function without sending a transaction
 ///
-/// Runs a function on the newest state and shows its result. This costs nothing and changes nothing.
+/// Simulates the call on the latest state and prints the result. The call is free and does not change the
+/// chain.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod contract call TOKEN balanceOf alice\n  synod contract call TOKEN transfer bob 12e18 --from alice      what would happen\n  synod contract call 0x5FbDB2315678afecb367f032d93F642f64180aa3 'decimals() returns (uint8)'\n  synod contract call EXCHANGE quote TOKEN 5e18 --json"
@@ -27,25 +28,26 @@ use crate::failure::{Exit, Failure, Outcome};
 pub(crate) struct CallCommand {
     #[command(flatten)]
     target: Target,
-    /// The function, by name, by signature, or as Solidity declares it; raw call data as 0x…
+    /// Function name, signature or Solidity declaration, or raw call data (0x…)
     #[arg(required = true)]
     function: Option<String>,
-    /// The function's arguments: names, 12e18, 1.5syn, 0x…, '[1, 2]', '(alice, true)'
+    /// Function arguments, such as alice, 12e18, 1.5syn, 0x…, '[1, 2]' or '(alice, true)'
     #[arg(allow_negative_numbers = true)]
     arguments: Vec<String>,
-    /// The caller that the contract sees: a name or an address
+    /// Account to call from, which the contract sees as msg.sender (name or address)
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
-    /// The money that the call would carry: 1.5, 1.5syn, 3gwei
+    /// Amount of SYN to attach to the simulated call, such as 1.5, 1.5syn or 3gwei
     #[arg(long, value_name = "AMOUNT", value_parser = parse_amount, default_value = "0")]
     value: U256,
 }
 
-/// The answer.
+/// The output of `synod contract call`.
 #[derive(Debug, Serialize)]
 struct Answer {
     call: String,
-    /// The returned values by name, or as a list; `null` for raw call data.
+    /// The decoded return values, as an object if they are named and otherwise as a list. `null` for raw call
+    /// data.
     values: Option<Value>,
     output: Bytes,
     gas_used: u64,
@@ -61,7 +63,7 @@ impl CallCommand {
         let from = self.from.as_deref().map(|from| contracts.session.names.account(from)).transpose()?;
         let Some(function) = &self.function else {
             let name = found.account.short();
-            return Err(Failure::usage("usage", format!("name the function of {name} to call"))
+            return Err(Failure::usage("usage", format!("specify which function of {name} to call"))
                 .hint(format!("its functions:{}", functions(found.interface()?))));
         };
         let asked = found.asked(Some(function), &self.arguments, &contracts)?;
@@ -99,7 +101,7 @@ fn undone(view: &CallView, found: &Found, contracts: &ContractSession) -> Failur
         .details(serde_json::json!({"reason": reason, "output": view.output}))
 }
 
-/// Refuses an account without code, which answers every call with an empty result.
+/// Fails if the called account has no code. Every call to such an account succeeds with empty output.
 fn demand_code(found: &Found, contracts: &ContractSession) -> Outcome<()> {
     match runs_code(&contracts.session, found.account.address)? {
         true => Ok(()),

@@ -1,4 +1,4 @@
-//! `synod contract deploy`: deploys a contract, and keeps its name and its interface.
+//! `synod contract deploy` deploys a contract, and saves its name and ABI in the wallet.
 
 use std::fmt;
 
@@ -23,34 +23,36 @@ use crate::wallet::names::{Account, Name};
 
 /// Deploy a contract
 ///
-/// Reads the output of solc, Foundry, Hardhat, Remix and Vyper, and raw hex. The contract gets a name, which works in
-/// the other commands.
+/// Accepts artifacts from solc, Foundry, Hardhat, Remix and Vyper, as well as raw hex bytecode. The wallet
+/// saves the contract under a name that you can use in other commands.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod contract deploy vm/contracts/out/Token.json --args Gold GLD 1000000 --from alice\n  synod contract deploy out/Token.sol/Token.json --args \"My token\" MINE 1e6 --from alice --name mine\n  synod contract deploy build.json:Escrow --args bob carol 86400 --value 5 --from alice\n  synod contract deploy build.json:src/Market.sol:Market --libraries Math=0x5FbDB2315678afecb367f032d93F642f64180aa3 --from alice\n  synod contract deploy 0x6001600c60003960016000f300 --from alice"
 )]
 pub(crate) struct Deploy {
-    /// A compiler's artifact; FILE:NAME or FILE:SOURCE:NAME if it holds several contracts; or 0x and the bytecode
+    /// Compiler artifact or bytecode (0x…); use FILE:NAME or FILE:SOURCE:NAME if the file holds several
+    /// contracts
     artifact: String,
-    /// The constructor's arguments: names, 12e18, 1.5syn, 0x…, '[1, 2]', '(alice, true)'
+    /// Constructor arguments, such as alice, 12e18, 1.5syn, 0x…, '[1, 2]' or '(alice, true)'
     #[arg(long, num_args = 0.., value_name = "ARGUMENT", allow_negative_numbers = true)]
     args: Vec<String>,
-    /// The address of a library that the contract uses; once for each library
+    /// Link a deployed library; repeat for each library
     #[arg(long, value_name = "NAME=ADDRESS", value_delimiter = ',')]
     libraries: Vec<String>,
-    /// The contract's name in this wallet; by default its name in the source
+    /// Name to give the contract in this wallet [default: its name in the source code]
     #[arg(long)]
     name: Option<String>,
     #[command(flatten)]
     options: TransactOptions,
 }
 
-/// The result.
+/// The output of `synod contract deploy`.
 #[derive(Debug, Serialize)]
 struct Deployed {
     #[serde(flatten)]
     paid: Paid,
-    /// The contract's address, even before a block includes its creation; `None` if that failed.
+    /// The new contract's address, which is known before the deployment is executed. `None` if the deployment
+    /// failed.
     contract: Option<String>,
     name: Option<String>,
     events: Vec<EventLine>,
@@ -91,7 +93,7 @@ impl Deploy {
         let network = contracts.session.network.clone();
         let mut address = Address::ZERO;
         let mut known = name.clone();
-        // A resumed creation has taken its name itself.
+        // Check the name only for a new deployment: a resumed one has already registered it.
         let is_free = || contracts.book.demand_free(&name, &contracts.session.names);
         // The name is stored before the wait begins, so that the contract is known even if the user stops waiting.
         let done = transact.run(is_free, |sent| {
@@ -106,6 +108,7 @@ impl Deploy {
             let transaction = Some(sent.id().to_string());
             book.remember(Entry { name: known.clone(), address, abi, transaction })
         })?;
+        // A failed deployment creates no contract, so release the name.
         if done.reason.is_some() {
             Book::open(&home, &network)?.forget(&known)?;
         }
@@ -120,12 +123,12 @@ impl Deploy {
         verdict
     }
 
-    /// The contract's name, chosen before anything is sent.
+    /// Chooses the wallet's name for the new contract: `--name`, or an unused name derived from the source.
     fn name(&self, contracts: &ContractSession, source: Option<&str>) -> Outcome<Name> {
         let names = &contracts.session.names;
         let Some(given) = &self.name else { return Ok(contracts.book.free_name(source, names)) };
         given.to_ascii_lowercase().parse().map_err(|error| {
-            Failure::usage("bad_name", format!("{given}: {error}")).hint("upper and lower case are the same")
+            Failure::usage("bad_name", format!("{given}: {error}")).hint("names are case-insensitive")
         })
     }
 }
@@ -136,8 +139,8 @@ fn demand_payable(artifact: &Artifact) -> Outcome<()> {
     if abi.constructor.as_ref().is_some_and(|constructor| constructor.state_mutability == Payable) {
         return Ok(());
     }
-    Err(Failure::usage("not_payable", "the contract's constructor is not payable: it takes no money")
-        .hint("leave out --value"))
+    Err(Failure::usage("not_payable", "the contract's constructor is not payable, so it cannot receive SYN")
+        .hint("omit --value"))
 }
 
 impl fmt::Display for Deployed {

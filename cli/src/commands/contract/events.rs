@@ -1,7 +1,7 @@
-//! `synod contract events`: shows a contract's events, past and new.
+//! `synod contract events` prints a contract's past events, and can follow new ones.
 //!
-//! If a reorganisation replaces a block, its events are void. With `--follow`, such an event is shown again, marked
-//! as removed.
+//! A reorganisation invalidates the events of the blocks that it replaces. With `--follow`, each such event
+//! is printed again and marked as removed.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,13 +21,14 @@ use crate::contract::event::selectors;
 use crate::failure::{Failure, Outcome};
 use crate::reader::end_with_reader;
 
-/// How many blocks below the tip are shown by default; also the size of one page of the node's.
+/// The number of recent blocks searched for events by default. The node also scans this many blocks per page
+/// of results.
 const RECENT: u64 = 1_000;
-/// How often to ask for new events.
+/// The interval at which `--follow` polls the node for new events.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// How many blocks below the tip are read again each time, since another branch may have replaced them.
+/// The number of recent blocks that each poll reads again, to detect events removed by a reorganisation.
 const AGAIN: u64 = 24;
-/// After this many failed requests in a row, the command ends.
+/// The number of consecutive failed polls that `--follow` tolerates before it exits.
 const PATIENCE: u32 = 120;
 
 /// Show a contract's events
@@ -42,31 +43,31 @@ pub(crate) struct Events {
     target: Target,
     /// Show only events with this name or signature
     event: Option<String>,
-    /// The first block; by default the last 1,000 blocks are shown
+    /// First block to search [default: search the last 1,000 blocks]
     #[arg(long, value_name = "HEIGHT")]
     from_block: Option<u64>,
-    /// The last block
+    /// Last block to search [default: the latest block]
     #[arg(long, value_name = "HEIGHT", conflicts_with = "follow")]
     to_block: Option<u64>,
-    /// Wait for new events, until Ctrl-C or until the output's reader goes away
+    /// Keep printing new events until Ctrl-C is pressed or the output pipe is closed
     #[arg(long)]
     follow: bool,
 }
 
-/// An event and its place in the chain.
+/// One line of output: a decoded event and its position in the chain.
 #[derive(Debug, Clone, Serialize)]
 struct Line {
     height: u64,
     block_hash: String,
     transaction: String,
     index: u32,
-    /// Whether a reorganisation has replaced its block, so that it is void.
+    /// True if a reorganisation has removed the event's block from the chain.
     removed: bool,
     #[serde(flatten)]
     event: EventLine,
 }
 
-/// An event's place, in the order of the chain.
+/// An event's block height, log index and block hash. These tuples sort in chain order.
 type Place = (Height, u32, BlockHash);
 
 impl Events {
@@ -101,12 +102,13 @@ struct Watch<'a> {
 }
 
 impl Watch<'_> {
-    /// Shows new and removed events from height `from` on. Returns the tip that the node read.
+    /// Prints the events at or above height `from` that were added or removed since the last call. Returns
+    /// the height of the node's tip.
     fn show(&self, from: u64, to: Option<u64>, shown: &mut BTreeMap<Place, Line>) -> Result<u64, CallError> {
         let mut request = LogsRequest {
             filter: self.filter.clone(),
             from_height: Some(Height(from)),
-            // The node reads up to its tip.
+            // The node caps the range at its tip.
             to_height: Some(Height(to.unwrap_or(u64::MAX))),
             ..LogsRequest::default()
         };
@@ -116,7 +118,7 @@ impl Watch<'_> {
             for item in &page.logs {
                 let place = (item.height, item.index, item.block_hash);
                 let line = self.line(item);
-                // Each line is printed at once, so that a long history shows up early.
+                // Print each line immediately, so that output starts before a long history is fully read.
                 if !shown.contains_key(&place) {
                     self.print(&line);
                 }
@@ -127,6 +129,7 @@ impl Watch<'_> {
                 None => break page.height.0,
             }
         };
+        // A printed event that the node no longer returns was removed by a reorganisation.
         let gone = shown.range((Height(from), 0, BlockHash::default())..);
         for (_, line) in gone.filter(|(place, _)| !seen.contains_key(*place)) {
             self.print(&Line { removed: true, ..line.clone() });

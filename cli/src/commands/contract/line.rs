@@ -1,4 +1,4 @@
-//! Shows an event on one line, with its arguments if a known interface declares it.
+//! Formats a contract event as one line, decoding its arguments if a known ABI declares the event.
 
 use std::fmt;
 
@@ -11,11 +11,11 @@ use synod_types::{Address, B256, Bytes};
 use crate::contract::event;
 use crate::contract::show::Titles;
 
-/// An event of a contract.
+/// A contract event, decoded for display where possible.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct EventLine {
     contract: String,
-    /// `null` if no known interface declares it.
+    /// The event's name, or `null` if no known ABI declares the event.
     event: Option<String>,
     arguments: Option<Value>,
     topics: Vec<B256>,
@@ -25,7 +25,7 @@ pub(super) struct EventLine {
 }
 
 impl EventLine {
-    /// Decodes a log of the contract at `address` with the first interface that declares its event.
+    /// Decodes a log emitted by the contract at `address`, using the first ABI that declares the event.
     pub(super) fn new<'a>(
         address: Address,
         topics: &[B256],

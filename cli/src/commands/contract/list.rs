@@ -1,4 +1,4 @@
-//! `synod contract list`: lists the contracts that have a name in this home.
+//! `synod contract list` lists the contracts in the wallet's address book.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use super::ContractSession;
 use crate::context::Context;
 use crate::failure::Outcome;
 
-/// List the contracts that have a name in this wallet
+/// List the contracts saved in this wallet
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod contract list --json | jq -r '.contracts[].address'")]
 pub(crate) struct List {}

@@ -1,4 +1,4 @@
-//! `synod contract`: deploys contracts, calls them, and shows their events and traces.
+//! The `synod contract` commands deploy and call contracts, and show their events and traces.
 
 mod add;
 mod call;
@@ -26,7 +26,7 @@ use crate::wallet::names::Account;
 use crate::wallet::names::book::Book;
 use crate::wallet::names::directory::Directory;
 
-/// The commands for contracts.
+/// The subcommands of `synod contract`.
 #[derive(Debug, Subcommand)]
 #[command(
     after_help = "Examples:\n  synod contract deploy vm/contracts/out/Token.json --args Gold GLD 1000000 --from alice\n  synod contract call TOKEN balanceOf alice\n  synod contract send TOKEN transfer bob 12e18 --from alice\n  synod contract events TOKEN --from-block 10 --follow"
@@ -43,7 +43,7 @@ pub(crate) enum Contract {
 }
 
 impl Contract {
-    /// Runs the command.
+    /// Runs the selected `synod contract` subcommand.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self {
             Self::Deploy(command) => command.run(context),
@@ -58,7 +58,7 @@ impl Contract {
     }
 }
 
-/// A node of the wallet's network, and the address book of contracts there.
+/// A connection to a node, together with the wallet's address book of contracts on that network.
 struct ContractSession {
     session: Session,
     book: Book,
@@ -71,7 +71,8 @@ impl ContractSession {
         Ok(Self { session, book })
     }
 
-    /// The same for a command about one contract, which then appears under the name that the user typed.
+    /// Opens a session for a command that targets one contract. Output refers to that contract by the name
+    /// that the user typed.
     fn about(context: &Context, target: &Target) -> Outcome<Self> {
         let mut contracts = Self::open(context)?;
         contracts.book.prefer(&target.contract);
@@ -83,17 +84,17 @@ impl ContractSession {
     }
 }
 
-/// The contract of a command, and its interface.
+/// The command-line arguments that select a contract and its ABI.
 #[derive(Debug, Args)]
 struct Target {
-    /// The contract's name or address
+    /// Name or address of the contract
     contract: String,
-    /// An artifact with the contract's interface, if this wallet does not have it
+    /// Compiler artifact with the contract's ABI, if the wallet has not saved it
     #[arg(long, value_name = "ARTIFACT")]
     abi: Option<String>,
 }
 
-/// A contract that was found.
+/// A contract resolved from the command line: its address, and its ABI if known.
 struct Found {
     account: Account,
     abi: Option<JsonAbi>,
@@ -112,31 +113,35 @@ impl Target {
 }
 
 impl Found {
-    /// The interface, for a command that needs it.
+    /// Returns the contract's ABI, or an error that explains how to supply it.
     fn interface(&self) -> Outcome<&JsonAbi> {
         self.abi.as_ref().ok_or_else(|| {
             let message = format!("the interface of {} is not known", self.account.short());
-            Failure::usage("no_interface", message)
-                .hint("give it with --abi ARTIFACT, or store it: synod contract add NAME ADDRESS ARTIFACT")
+            Failure::usage("no_interface", message).hint(
+                "pass the interface with --abi ARTIFACT, or save it: synod contract add NAME ADDRESS \
+                     ARTIFACT",
+            )
         })
     }
 
-    /// Reads the call that the user typed: a function and its arguments, raw call data, or nothing for a payment.
+    /// Parses a call from the command line: a function with arguments, raw call data, or nothing for a plain
+    /// transfer.
     fn asked(&self, function: Option<&str>, words: &[String], contracts: &ContractSession) -> Outcome<Asked> {
         let Some(function) = function else { return Ok(Asked::plain(Bytes::new(), "a plain payment")) };
         if function.starts_with("0x") {
             let data = alloy_primitives::hex::decode(function).map_err(|_| {
                 Failure::usage("bad_data", format!("{function} is not call data"))
-                    .hint("give a function's name, or 0x and pairs of hex digits")
+                    .hint("pass a function name, or 0x followed by pairs of hex digits")
             })?;
             return match words {
                 [] => Ok(Asked::plain(data.into(), "a call with raw data")),
                 _ => Err(Failure::usage(
                     "argument_count",
-                    "raw call data already contains the arguments: leave the others out",
+                    "raw call data already contains the arguments; remove the extra arguments",
                 )),
             };
         }
+        // Without an ABI, a full declaration on the command line is enough to encode the call.
         let written = self.abi.is_none().then(|| Declaration::read(function)?.function()).flatten();
         let call = match written {
             Some(written) => {
@@ -152,12 +157,12 @@ impl Found {
     }
 }
 
-/// A call of a contract.
+/// A contract call, parsed from the command line and encoded.
 struct Asked {
     data: Bytes,
-    /// The call as text.
+    /// A human-readable description of the call, such as `transfer(bob, 12)`.
     action: String,
-    /// The function and its arguments, if known.
+    /// The called function and its arguments. `None` for raw call data or a plain transfer.
     call: Option<Call>,
 }
 
@@ -166,12 +171,13 @@ impl Asked {
         Self { data, action: action.to_owned(), call: None }
     }
 
-    /// Warns about numbers that may be meant otherwise than they are read.
+    /// Warns about ambiguous numeric arguments, which may have been parsed differently from what the user
+    /// meant.
     fn warn(&self, context: &Context) {
         self.call.iter().flat_map(|call| &call.doubts).for_each(|doubt| context.output.warning(doubt));
     }
 
-    /// Refuses money for a function that is not payable.
+    /// Fails if `value` is non-zero and the function is not payable.
     fn demand_payable(&self, value: synod_types::U256) -> Outcome<()> {
         match &self.call {
             Some(call) if !value.is_zero() => call.demand_payable(),
@@ -180,11 +186,11 @@ impl Asked {
     }
 }
 
-/// The interface in an artifact.
+/// Loads the ABI from a compiler artifact.
 fn interface_of(artifact: &str) -> Outcome<JsonAbi> {
     let name = Path::new(artifact).display();
     Artifact::load(artifact)?.abi.ok_or_else(|| {
         Failure::usage("no_interface", format!("{name} is bytecode without an interface"))
-            .hint("give a compiler's JSON artifact")
+            .hint("pass a JSON artifact from the compiler")
     })
 }

@@ -1,4 +1,4 @@
-//! `synod contract remove`: frees a contract's name in this wallet.
+//! `synod contract remove` deletes a contract from the wallet's address book.
 
 use std::fmt;
 
@@ -11,11 +11,11 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::in_quotes;
 
-/// Forget a contract's name and interface; the contract stays on the chain
+/// Remove a contract's name and ABI from this wallet; the contract stays on the chain
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod contract remove gold")]
 pub(crate) struct Remove {
-    /// The contract's name in this wallet
+    /// Name of the contract in this wallet
     name: String,
 }
 
@@ -31,7 +31,7 @@ impl Remove {
         let entry = book.named(&self.name).cloned().ok_or_else(|| {
             Failure::failed(
                 "unknown_name",
-                format!("no contract called {} is known here", in_quotes(&self.name)),
+                format!("this wallet has no contract called {}", in_quotes(&self.name)),
             )
             .hint("`synod contract list` shows the names")
         })?;

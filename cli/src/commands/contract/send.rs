@@ -1,4 +1,4 @@
-//! `synod contract send`: calls a contract in a transaction.
+//! `synod contract send` calls a contract function in a transaction.
 
 use std::fmt;
 
@@ -17,15 +17,18 @@ use crate::failure::Outcome;
 use crate::wallet::names::Account;
 use crate::wallet::tokens::Token;
 
-/// The functions of ERC-20 whose last argument is an amount.
+/// The signatures of the ERC-20 functions whose last argument is a token amount.
 const TOKEN_FUNCTIONS: [&str; 3] =
     ["transfer(address,uint256)", "approve(address,uint256)", "transferFrom(address,address,uint256)"];
 
-/// Call a contract in a transaction
+/// Send a transaction that calls a contract function
 ///
-/// First tries the call out, and stops with the contract's reason if it would fail. Then signs the transaction,
-/// writes it to disk, submits it and waits, as `synod wallet send` does. If an earlier command for the same transaction
-/// timed out or was interrupted, this one resumes it instead of making a second one.
+/// The call is simulated first. If it would fail, the command prints the revert reason and sends nothing.
+/// Otherwise the wallet signs the transaction, records it on disk, submits it and waits, like `synod wallet
+/// send`.
+///
+/// Repeating a command that timed out or was interrupted resumes the original transaction instead of sending
+/// a second one.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod contract send TOKEN transfer bob 12e18 --from alice\n  synod contract send WALLET propose bob 1.5syn 0x --from alice\n  synod contract send WALLET --value 5 --from alice      a plain payment to the contract\n  synod contract send TOKEN 'transfer(address,uint256)' bob 1 --from alice --wait final"
@@ -33,16 +36,16 @@ const TOKEN_FUNCTIONS: [&str; 3] =
 pub(crate) struct SendCommand {
     #[command(flatten)]
     target: Target,
-    /// The function, by name or by signature; raw call data as 0x…; leave it out for a plain payment
+    /// Function name or signature, or raw call data (0x…); omit for a plain transfer
     function: Option<String>,
-    /// The function's arguments: names, 12e18, 1.5syn, 0x…, '[1, 2]', '(alice, true)'
+    /// Function arguments, such as alice, 12e18, 1.5syn, 0x…, '[1, 2]' or '(alice, true)'
     #[arg(allow_negative_numbers = true)]
     arguments: Vec<String>,
     #[command(flatten)]
     options: TransactOptions,
 }
 
-/// The result.
+/// The output of `synod contract send`.
 #[derive(Debug, Serialize)]
 struct Sent {
     #[serde(flatten)]
@@ -67,8 +70,8 @@ impl SendCommand {
         asked.demand_payable(self.options.value)?;
         if asked.call.as_ref().is_some_and(|call| !call.changes_state()) {
             context.output.warning(format_args!(
-                "{} changes nothing, and a transaction does not show its result: \
-                 use `synod contract call`, which answers at once and is free",
+                "{} changes nothing, and a transaction does not show its result: use `synod contract \
+                 call`, which is immediate and free",
                 asked.action
             ));
         }
@@ -100,7 +103,8 @@ impl SendCommand {
         verdict
     }
 
-    /// A remark on a bare number that moves less than one token: it may be meant as whole tokens.
+    /// Returns a warning if an ERC-20 amount is a plain integer worth less than one token, because the user
+    /// probably meant whole tokens.
     fn remark(&self, call: &Call, contract: &Account, contracts: &ContractSession) -> Option<String> {
         let typed = self.arguments.last()?;
         let (amount, _) = call.arguments.last()?.as_uint()?;
@@ -113,8 +117,8 @@ impl SendCommand {
         let name = contract.short();
         (amount < U256::from(10).pow(U256::from(places))).then(|| {
             format!(
-                "{amount} counts in the token's smallest unit, so this is {}; for whole tokens write {amount}e{places}, \
-                 or use `synod wallet send --token {name}`",
+                "{amount} is in the token's smallest unit, so this is {}; for whole tokens write \
+                 {amount}e{places}, or use `synod wallet send --token {name}`",
                 token.with_unit(&format!("{amount}e-{places}"))
             )
         })

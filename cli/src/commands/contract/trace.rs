@@ -1,4 +1,4 @@
-//! `synod contract trace`: shows a transaction's calls as a tree, with gas, events and reasons.
+//! `synod contract trace` shows a transaction's call tree, with gas use, events and revert reasons.
 
 use std::fmt::{self, Write};
 
@@ -22,27 +22,27 @@ use crate::contract::show::{self, Titles};
 use crate::failure::Outcome;
 use crate::output::count;
 
-/// How many bytes of undecoded data the tree shows; --json has all of them.
+/// The maximum number of undecoded bytes shown for a call's input or output. `--json` prints all bytes.
 const SHOWN_BYTES: usize = 36;
 
-/// Show a transaction's calls as a tree
+/// Show a transaction's call tree
 ///
-/// Executes the transaction again on its original state. Calls, events and errors are decoded with the interfaces of
-/// the contracts that have a name in this wallet.
+/// Re-executes the transaction on its original state. Calls, events and errors are decoded with the ABIs of
+/// the contracts saved in this wallet.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod contract trace 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8"
 )]
 pub(crate) struct Trace {
-    /// The transaction's id
+    /// Id (hash) of the transaction
     #[arg(value_parser = parse_id)]
     id: TransactionId,
-    /// An artifact with another interface to decode with; may be given again
+    /// Compiler artifact with an additional ABI for decoding; can be repeated
     #[arg(long, value_name = "ARTIFACT")]
     abi: Vec<String>,
 }
 
-/// The trace, with each call decoded.
+/// The output of `synod contract trace`: the node's trace, with each call decoded.
 #[derive(Debug, Serialize)]
 struct Traced {
     #[serde(flatten)]
@@ -52,15 +52,15 @@ struct Traced {
     titles: Vec<String>,
 }
 
-/// One decoded call, in the order of `calls`.
+/// The ABI-decoded form of one entry in the trace's `calls`.
 #[derive(Debug, Serialize)]
 struct Decoded {
-    /// `null` if no known interface has the function.
+    /// The signature of the called function, or `null` if no known ABI declares it.
     function: Option<String>,
     arguments: Option<Value>,
     values: Option<Value>,
     events: Vec<EventLine>,
-    /// Why it failed.
+    /// The reason why the call failed, if it did.
     failure: Option<Reason>,
     #[serde(skip)]
     text: String,
@@ -168,7 +168,7 @@ impl fmt::Display for Traced {
     }
 }
 
-/// `[51234] token.transfer(to: bob, value: 5) → true`
+/// Formats one call of the trace, with its gas first: `[51234] token.transfer(to: bob, value: 5) → true`.
 fn line(call: &TracedCall, decoded: &Decoded, title: &str) -> String {
     let mut line = format!("[{}] ", call.gas_used);
     let kind = match call.kind.as_str() {

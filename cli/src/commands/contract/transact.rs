@@ -1,5 +1,5 @@
-//! Sends a transaction to a contract: tries it out first, sends it like any payment, and shows its events or why it
-//! failed.
+//! Sends the transactions of `contract send` and `contract deploy`. Each transaction is simulated, sent like
+//! any other payment, and reported with its events or its failure reason.
 
 use alloy_json_abi::JsonAbi;
 use clap::Args;
@@ -18,16 +18,16 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::both;
 use crate::wallet::names::{Account, Signer};
 
-/// The flags of every command that sends to a contract.
+/// The flags shared by `contract send` and `contract deploy`.
 #[derive(Debug, Args)]
 pub(super) struct TransactOptions {
-    /// The account that signs and pays: the name or the address of a key in this wallet
+    /// Account that signs and pays (name or address of a key in this wallet)
     #[arg(long, value_name = "ACCOUNT")]
     pub(super) from: String,
-    /// The money to send with the call: 1.5, 1.5syn, 3gwei
+    /// Amount of SYN to send to the contract, such as 1.5, 1.5syn or 3gwei
     #[arg(long, value_name = "AMOUNT", value_parser = synod_types::amount::parse_amount, default_value = "0")]
     pub(super) value: U256,
-    /// Send even if a trial on the present state fails, or if there is no contract at the address
+    /// Send even if the simulation fails or there is no contract at the address
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -36,20 +36,20 @@ pub(super) struct TransactOptions {
     send: SendOptions,
 }
 
-/// A transaction to a contract, or one that creates it.
+/// A transaction that calls or deploys a contract, before it is sent.
 pub(super) struct Transact<'a> {
     pub(super) context: &'a Context,
     pub(super) contracts: &'a ContractSession,
     pub(super) signer: &'a Signer,
     pub(super) to: Option<&'a Account>,
     pub(super) data: &'a Bytes,
-    /// The call as text.
+    /// A human-readable description of the call, for the prompt and the receipt.
     pub(super) action: &'a str,
     pub(super) abi: Option<&'a JsonAbi>,
     pub(super) options: &'a TransactOptions,
 }
 
-/// The result.
+/// The outcome of a contract transaction: its status, decoded events and any failure reason.
 pub(super) struct Done<'a> {
     pub(super) reporter: Reporter<'a>,
     pub(super) view: TransactionStatusView,
@@ -58,19 +58,22 @@ pub(super) struct Done<'a> {
     pub(super) reason: Option<Reason>,
 }
 
-/// Reports a transaction, so that the same command does not resume it.
+/// Prints a transaction's result and marks it as reported, so that repeating the command sends a new
+/// transaction.
 pub(super) struct Reporter<'a> {
     payment: Payment<'a>,
     sent: Sent<'a>,
 }
 
 impl<'a> Transact<'a> {
-    /// Tries the transaction out, sends it and waits. `check` may refuse a new transaction; it does not run for one
-    /// that is resumed. `submitted` gets the payment before the wait begins.
+    /// Simulates the transaction, sends it and waits for the outcome.
+    ///
+    /// `check` can reject a new transaction, and is skipped for a resumed one. `submitted` is called with the
+    /// payment before the wait begins.
     ///
     /// # Errors
-    /// When it would fail, and as for every payment. A transaction that failed in its block is not an error here;
-    /// [`Done::verdict`] makes it one.
+    /// Fails if the simulation fails or the payment cannot be completed. A transaction that fails during
+    /// execution is not an error here; [`Done::verdict`] reports that case.
     pub(super) fn run(
         &self,
         check: impl FnOnce() -> Outcome<()>,
@@ -111,7 +114,7 @@ impl<'a> Transact<'a> {
         format!("Send {}?", self.title(&both(self.options.value)))
     }
 
-    /// `transfer(bob, 12) to token`, and the money that goes with it.
+    /// Describes the transaction and any attached value, such as `transfer(bob, 12) with 1 SYN to token`.
     fn title(&self, money: &str) -> String {
         let with = if self.options.value.is_zero() { String::new() } else { format!(" with {money}") };
         match self.to {
@@ -140,7 +143,7 @@ impl<'a> Transact<'a> {
         }
     }
 
-    /// Tries the transaction out, and returns its gas limit.
+    /// Simulates the transaction, and returns the gas limit to use.
     fn gas(&self, from: &Account) -> Outcome<u64> {
         let trial = self.trial();
         if let Some(to) = self.to {
@@ -149,8 +152,8 @@ impl<'a> Transact<'a> {
         trial.gas(self.request(from), &self.options.send.fees)
     }
 
-    /// Why a transaction failed in its block. The receipt has the revert data. If the virtual machine stopped it,
-    /// only a trace has the reason.
+    /// Returns the reason why an executed transaction failed. A revert leaves its data in the receipt, but
+    /// the reason for a VM halt is available only from a trace.
     fn reason(&self, view: &TransactionStatusView, receipt: &ReceiptView) -> Reason {
         let stopped = match receipt.output.is_empty() {
             true => self.contracts.session.node.trace(view.id).ok().and_then(|trace| trace.reason),
@@ -172,22 +175,22 @@ impl<'a> Transact<'a> {
 }
 
 impl Reporter<'_> {
-    /// Prints the command's result.
+    /// Prints the command's result, and marks the payment as reported.
     ///
     /// # Errors
-    /// As [`Payment::report`].
+    /// Fails if [`Payment::report`] fails.
     pub(super) fn report(mut self, result: &(impl serde::Serialize + std::fmt::Display)) -> Outcome<()> {
         self.payment.report(&mut self.sent, result)
     }
 }
 
 impl Done<'_> {
-    /// The error of a transaction that is in a block and failed.
+    /// Returns an error if the transaction was included in a block but failed.
     pub(super) fn verdict(&self) -> Outcome<()> {
         let Some(reason) = &self.reason else { return Ok(()) };
         let message = format!("the transaction is in a block but failed: {reason}; the fee was still paid");
         Err(Failure::new(Exit::Refused, "transaction_failed", message)
-            .hint(format!("`synod contract trace {}` shows where", self.view.id))
+            .hint(format!("`synod contract trace {}` shows where it failed", self.view.id))
             .details(serde_json::json!({"id": self.view.id.to_string(), "reason": reason})))
     }
 }

@@ -1,4 +1,5 @@
-//! Examines a network with a committee. There, an idle chain is healthy: blocks are made only when transactions wait.
+//! Implements the checks of `synod doctor` for a committee network. An idle chain is healthy on such a
+//! network, because members produce blocks on demand.
 
 use std::time::Duration;
 
@@ -14,14 +15,17 @@ use crate::context::{Answering, Context};
 use crate::failure::Outcome;
 use crate::output::{shell_word, shown};
 
-/// How long members may take to connect after a start.
+/// The grace period in which members may connect to each other before the doctor reports them as
+/// disconnected.
 const ACQUAINTANCE: Duration = Duration::from_secs(3);
 
-/// Checks whether payments go through, and how many more faults the committee tolerates. `witnesses` are the nodes that
-/// were asked directly, and `found` is what their answers show.
+/// Checks whether the committee can process transactions, and how many more faults it tolerates.
+///
+/// `witnesses` are the nodes that were queried directly, and `found` lists the problems that their responses
+/// revealed.
 ///
 /// # Errors
-/// The problem that stops payments, or keeps this node from voting.
+/// Fails with the problem that blocks transactions or keeps the queried node from voting.
 pub(super) fn examine(
     context: &Context,
     answering: &Answering,
@@ -33,13 +37,14 @@ pub(super) fn examine(
     behind_or_not_ready(status)?;
     let mut view = answering.node.validators().settle()?;
     note_votes(&mut view, status, true);
-    // To the others, a member that lost its votes looks as if it were down.
+    // A member that lost its vote journal appears offline to other members, so use its own status.
     for witness in witnesses {
         if let Answer::Status(other) = &witness.answer {
             note_votes(&mut view, other, false);
         }
     }
-    // Witnesses were compared already. Of other members, only their own reports are known.
+    // The connections of directly queried nodes were already compared. For the other members, rely on their
+    // relayed reports.
     let is_witness = |name: &str| witnesses.iter().any(|witness| witness.name == name);
     if !view.members.iter().all(|member| is_witness(&member.name)) {
         let ask = || answering.node.validators().settle();
@@ -48,19 +53,23 @@ pub(super) fn examine(
     let liars = liars(context, &view, status, &answering.node.evidence().unwrap_or_default());
     warnings.splice(
         0..0,
-        liars.iter().map(|(name, lie)| format!("{} has lied{lie}; {}", shown(name), against(&view, name))),
+        liars
+            .iter()
+            .map(|(name, lie)| format!("{} has misbehaved{lie}; {}", shown(name), against(&view, name))),
     );
     let mut concerns = concerns(&view, status);
     let cause = found.iter().find(|one| ["other_genesis", "two_machines"].contains(&one.code.as_str()));
     let mending = cause.map(|cause| cause.hint.as_str()).or_else(|| {
         missing_ones_run(&view, witnesses).then_some(
-            "all members run, so mend the connections between them; `synod chain peers` shows these",
+            "all members are running, so repair the connections between them; `synod chain peers` \
+             shows which are missing",
         )
     });
     let idle_liar = liars
         .iter()
         .map(|(name, _)| name)
         .find(|name| view.members.iter().any(|member| member.name == **name && member.votes == Some(false)));
+    // Replace generic hints where the cause is known. A Byzantine member must never be advised to rejoin.
     for concern in &mut concerns {
         if let Some(liar) = idle_liar.filter(|_| concern.hint.contains("validator rejoin")) {
             concern.hint = against(&view, liar);
@@ -70,6 +79,7 @@ pub(super) fn examine(
             mending.clone_into(&mut concern.hint);
         }
     }
+    // The first serious problem becomes the error, and all others become warnings.
     let illness = concerns.iter().position(|concern| concern.stops || concern.code == "no_vote");
     let others = concerns.iter().enumerate().filter(|(index, _)| Some(*index) != illness);
     warnings.extend(others.map(|(_, concern)| format!("{}; {}", concern.sentence, concern.hint)));
@@ -79,7 +89,8 @@ pub(super) fn examine(
     }
 }
 
-/// The members that were caught in a lie since the committee last changed, and how the sentence about each goes on.
+/// Returns the members known to have been Byzantine in the current epoch. Each name comes with a description
+/// of the misbehaviour, to append to a warning.
 fn liars(
     context: &Context,
     view: &CommitteeView,
@@ -101,18 +112,19 @@ fn liars(
     view.members.iter().filter_map(caught).collect()
 }
 
-/// The advice about a liar. Its key is never trusted again.
+/// Returns advice on removing or replacing a Byzantine member, whose key must not be trusted again.
 fn against(view: &CommitteeView, liar: &str) -> String {
     let model = Ordering::from_name(&view.ordering).and_then(fault_model);
     let liar = shell_word(liar);
-    let replace = format!("`synod validator replace {liar}` gives its place to a new key");
+    let replace = format!("`synod validator replace {liar}` replaces it with a new key");
     match model.is_some_and(|model| Quorums::new(view.members.len() - 1, model).is_ok()) {
         true => format!("`synod validator remove {liar}` removes it, and {replace}"),
         false => replace,
     }
 }
 
-/// Whether the members that are not connected answered this machine. Then it would not help to start them.
+/// Returns true if some members are disconnected but all of them responded to the doctor. The problem is then
+/// connectivity, and advice to start them would not help.
 fn missing_ones_run(view: &CommitteeView, witnesses: &[Witness]) -> bool {
     let runs = |member: &&MemberView| {
         let is_it =
@@ -124,10 +136,10 @@ fn missing_ones_run(view: &CommitteeView, witnesses: &[Witness]) -> bool {
     !missing.is_empty() && missing.iter().all(runs)
 }
 
-/// Adds to the committee's view that a node does not vote, from that node's own status.
+/// Marks a member as non-voting in `view` if that member's own status says that it does not vote.
 fn note_votes(view: &mut CommitteeView, status: &StatusView, is_asked: bool) {
     let votes = status.facts.get("votes").and_then(|text| text.parse::<bool>().ok());
-    // A node that has not reached the present epoch does not know whether it votes there.
+    // A node that has not reached the current epoch does not yet know whether it votes in it.
     let is_present = status.facts.get("epoch").is_some_and(|epoch| *epoch == view.epoch.to_string());
     if votes != Some(false) || status.syncing.is_some() || !is_present {
         return;
@@ -147,7 +159,8 @@ fn concerns(view: &CommitteeView, status: &StatusView) -> Vec<Concern> {
         failed_leaders: diagnosis::failed_leaders(&status.facts),
         waits_for: &status.waits_for,
     });
-    // Only the node knows how long its payments have been waiting. A worse problem found above makes that irrelevant.
+    // Only the node knows how long its transactions have been pending, so adopt its own diagnosis, unless a
+    // more serious problem was found above.
     let is_moot = concerns.iter().any(|concern| concern.stops && concern.code != "view_change");
     if let Some(undecided) = status.concerns.iter().find(|own| own.code == "undecided" && !is_moot) {
         concerns.retain(|concern| concern.code != "view_change");

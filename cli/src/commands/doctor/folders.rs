@@ -1,4 +1,4 @@
-//! Reads evidence of forks and lies from the folders of the local network's nodes.
+//! Reads evidence of forks and Byzantine behaviour from the data directories of the local network's nodes.
 
 use synod_api::diagnosis::of_fork;
 use synod_api::types::{Concern, StatusView};
@@ -7,7 +7,8 @@ use synod_node::driver::{self, divergence};
 use crate::client::locate::endpoints;
 use crate::context::Context;
 
-/// The fork for which a local node has stopped. Only nodes that are down count: the others tell for themselves.
+/// Returns the fork that caused a local node to stop, if any. Only stopped nodes are checked, because running
+/// nodes report forks over RPC.
 pub(super) fn fork(context: &Context, is_down: impl Fn(&str) -> bool) -> Option<Concern> {
     let home = context.home().ok()?;
     let own = endpoints(&home).ok()??;
@@ -19,7 +20,7 @@ pub(super) fn fork(context: &Context, is_down: impl Fn(&str) -> bool) -> Option<
     })
 }
 
-/// Whether a member of the asked node's network is a local node that was made to lie.
+/// Returns true if `member` is a node of the local network that `synod testnet attack` made Byzantine.
 pub(super) fn has_lied(context: &Context, status: &StatusView, member: &str) -> bool {
     let Ok(home) = context.home() else { return false };
     let own =

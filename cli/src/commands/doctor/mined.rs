@@ -1,4 +1,5 @@
-//! Examines a network under proof of work: whether blocks arrive, and if not, why nobody finds them.
+//! Implements the checks of `synod doctor` for a proof-of-work network: whether new blocks arrive and, if
+//! not, why.
 
 use synod_api::diagnosis::duration;
 use synod_api::types::{BlockReference, MiningView, StatusView};
@@ -11,15 +12,15 @@ use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::reach::{ASK_FOR_BLOCKS, left_behind};
 
-/// A chain without a block for this many times the intended spacing counts as stuck. Mining is random, but only one
-/// gap in 22,000 is that long.
+/// The number of target block intervals without a block after which the chain counts as stuck. By chance
+/// alone, only one gap in 22,000 is this long.
 const PATIENCE: u64 = 10;
-/// The hash power has fallen if a block takes this many times the intended spacing.
+/// The multiple of the target block interval above which the doctor reports too little hash power.
 const SLOW: u64 = 3;
-/// How many blocks show the present hash power.
+/// The number of recent blocks used to estimate the network's hash power.
 const RECENT: u64 = 8;
 
-/// A warning that names the deepest recent reorganisation among those that affect the node.
+/// Returns a warning about the deepest recent reorganisation that affected the node, if any.
 pub(super) fn reorganisation(status: &StatusView) -> Option<String> {
     let affecting: Vec<_> = status.reorganisations.iter().filter(|one| one.affects_node()).collect();
     let deepest = affecting.iter().rev().max_by_key(|one| one.blocks)?;
@@ -30,14 +31,16 @@ pub(super) fn reorganisation(status: &StatusView) -> Option<String> {
     })
 }
 
-/// A warning for each payment of this wallet that a recent reorganisation dropped, and that is still in no block.
+/// Returns a warning for each of the wallet's payments that a recent reorganisation dropped and no block has
+/// included since.
 pub(super) fn undone_payments(answering: &Answering) -> Vec<String> {
     let reorganisations = answering.status.reorganisations.iter();
     let payments = reorganisations.flat_map(|dropped| dropped_payments::find(&answering.node, dropped));
     payments.filter(|payment| !payment.is_included_again()).map(|payment| payment.to_string()).collect()
 }
 
-/// The mean seconds between the last blocks; `None` if there are too few since the start, or since a jump in time.
+/// Returns the mean interval between recent blocks, in seconds. Returns `None` if there are too few blocks
+/// since the genesis, or since a test network's clock was moved.
 pub(super) fn recent_gap(answering: &Answering) -> Option<u64> {
     let Answering { node, status, .. } = answering;
     let height = status.head.height.0.checked_sub(RECENT).filter(|height| *height > 0)?;
@@ -46,12 +49,13 @@ pub(super) fn recent_gap(answering: &Answering) -> Option<u64> {
         .then(|| status.head.time.seconds().saturating_sub(since.seconds()) / RECENT)
 }
 
-/// The seconds that the node's own miner needs for a block, on average.
+/// Returns the average time, in seconds, that the node's own miner needs to find a block.
 fn own_seconds(mining: &MiningView) -> Option<u64> {
     Some(mining.difficulty.checked_div(U256::from(mining.hash_rate))?.saturating_to())
 }
 
-/// The expected seconds until the next block. Other miners can only shorten the time that this node needs.
+/// Estimates the seconds until the next block. The node's own average mining time is an upper bound, because
+/// other miners only add hash power.
 fn next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
     match status.mining.as_ref().and_then(own_seconds) {
         Some(own) if status.peers == 0 => Some(own),
@@ -59,7 +63,8 @@ fn next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
     }
 }
 
-/// Checks that a ready node is not left behind. If it is, whatever it mines will be lost.
+/// Fails if a node that reports itself ready is far behind its peers. Any block that such a node mines will
+/// be orphaned.
 pub(super) fn gets_blocks(status: &StatusView, lowest_peer: Option<Height>) -> Outcome<()> {
     match left_behind(status, lowest_peer).filter(|_| status.ready) {
         Some(behind) => Err(ill("left_behind", format!("this node is {behind}")).hint(ASK_FOR_BLOCKS)),
@@ -67,17 +72,18 @@ pub(super) fn gets_blocks(status: &StatusView, lowest_peer: Option<Height>) -> O
     }
 }
 
-/// Checks whether blocks arrive, at the time `now`, if one is intended every `spacing` seconds.
+/// Checks that blocks are still arriving at time `now`, given a target interval of `spacing` seconds.
 ///
 /// # Errors
-/// The reason why they do not.
+/// Fails with the diagnosed reason if the chain is not advancing.
 pub(super) fn examine(
     status: &StatusView,
     now: u64,
     spacing: u64,
     recent_gap: Option<u64>,
 ) -> Outcome<Healthy> {
-    // Every later hint is about mining, which would only begin a branch that is lost.
+    // Check isolation first. The later hints suggest mining, which on an isolated node would only create an
+    // orphaned branch.
     if let Some(isolation) = status.isolation() {
         return Err(super::ill_of(&isolation));
     }
@@ -89,7 +95,7 @@ pub(super) fn examine(
     let now = now + time.ahead_ms / 1_000;
     let height = status.head.height;
     let age = now.saturating_sub(status.head.time.seconds());
-    // Nobody could mine in the time that a test network has skipped.
+    // Time that a test network skipped does not count, because nobody could mine during it.
     if age.min(now.saturating_sub(time.moved_to.seconds())) <= spacing.saturating_mul(PATIENCE) {
         let sentence = match height.0 {
             0 => format!("the chain has just begun and has no block yet; one is expected every {spacing} s"),

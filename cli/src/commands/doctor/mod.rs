@@ -1,12 +1,13 @@
-//! `synod doctor`: says in one sentence what is wrong with a node or its network, and which command helps.
+//! `synod doctor` diagnoses a node and its network, and suggests a command that fixes the problem.
 //!
-//! The checks run in this order: does a node answer, is its clock right, has its disk room, is it catching up, is it
-//! ready, do blocks arrive, and if not, why.
+//! The doctor first checks that a node responds, and then its disk space and clock. It next checks whether
+//! the node is catching up, whether it is ready, and whether blocks arrive. If no blocks arrive, it
+//! determines why.
 //!
-//! - [`roll`]: asks all nodes that this machine knows, and compares their answers.
-//! - [`folders`]: what the folders of the local network's nodes tell.
-//! - [`mined`]: under proof of work.
-//! - [`committee`]: under a committee.
+//! - [`roll`] queries all known nodes and compares their responses.
+//! - [`folders`] reads evidence from the data directories of the local network.
+//! - [`mined`] has the checks for proof-of-work networks.
+//! - [`committee`] has the checks for committee networks.
 
 mod committee;
 mod folders;
@@ -29,29 +30,29 @@ use crate::output::shown;
 use crate::reach;
 use crate::wallet::network::{Network, Pin};
 
-/// Say in one sentence what is wrong with the node or its network, and what to do
+/// Diagnose problems with a node or its network, and suggest a fix
 ///
-/// With several nodes in --rpc, and on a local test network, it compares what they say. So it tells a node that is down
-/// from a network that is cut.
+/// On the local test network, or with several nodes in --rpc, compares the status of all nodes. This
+/// distinguishes a stopped node from a network partition.
 ///
-/// Exit code 0 means that payments go through; 1, that they do not, or that this node has a problem; 4, that no node
-/// answers.
+/// Exit code 0 means that the network can process payments. Exit code 1 means that it cannot, or that the
+/// queried node has a problem. Exit code 4 means that no node responds.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod doctor\n  synod doctor --rpc http://10.0.0.1:8545,http://10.0.0.2:8545"
 )]
 pub(crate) struct Doctor {}
 
-/// The result for a healthy network.
+/// The output of `synod doctor` for a healthy network.
 #[derive(Debug, PartialEq, Serialize)]
 struct Healthy {
     healthy: bool,
     sentence: String,
-    /// Problems that do not stop payments.
+    /// Problems that do not prevent the network from processing payments.
     warnings: Vec<String>,
-    /// The lowest block that one of the asked nodes has.
+    /// The height of the oldest block that any queried node still stores.
     history_from: u64,
-    /// Whether anybody has reached the node from outside.
+    /// A sentence that says whether the node has received inbound peer connections, and from where.
     #[serde(skip_serializing_if = "Option::is_none")]
     reach: Option<String>,
 }
@@ -63,11 +64,13 @@ impl Healthy {
 }
 
 impl Doctor {
-    /// Examines the node.
+    /// Diagnoses the node and its network, and prints the result.
     ///
     /// # Errors
-    /// The diagnosis, with what to do as its hint.
+    /// Fails if a problem is found. The error is the diagnosis, and its hint is the suggested fix.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
+        // If no local node responds, the nodes may have stopped on a fork, which their data directories
+        // record.
         let answering = context.answering().map_err(|failure| {
             let is_local = context.named_nodes().is_ok_and(|named| named.is_empty());
             folders::fork(context, |_| is_local).map_or(failure, |fork| ill_of(&fork))
@@ -86,9 +89,10 @@ impl Doctor {
         let fork =
             found.iter().find(|one| one.code == "fork").cloned().or_else(|| folders::fork(context, is_down));
         if fork.is_some() {
-            // It is no help to start a member that has stopped for the fork.
+            // Do not advise restarting a member that stopped because of the fork.
             found.retain(|one| one.code != "node_down");
         }
+        // Being absent from a closed network's allowlist is fatal only if the node has no connection at all.
         let is_refused =
             status.links.iter().any(|link| link.refuses) && status.links.iter().all(|link| !link.connected);
         let shut_out = found
@@ -100,8 +104,8 @@ impl Doctor {
         let history_from = history_from(&witnesses, status);
         warnings.extend((history_from > 1).then(|| {
 format!(
-"the asked nodes have the history from block {history_from} on; other nodes may have earlier blocks, and so \
-may the folder history/ of a node that jumped to a snapshot"
+"the queried nodes have the history from block {history_from} on; earlier blocks may be on other \
+ nodes, or in the history/ directory of a node that skipped ahead to a snapshot"
 )
 }));
         let examined = match &illness {
@@ -132,7 +136,7 @@ may the folder history/ of a node that jumped to a snapshot"
     }
 }
 
-/// The lowest block that one of the nodes has.
+/// Returns the height of the oldest block that any queried node still stores.
 fn history_from(witnesses: &[Witness], status: &StatusView) -> u64 {
     let bases = witnesses.iter().filter_map(|witness| match &witness.answer {
         Answer::Status(answer) => Some(answer.base_height),
@@ -141,19 +145,21 @@ fn history_from(witnesses: &[Witness], status: &StatusView) -> u64 {
     bases.fold(status.base_height, Ord::min).0 + 1
 }
 
-/// This machine's clock, in seconds since 1970.
+/// Returns the local time, in seconds since the Unix epoch.
 fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
-/// The names of the committee's members, by peer id. A node that does not know them yet is examined without.
+/// Returns the committee members' names by peer id. The map is empty if the node does not know the committee
+/// yet.
 fn members(answering: &Answering) -> BTreeMap<String, String> {
     let view = has_committee(&answering.status).then(|| answering.node.validators().ok()).flatten();
     let members = view.into_iter().flat_map(|view| view.members);
     members.filter_map(|member| Some((member.peer_id?, member.name))).collect()
 }
 
-/// A warning if the node belongs to another network than the wallet. The node can still be examined.
+/// Returns a warning if the node is on a different network from the wallet. The diagnosis continues
+/// regardless.
 fn other_network(context: &Context, answering: &Answering) -> Option<String> {
     let pinned = Pin::new(&context.wallet().ok()?).read().ok().flatten();
     let network = Network::from(&answering.status);
@@ -164,7 +170,8 @@ fn other_network(context: &Context, answering: &Answering) -> Option<String> {
         return Some(format!("{stranger}; {}", stranger.next_step().unwrap_or_default()));
     }
     let pinned = pinned?;
-    // After a reset of this home's own test network the wallet follows by itself.
+    // No warning is needed after a reset of the local test network, because the wallet switches
+    // automatically.
     let own = endpoints(&context.home().ok()?).ok()?;
     let is_own = own.is_some_and(|own| own.genesis_hash == network.genesis_hash.to_string());
     let follows = is_own && pinned.testnet && network.testnet;
@@ -178,14 +185,14 @@ fn other_network(context: &Context, answering: &Answering) -> Option<String> {
     })
 }
 
-/// Warnings about key files of this home that other users can read.
+/// Returns a warning for each wallet key file that other users can read.
 fn exposures(context: &Context) -> Outcome<Vec<String>> {
     let keystore = context.keystore()?;
     Ok(keystore.names()?.iter().filter_map(|name| keystore.exposure(name)).collect())
 }
 
-/// The problem of the asked node's own machine, if it has one: a full disk, or a wrong clock. With a wrong clock, a node
-/// accepts blocks late, or makes blocks that others refuse.
+/// Returns a problem with the queried node's machine, if any: a full disk or a wrong clock. A node with a
+/// wrong clock accepts blocks late, or produces blocks that its peers reject.
 fn illness(witnesses: &[Witness], status: &StatusView, now: u64) -> Option<Concern> {
     let mut answers = witnesses.iter().filter_map(|witness| match &witness.answer {
         Answer::Status(answer) => Some(&**answer),
@@ -204,19 +211,20 @@ fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
         return Err(ill(
             "syncing",
             format!(
-                "the node is catching up, at block {current} of {target}, and waits for {}",
+                "the node is catching up, at block {current} of {target}, and is waiting for {}",
                 sync.waiting_for
             ),
         )
         .hint(match has_committee(status) {
             true => wait.to_owned(),
-            false => format!("{wait}. If there is none, {}", crate::reach::ASK_FOR_BLOCKS),
+            false => format!("{wait}. If it makes no progress, {}", crate::reach::ASK_FOR_BLOCKS),
         }));
     }
-    // Problems of its committee are reported separately.
+    // Problems that stop the committee are diagnosed separately.
     if !status.ready && !status.concerns.iter().any(|concern| concern.stops) {
         let reason = status.reason.as_deref().unwrap_or("it has just started");
-        return Err(ill("not_ready", format!("the node is not ready: {reason}")).hint("its log says more"));
+        return Err(ill("not_ready", format!("the node is not ready: {reason}"))
+            .hint("see the node's log for details"));
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
-//! Asks every node that this machine knows for its status, all at once, and compares the answers.
+//! Queries all known nodes for their status in parallel, and compares the responses.
 //!
-//! These are the nodes of this home's test network, and those that `--rpc` names.
+//! The known nodes are those of the local test network and those given with `--rpc`.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -14,18 +14,20 @@ use crate::client::{CallError, Node};
 use crate::context::{Answering, Context};
 use crate::failure::Outcome;
 
-/// How long a node may take to answer. A process that is stopped never does.
+/// The timeout for a status request. A suspended process accepts connections but never responds.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// How long nodes may take to connect after a start.
+/// The grace period in which newly started nodes may connect before they are reported as disconnected.
 const ACQUAINTANCE: Duration = Duration::from_secs(3);
-/// The pause before connections that are missing are looked at again.
+/// The polling interval while waiting for nodes to connect to each other.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// The nodes' answers. Nodes that have just started get a moment to connect. `names` has the names of other peers, by
-/// peer id. A node that does not let this command in is named in `warnings`.
+/// Collects the status of every known node, retrying briefly while some nodes are disconnected from each
+/// other.
+///
+/// `names` maps peer ids to member names. Each node that denies access adds an entry to `warnings`.
 ///
 /// # Errors
-/// When an address is not valid, or Ctrl-C was pressed.
+/// Fails if a node's address is invalid, or if the user presses Ctrl-C.
 pub(super) fn call(
     context: &Context,
     answering: &Answering,
@@ -46,7 +48,7 @@ pub(super) fn call(
     }
 }
 
-/// The nodes to ask, with their names where they are known. The node that has answered comes first.
+/// Returns the nodes to query, with their names where known. The node that has already responded comes first.
 fn nodes(context: &Context, answering: &Answering) -> Outcome<Vec<(Option<String>, Located)>> {
     let status = &answering.status;
     let here = Located { url: answering.node.url().clone(), how_to_start: String::new() };
@@ -89,7 +91,7 @@ fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<(Vec<
                 denials.push(format!("{failure}; {}", failure.next_step().unwrap_or_default()));
                 continue;
             }
-            // A node that refuses is busy.
+            // A node that rejects a status request is merely busy.
             Ok(Err(CallError::Refused(_))) | Err(_) => continue,
         };
         let name = match &answer {

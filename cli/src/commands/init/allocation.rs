@@ -1,4 +1,4 @@
-//! The first balances of a new network: `NAME|ADDRESS=AMOUNT`, as an argument or a line of a file.
+//! Collects the initial balances of a new network from `--alloc` arguments and from `--alloc-file`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,29 +15,29 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::table::Mark;
 
-/// The longest file that is read; enough for two million accounts.
+/// The maximum size of an allocation file, in bytes. This is enough for two million accounts.
 const FILE_LIMIT: usize = 128 * 1024 * 1024;
 
-/// Collects the first balances.
+/// A builder for the balances and contracts in a new genesis.
 pub(super) struct Allocation<'a> {
     context: &'a Context,
     balances: BTreeMap<Address, U256>,
-    /// The contracts of a geth or Besu genesis.
+    /// The contracts imported from a geth or Besu genesis file.
     pub(super) contracts: BTreeMap<Address, Contract>,
-    /// The warning for the first amount whose point may be meant as a thousands separator.
+    /// A warning about the first amount whose decimal point may have been meant as a thousands separator.
     doubt: Option<String>,
 }
 
 impl<'a> Allocation<'a> {
-    /// No balances yet.
+    /// Creates an empty allocation.
     pub(super) fn new(context: &'a Context) -> Self {
         Self { context, balances: BTreeMap::new(), contracts: BTreeMap::new(), doubt: None }
     }
 
-    /// Adds one `NAME|ADDRESS=AMOUNT`.
+    /// Adds a balance given as `NAME=AMOUNT` or `ADDRESS=AMOUNT`.
     ///
     /// # Errors
-    /// When the text is not valid, or the account has a balance already.
+    /// Fails if the text is invalid, or if the account already has a balance.
     pub(super) fn add(&mut self, text: &str) -> Outcome<()> {
         let text = plain(text);
         let Some((account, amount)) = unquoted(&text).split_once('=') else {
@@ -55,10 +55,11 @@ impl<'a> Allocation<'a> {
         Ok(())
     }
 
-    /// Adds each line of a file, except empty lines and those that begin with #.
+    /// Adds the balances in a file: a geth or Besu genesis, a table, or `ACCOUNT=AMOUNT` lines. Empty lines
+    /// and `#` comments are skipped.
     ///
     /// # Errors
-    /// When the file cannot be read, or a line is wrong: the message names it.
+    /// Fails if the file cannot be read or has an invalid entry, which the error identifies.
     pub(super) fn add_file(&mut self, path: &Path, decimal: Option<Mark>) -> Outcome<()> {
         let text = crate::table::read_text(path, FILE_LIMIT)?;
         if ethereum_genesis::is_json(&text) {
@@ -77,7 +78,7 @@ impl<'a> Allocation<'a> {
             self.add(&line).map_err(|failure| failure.at(&format!("{}, line {number}", path.display())))?;
         }
         if is_empty {
-            let problem = format!("{}: the file names no account", path.display());
+            let problem = format!("{}: the file lists no accounts", path.display());
             return Err(
                 Failure::usage("bad_alloc", problem).hint("write one NAME=AMOUNT or ADDRESS=AMOUNT per line")
             );
@@ -85,7 +86,8 @@ impl<'a> Allocation<'a> {
         Ok(())
     }
 
-    /// Returns the balances. Warns if a point may have been meant as a thousands separator.
+    /// Returns the collected balances, and warns if a decimal point may have been meant as a thousands
+    /// separator.
     pub(super) fn finish(self) -> BTreeMap<Address, U256> {
         self.doubt.iter().for_each(|doubt| self.context.output.warning(doubt));
         self.balances

@@ -1,8 +1,9 @@
-//! The ordering protocol of a new network and its first committee: its own nodes, and members whose keys were made
-//! elsewhere.
+//! Selects a new network's ordering (consensus protocol) and its first committee. The committee consists of
+//! the nodes being created, plus members whose keys were generated elsewhere.
 //!
-//! This is the only file of `synod init` that distinguishes orderings. A committee is refused if it tolerates no
-//! fault, or no more than a smaller one. The message shows the arithmetic of its fault model.
+//! This is the only module of `synod init` that distinguishes between the committee protocols. It rejects a
+//! committee size that tolerates no faults, or no more faults than a smaller size. The error shows the fault
+//! model's calculation.
 
 use std::str::FromStr;
 
@@ -17,20 +18,20 @@ use crate::commands::members::{parse_key, too_many};
 use crate::failure::{Failure, Outcome};
 use crate::wallet::names::{Name, NameError};
 
-/// The flags for the ordering protocol and the committee.
+/// The `synod init` flags that select the consensus protocol and the first committee.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "A new network")]
+#[command(next_help_heading = "New network")]
 #[group(id = "committee", multiple = true)]
 pub(super) struct CommitteeOptions {
-    /// The protocol that orders the transactions [default: pow]
+    /// Consensus protocol that orders the transactions [default: pow]
     #[arg(long, value_name = "ORDERING", value_parser = orderings())]
     pub(super) ordering: Option<Ordering>,
-    /// Under a committee: one more member, with the key that `synod validator key` printed there; may be given again
+    /// Add a committee member by the public key that its `synod validator key` printed; can be repeated
     #[arg(long = "member", value_name = "NAME=KEY")]
     members: Vec<NamedKey>,
 }
 
-/// `NAME=KEY`.
+/// A member's name and public key, parsed from `NAME=KEY`.
 #[derive(Debug, Clone)]
 struct NamedKey {
     name: Name,
@@ -48,15 +49,15 @@ impl FromStr for NamedKey {
 }
 
 impl CommitteeOptions {
-    /// The ordering protocol.
+    /// Returns the selected consensus protocol, which defaults to proof of work.
     pub(super) fn ordering(&self) -> Ordering {
         self.ordering.unwrap_or(Ordering::Pow)
     }
 
-    /// The first committee of a network: its own nodes, then the members given by `--member`.
+    /// Returns the first committee: the nodes being created, followed by the members given with `--member`.
     ///
     /// # Errors
-    /// When members are given under proof of work, or their number is a bad one.
+    /// Fails if members are given under proof of work, or if the committee size does not suit the protocol.
     pub(super) fn members<'a>(
         &self,
         own: impl Iterator<Item = (&'a str, PublicKey)>,
@@ -70,7 +71,7 @@ impl CommitteeOptions {
                 "no_committee",
                 "--member needs a committee, but this network is ordered by pow",
             )
-            .hint("add --ordering pbft, or another one with a committee"));
+            .hint("add --ordering pbft, or another ordering that uses a committee"));
         };
         let own = own.map(|(name, key)| Member { name: name.to_owned(), key });
         let named = self.members.iter().map(|one| Member { name: one.name.to_string(), key: one.key });
@@ -80,11 +81,13 @@ impl CommitteeOptions {
     }
 }
 
-/// Refuses sizes that tolerate no fault, or no more faults than a smaller committee.
+/// Rejects a committee size that tolerates no faults, or no more faults than a smaller committee.
 fn check(members: usize, ordering: Ordering, model: FaultModel) -> Outcome<()> {
     let refused = |problem: String| {
-        Failure::usage("bad_committee", problem)
-            .hint("--node NAME=IP:PORT makes a member here; --member NAME=KEY adds one made elsewhere")
+        Failure::usage("bad_committee", problem).hint(
+            "--node NAME=IP:PORT creates a member here; --member NAME=KEY adds a member whose key \
+                 was generated elsewhere",
+        )
     };
     let quorums = Quorums::new(members, model).map_err(|error| refused(error.to_string()))?;
     match (model, members) {
@@ -93,7 +96,7 @@ fn check(members: usize, ordering: Ordering, model: FaultModel) -> Outcome<()> {
             3 - members
         ))),
         (FaultModel::Crash, _) if ordering == Ordering::FastPaxos => check_fast(members).map_err(refused),
-        // Each member serves its own clients, so an even number is useful, too.
+        // Each EPaxos member proposes for its own clients, so an even size is also useful.
         (FaultModel::Crash, _) if ordering == Ordering::EPaxos => {
             too_many(ordering.name(), members).map_or(Ok(()), |problem| Err(refused(problem)))
         }
@@ -110,8 +113,9 @@ fn check(members: usize, ordering: Ordering, model: FaultModel) -> Outcome<()> {
     }
 }
 
-/// Under Fast Paxos a committee tolerates failures, and fewer silent members in a decision that takes one exchange of
-/// messages. Each size must improve one of the two.
+/// Checks a Fast Paxos committee size. The protocol tolerates some failures overall, and fewer on the fast
+/// path. A size must improve at least one of these limits over the next smaller size, and the fast path must
+/// tolerate a failure.
 fn check_fast(members: usize) -> Result<(), String> {
     let tolerates = |members: usize| {
         let quorums = fast_paxos::Quorums::new(members, (members - 1) / 2);

@@ -1,4 +1,4 @@
-//! A new network's rules that a committee can change later: who may take part, the fees, and the limits of a block.
+//! Sets the initial values of the rules that a committee can amend later: allowlists, fees and block limits.
 
 use clap::Args;
 use synod_types::rules::{Consortium, NodeId, Role, Setting, Settings, Who};
@@ -10,48 +10,49 @@ use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::rules::{parse_node_name, parse_peer, setting};
 
-/// The flags.
+/// The `synod init` flags for allowlists, fees and block limits.
 #[derive(Debug, Default, PartialEq, Args)]
-#[command(next_help_heading = "A new network's rules (`synod validator set` changes them later)")]
+#[command(next_help_heading = "Rules of a new network (change them later with `synod validator set`)")]
 #[group(id = "rules", multiple = true)]
 pub(super) struct RuleOptions {
-    /// Let only members and listed nodes connect
+    /// Allow only members and allowlisted nodes to connect
     #[arg(long)]
     closed: bool,
-    /// List a node that is no member; may be given again
+    /// Allow a non-member node to connect to a closed network; can be repeated
     #[arg(long, value_name = "NAME=PEER_ID", requires = "closed", value_parser = listed_node)]
     allow_node: Vec<(String, NodeId)>,
-    /// Let only listed accounts send, and list this one; may be given again
+    /// Restrict sending to allowlisted accounts, and allow this account; can be repeated
     #[arg(long, value_name = "ACCOUNT")]
     allow_account: Vec<String>,
-    /// Let only listed deployers create contracts, and list this one; it may send, too; may be given again
+    /// Restrict contract creation to allowlisted deployers, and allow this account to deploy and send; can be
+    /// repeated
     #[arg(long, value_name = "ACCOUNT")]
     allow_deployer: Vec<String>,
-    /// Charge no fees; only listed accounts may send
+    /// Charge no fees, and restrict sending to allowlisted accounts
     #[arg(long, conflicts_with_all = ["base_fee_floor", "target_gas_per_second", "fee_period_ms"])]
     free: bool,
-    /// Let a quorum make money with `synod validator mint`; this cannot be changed later
+    /// Allow a quorum to issue new coins with `synod validator mint`; this cannot be changed later
     #[arg(long)]
     mintable: bool,
-    /// The lowest base fee, for each unit of gas [default: 1gwei]
+    /// Minimum base fee per unit of gas [default: 1gwei]
     #[arg(long, value_name = "FEE", value_parser = |text: &str| setting("base_fee_floor", text))]
     base_fee_floor: Option<Setting>,
-    /// The load above which the base fee rises [default: 50000000]
+    /// Gas per second above which the base fee rises [default: 50000000]
     #[arg(long, value_name = "GAS", value_parser = |text: &str| setting("target_gas_per_second", text))]
     target_gas_per_second: Option<Setting>,
-    /// How often the base fee moves [default: 2000]
+    /// Interval between base fee adjustments, in milliseconds [default: 2000]
     #[arg(long, value_name = "MS", value_parser = |text: &str| setting("fee_period_ms", text))]
     fee_period_ms: Option<Setting>,
-    /// A block's gas [default: 100000000]
+    /// Gas limit of a block [default: 100000000]
     #[arg(long, value_name = "GAS", value_parser = |text: &str| setting("block_gas", text))]
     block_gas: Option<Setting>,
-    /// A block's size [default: 4MiB]
+    /// Maximum size of a block [default: 4MiB]
     #[arg(long, value_name = "SIZE", value_parser = |text: &str| setting("block_bytes", text))]
     block_bytes: Option<Setting>,
-    /// A block's transactions [default: 10000]
+    /// Maximum number of transactions in a block [default: 10000]
     #[arg(long, value_name = "COUNT", value_parser = |text: &str| setting("block_transactions", text))]
     block_transactions: Option<Setting>,
-    /// Refuse the transactions of Ethereum's tools
+    /// Reject Ethereum transactions, and accept only native ones
     #[arg(long, conflicts_with = "unprotected_transactions")]
     no_ethereum_transactions: bool,
 }
@@ -62,10 +63,10 @@ fn listed_node(text: &str) -> Result<(String, NodeId), String> {
 }
 
 impl RuleOptions {
-    /// Adds the rules to a new genesis, whose ordering and fork are set.
+    /// Applies the rule flags to a new genesis, whose ordering and fork must already be set.
     ///
     /// # Errors
-    /// For unknown accounts, and for rules that do not go with the ordering or the fork.
+    /// Fails if an account is unknown, or if a rule is incompatible with the ordering or the fork.
     pub(super) fn apply(&self, context: &Context, genesis: &mut Genesis) -> Outcome<()> {
         let mut settings = Settings::of(genesis);
         let fees = [self.base_fee_floor, self.target_gas_per_second, self.fee_period_ms];
@@ -86,9 +87,11 @@ impl RuleOptions {
         }
         if genesis.fork == ForkName::Cancun {
             let message = format!(
-                "--fork cancun makes a network that releases before 0.3.0 can join, and they do not know {flags}"
+                "--fork cancun creates a network that releases before 0.3.0 can join, and those \
+                 releases do not support {flags}"
             );
-            return Err(Failure::usage("needs_osaka", message).hint("leave out one of the two"));
+            return Err(Failure::usage("needs_osaka", message)
+                .hint("omit either --fork cancun or the conflicting option"));
         }
         Ok(())
     }
@@ -111,7 +114,8 @@ impl RuleOptions {
             }
         }
         if self.free && consortium.accounts.is_empty() {
-            let message = "--free needs a list of senders, because anybody could fill the chain for nothing";
+            let message =
+                "--free needs a list of senders, because otherwise anyone could spam the chain at no cost";
             return Err(Failure::usage("senders_needed", message)
                 .hint("add --allow-account ACCOUNT or --allow-deployer ACCOUNT"));
         }
@@ -122,7 +126,8 @@ impl RuleOptions {
     }
 }
 
-/// What the founder may have overlooked.
+/// Returns warnings about easily missed effects of the rules: funded accounts that may not send, and the
+/// unprotected RPC of a closed network.
 pub(super) fn warnings(genesis: &Genesis) -> Vec<String> {
     let consortium = &genesis.consortium;
     let is_stuck =
@@ -130,16 +135,17 @@ pub(super) fn warnings(genesis: &Genesis) -> Vec<String> {
     let stuck = genesis.alloc.keys().filter(is_stuck).count() as u64;
     let money = (stuck > 0).then(|| {
         format!(
-            "{} with money may not send: `synod validator allow account` lists one",
+            "{} with a balance may not send: use `synod validator allow account` to permit sending",
             count(stuck, "account")
         )
     });
-    let tokens = "a closed network's RPC and page still show the chain to anybody who reaches them; `synod node token \
-                  --help` says how to guard them";
+    let tokens = "a closed network's RPC and explorer still show the chain to anyone who can reach them; see \
+         `synod node token --help` to restrict access";
     money.into_iter().chain(consortium.closed.then(|| tokens.to_owned())).collect()
 }
 
-/// The rules in a line; `None` for an open network with fees and a fixed supply.
+/// Summarises the consortium rules in one line. Returns `None` for an open network with fees and a fixed
+/// supply.
 pub(super) fn summary(consortium: &Consortium) -> Option<String> {
     let parts = [
         (consortium.closed, "closed"),

@@ -1,7 +1,7 @@
-//! Reads the accounts of a geth or Besu genesis: its `alloc`, with balances in wei, code, storage and nonces.
+//! Reads the `alloc` section of a geth or Besu genesis: balances in wei, code, storage and nonces.
 //!
-//! The rest of such a file describes another client's chain, and is ignored. A file that holds only the `alloc` object
-//! is read too, as Foundry's `dumpState` writes it.
+//! The rest of the file configures the other client's chain and is ignored. A file that contains only the
+//! `alloc` object, as written by Foundry's `dumpState`, is also accepted.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,30 +14,30 @@ use synod_types::{Address, B256, U256};
 
 use crate::failure::{Failure, Outcome};
 
-/// The accounts of the file.
+/// The accounts read from a geth or Besu genesis.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Accounts {
-    /// The balances that are not 0, in wei.
+    /// The non-zero account balances, in wei.
     pub(super) balances: BTreeMap<Address, U256>,
     /// The accounts with code, storage or a nonce.
     pub(super) contracts: BTreeMap<Address, Contract>,
 }
 
-/// Whether the text is a JSON object, and so no list of names and amounts.
+/// Returns true if an allocation file starts like a JSON object, rather than a list of accounts and amounts.
 pub(super) fn is_json(text: &str) -> bool {
     text.trim_start().starts_with('{')
 }
 
-/// Reads the accounts.
+/// Parses the accounts of a geth or Besu genesis.
 ///
 /// # Errors
-/// When the text is no such genesis, or an account is wrong: the message names it.
+/// Fails if the text is not such a genesis or has an invalid account, which the error identifies.
 pub(super) fn read(text: &str) -> Outcome<Accounts> {
     let Members(all) = parse(text)?;
     let Members(alloc) = match all.iter().find(|(name, _)| name == "alloc") {
         Some((_, alloc)) => parse(alloc.get())?,
         None if all.iter().all(|(name, _)| name.parse::<Address>().is_ok()) => Members(all),
-        None => return Err(refused("it has no \"alloc\"")),
+        None => return Err(refused("the file has no \"alloc\" section")),
     };
     let mut accounts = Accounts::default();
     let mut seen = std::collections::BTreeSet::new();
@@ -50,7 +50,7 @@ pub(super) fn read(text: &str) -> Outcome<Accounts> {
         accounts.balances.extend((!balance.is_zero()).then_some((address, balance)));
         accounts.contracts.extend((contract != Contract::default()).then_some((address, contract)));
     }
-    if seen.is_empty() { Err(refused("it names no account")) } else { Ok(accounts) }
+    if seen.is_empty() { Err(refused("the file lists no accounts")) } else { Ok(accounts) }
 }
 
 fn account(json: &RawValue) -> Outcome<(U256, Contract)> {
@@ -70,13 +70,17 @@ fn account(json: &RawValue) -> Outcome<(U256, Contract)> {
             "code" => contract.code = parse(value.get()).map_err(|_| refused("its code is not hex"))?,
             "storage" => contract.storage = storage(value)?,
             "comment" | "privateKey" | "secretKey" => {}
-            _ => return Err(refused(format!("{name:?} is none of balance, nonce, code and storage"))),
+            _ => {
+                return Err(refused(format!(
+                    "unknown field {name:?}; expected balance, nonce, code or storage"
+                )));
+            }
         }
     }
     if balance >> 128 != U256::ZERO {
         let failure = Failure::usage(
             "bad_amount",
-            "its balance is 2^128 wei or more, and all money together must be less",
+            "its balance is 2^128 wei or more, but the total supply must be below that",
         );
         return Err(failure.hint("lower it in the file; 0xd3c21bcecceda1000000 is a million SYN"));
     }
@@ -98,7 +102,8 @@ fn storage(json: &RawValue) -> Outcome<BTreeMap<B256, B256>> {
     Ok(slots)
 }
 
-/// Hex after `0x`, or else decimal. JSON numbers are read from their digits, because a float would round them.
+/// Parses a decimal or `0x`-prefixed hex integer. JSON numbers are parsed from their digits, because
+/// conversion to a float would round them.
 fn number(json: &RawValue) -> Option<U256> {
     let text = json.get().trim_matches('"');
     match text.strip_prefix("0x").or(text.strip_prefix("0X")) {
@@ -107,7 +112,7 @@ fn number(json: &RawValue) -> Option<U256> {
     }
 }
 
-/// Hex with or without `0x`. Short ones are padded on the left, as in geth.
+/// Parses a 32-byte hex word, with or without `0x`. Shorter values are left-padded with zeros, as in geth.
 fn word(text: &str) -> Option<B256> {
     digits(text.strip_prefix("0x").unwrap_or(text), 16).map(B256::from)
 }
@@ -126,7 +131,7 @@ fn refused(problem: impl Into<String>) -> Failure {
         .hint(r#"a geth or Besu genesis has {"alloc": {"0x…": {"balance": "0x…", "code": "0x…"}}}"#)
 }
 
-/// An object's members in their order, also equal ones.
+/// The entries of a JSON object in source order, including duplicate keys.
 struct Members<'a>(Vec<(String, &'a RawValue)>);
 
 impl<'de> Deserialize<'de> for Members<'de> {

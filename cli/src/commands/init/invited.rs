@@ -1,4 +1,4 @@
-//! Gets the genesis that an invitation names.
+//! Obtains the genesis that an invitation identifies by its hash, from a file or from the invitation's peers.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,10 +12,11 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::keystore::random_secret;
 
-/// The genesis from `file`, or else from a peer, with the height that this peer claims.
+/// Reads the invitation's genesis from `file`, or downloads it from a peer if no file is given. A download
+/// also returns the chain height that the peer reports.
 ///
 /// # Errors
-/// When there is none with the invitation's hash, or it is of a test network.
+/// Fails if no genesis matches the invitation's hash, or if the genesis belongs to a test network.
 pub(crate) fn genesis(
     context: &Context,
     invitation: &Invitation,
@@ -24,13 +25,13 @@ pub(crate) fn genesis(
     if let Some(path) = file {
         let genesis = super::joined_genesis(path)?;
         if genesis.hash() != invitation.genesis {
-            let message = format!("{} is of another network than the invitation", path.display());
+            let message = format!("{} belongs to another network than the invitation", path.display());
             return Err(Failure::new(Exit::Verification, "wrong_network", message)
-                .hint("use the inviter's genesis.json, and a folder of its own for each network"));
+                .hint("use the inviter's genesis.json, and a separate data directory for each network"));
         }
         return Ok((genesis, None));
     }
-    let _progress = context.output.progress("asking the invitation's peers for the genesis");
+    let _progress = context.output.progress("requesting the genesis from the invitation's peers");
     let check = |bytes: &[u8]| {
         let genesis = Genesis::from_json(&files::json(&files::decode(bytes).ok()?)).ok()?;
         (genesis.hash() == invitation.genesis).then_some(genesis)
@@ -39,7 +40,7 @@ pub(crate) fn genesis(
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::failed("system", error.to_string()))?;
     let fetched = runtime.block_on(invitation.fetch_genesis(key, GENESIS_LIMIT, check));
-    // A resolver that hangs must not hold the command up.
+    // Dropping the runtime would block on a hanging DNS lookup.
     runtime.shutdown_background();
     match fetched {
         Ok((genesis, height)) => refuse_testnet(&genesis).map(|()| (genesis, Some(height))),
@@ -48,24 +49,33 @@ pub(crate) fn genesis(
     }
 }
 
+/// Checks that the network can be joined by invitation.
+///
 /// # Errors
-/// For the genesis of a test network.
+/// Fails if `genesis` belongs to a test network.
 pub(crate) fn refuse_testnet(genesis: &Genesis) -> Outcome<()> {
     if !genesis.testnet {
         return Ok(());
     }
-    Err(Failure::usage("genesis", "a test network takes no nodes by invitation: all its keys are public")
-        .hint("`synod testnet join` adds a node to it; `synod init FOLDER` makes a network that others can join"))
+    Err(Failure::usage(
+        "genesis",
+        "a test network cannot be joined by invitation, because all its keys are public",
+    )
+    .hint(
+        "`synod testnet join` adds a node to it; `synod init FOLDER` creates a network that others \
+             can join",
+    ))
 }
 
-/// Says what was tried, and what to check.
+/// Builds the error for a failed genesis download, with each peer's problem and a hint on what to check.
 fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem>) -> Failure {
     let tried = invitation
         .peers
         .iter()
         .filter_map(|peer| Some(format!("{}: {}", peer.endpoint, problems.get(&peer.name)?)));
     let tried: Vec<String> = tried.collect();
-    let message = format!("no peer of the invitation gave the genesis:\n  {}", tried.join("\n  "));
+    let message =
+        format!("could not get the genesis from any of the invitation's peers:\n  {}", tried.join("\n  "));
     let has = |wanted: PeerProblem| problems.values().any(|problem| *problem == wanted);
     let by_file = "ask the inviter for a copy of genesis.json, and add --genesis genesis.json";
     let failure = if has(PeerProblem::Closed) {
@@ -76,23 +86,27 @@ fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem
         Failure::new(Exit::Verification, "wrong_network", message).hint("ask for a new invitation")
     } else if problems.values().any(is_turned_away) {
         Failure::new(Exit::Unreachable, "unreachable", message).hint(
-            "the inviter's node runs, but does not admit this connection. If many nodes share your public address, as a \
-             class behind one router does, the inviter must raise p2p.max_per_subnet in its node.toml and restart. Any \
-             other node of the network can invite, too")
+            "the inviter's node is running, but rejected this connection. If many nodes share your \
+             public address, such as a class behind one router, the inviter must raise \
+             p2p.max_per_subnet in its node.toml and restart. You can also use an invitation from \
+             any other node of the network",
+        )
     } else {
         let place = match invitation.peers.iter().filter_map(|peer| peer.endpoint.scope()).max() {
-            Some(Scope::Loopback) => "on this machine, as these addresses demand",
-            Some(Scope::Private) => "in this network segment, and that its firewall admits the port",
-            _ => "and that its firewall admits the port, and its router forwards it",
+            Some(Scope::Loopback) => "on this machine, since the invitation has only loopback addresses",
+            Some(Scope::Private) => "in this network segment, and that its firewall allows the port",
+            _ => "and that its firewall allows the port and its router forwards it",
         };
         Failure::new(Exit::Unreachable, "unreachable", message).hint(format!(
-            "check that the inviter's node runs {place}; any other node of the network can invite, too"
+            "check that the inviter's node runs {place}; you can also use an invitation from any \
+             other node of the network"
         ))
     };
     failure.details(serde_json::json!({ "tried": tried }))
 }
 
-/// Whether a peer accepted the connection and closed it again, which is all that a node at one of its limits does.
+/// Returns true if a peer accepted the connection and then closed it. A node that has reached a connection
+/// limit gives no other signal.
 fn is_turned_away(problem: &PeerProblem) -> bool {
     let PeerProblem::Unreachable(cause) = problem else { return false };
     cause.contains("closed the connection") || cause.contains("reset")

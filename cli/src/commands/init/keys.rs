@@ -1,9 +1,9 @@
-//! The keys of a new node: `node.key`, which identifies it to its peers, and a member's `validator.key`, which signs
-//! its votes. With the latter comes `votes/`, the member's memory of its votes.
+//! Generates and stores a new node's keys. `node.key` identifies the node to its peers. A member also has
+//! `validator.key`, which signs its votes, and a vote journal in `votes/`.
 //!
-//! A password protects all keys. If somebody else makes the network, the member's keys are made first (`synod
-//! validator key`), since the genesis contains its public key. `synod init` then finds the keys in the folder and
-//! keeps them.
+//! All keys are encrypted with a password. If someone else creates the network, a member generates its keys
+//! first with `synod validator key`, because the genesis must contain its public key. `synod init` later
+//! finds those keys in the data directory and reuses them.
 
 use std::path::{Path, PathBuf};
 
@@ -21,16 +21,16 @@ use crate::home::private_folder;
 use crate::wallet::keystore::{random_secret, seal};
 use crate::wallet::password::{Password, PasswordSource};
 
-/// The folder of a member's memory.
+/// The name of the directory that holds a member's vote journal.
 const VOTES: &str = "votes";
-/// The files that only [`NodeKeys::write`] puts into a folder.
+/// The entries of a data directory that only [`NodeKeys::write`] creates.
 pub(crate) const KEY_FILES: [&str; 3] = [NODE_KEY_FILE, VALIDATOR_KEY_FILE, VOTES];
 
-/// A node's keys. Its folder has either all of them or none yet.
+/// A node's network and validator keys. Either all of them are already on disk, or all are newly generated.
 pub(crate) struct NodeKeys {
-    /// The name by which its peers know it.
+    /// The node's peer id, derived from `node.key`.
     pub(crate) peer: PeerName,
-    /// The public key that checks its votes; none outside committees.
+    /// The public key that verifies the node's votes, or `None` on a network without a committee.
     pub(crate) validator: Option<PublicKey>,
     fresh: Option<Fresh>,
 }
@@ -41,10 +41,10 @@ struct Fresh {
 }
 
 impl NodeKeys {
-    /// New keys, not written yet.
+    /// Generates new keys in memory, including a validator key if `votes` is true.
     ///
     /// # Errors
-    /// When the system has no random bytes.
+    /// Fails if the system's random number generator is unavailable.
     pub(crate) fn fresh(votes: bool) -> Outcome<Self> {
         let node = random_secret()?;
         let validator = votes.then(random_secret).transpose()?;
@@ -56,11 +56,11 @@ impl NodeKeys {
         })
     }
 
-    /// The keys that `synod validator key` put into `folder`; `None` if there are none, or if the folder belongs to a
-    /// complete node already.
+    /// Opens the keys that `synod validator key` wrote to `folder`. Returns `None` if there are no keys, or
+    /// if the directory already holds an initialised node.
     ///
     /// # Errors
-    /// When the keys cannot be opened.
+    /// Fails if the keys cannot be read or decrypted.
     pub(crate) fn kept(folder: &Path, password: &PasswordSource) -> Outcome<Option<Self>> {
         let is_there = |name: &str| folder.join(name).exists();
         let all_keys = KEY_FILES.into_iter().all(is_there);
@@ -79,7 +79,7 @@ impl NodeKeys {
         }))
     }
 
-    /// Checks that the vote journal beside kept keys holds no votes of another network.
+    /// Checks that the vote journal stored with reused keys holds no votes from another network.
     pub(crate) fn check_journal(&self, folder: &Path, genesis: &Genesis) -> Outcome<()> {
         if self.are_fresh() {
             return Ok(());
@@ -91,18 +91,20 @@ impl NodeKeys {
             return Ok(());
         }
         Err(failed("this vote journal has been used and does not name this genesis, so it may hold the votes of a member of another network")
-            .hint("make new keys with `synod validator key NEW_FOLDER`, and have the founder use the new key in --member"))
+            .hint("generate new keys with `synod validator key NEW_FOLDER`, and have the founder use the \
+                 new key in --member"))
     }
 
-    /// Whether the keys still have to be written.
+    /// Returns true if the keys are newly generated and must be written to disk.
     pub(crate) fn are_fresh(&self) -> bool {
         self.fresh.is_some()
     }
 
-    /// Seals new keys into `folder`, and creates the member's `votes/` there. Kept keys are already in place.
+    /// Writes new keys to `folder` in encrypted form, and creates a member's vote journal. Does nothing for
+    /// reused keys.
     ///
     /// # Errors
-    /// When the disk fails, or the system has no random bytes.
+    /// Fails on an I/O error, or if the system's random number generator is unavailable.
     pub(crate) fn write(&self, folder: &Path, password: Option<&Password>) -> Outcome<()> {
         let (Some(fresh), Some(password)) = (&self.fresh, password) else { return Ok(()) };
         private_folder(folder)?;

@@ -1,6 +1,7 @@
-//! A new network's rules for contracts: its fork, its first contracts, and which of Ethereum's transactions it takes.
+//! Sets a new network's EVM rules: the fork, the predeployed contracts, and the accepted Ethereum
+//! transactions.
 //!
-//! A network of the fork Cancun has none of the other rules, so that nodes of earlier releases can join it.
+//! A network on the Cancun fork uses none of the other rules, so that nodes of earlier releases can join it.
 
 use std::collections::BTreeMap;
 
@@ -11,28 +12,30 @@ use synod_types::{Address, ForkName, Gas, Genesis};
 use crate::choice::forks;
 use crate::failure::{Failure, Outcome};
 
-/// The flags.
+/// The `synod init` flags that configure the EVM.
 #[derive(Debug, Default, PartialEq, Args)]
-#[command(next_help_heading = "A new network's contracts")]
+#[command(next_help_heading = "Contracts on a new network")]
 #[group(id = "machine", multiple = true)]
 pub(super) struct MachineOptions {
-    /// The fork of Ethereum's virtual machine; releases before 0.3.0 can join only under cancun [default: osaka]
+    /// EVM fork; releases before 0.3.0 can join only a cancun network [default: osaka]
     #[arg(long, value_parser = forks())]
     fork: Option<ForkName>,
-    /// The highest gas limit of one transaction; Ethereum has 16777216 [default: a block's gas]
+    /// Maximum gas limit of a transaction; Ethereum uses 16777216 [default: the block gas limit]
     #[arg(long, value_name = "GAS", value_parser = clap::value_parser!(u64).range(1_000_000..=100_000_000))]
     transaction_gas: Option<u64>,
-    /// Accept transactions without a chain id, which deploy Multicall3 and others; anybody can then repeat such
-    /// transactions of other chains here
+    /// Accept transactions without a chain id, as needed to deploy Multicall3
+    ///
+    /// Anyone can then replay such transactions from other chains on this network.
     #[arg(long)]
     unprotected_transactions: bool,
 }
 
 impl MachineOptions {
-    /// Adds the rules to a new genesis, and the CREATE2 deployer unless the genesis has a contract at its address.
+    /// Applies the EVM flags to a new genesis. On forks after Cancun, also adds the CREATE2 deployer, unless
+    /// its address already has a contract.
     ///
     /// # Errors
-    /// When the fork is Cancun and another rule is wanted.
+    /// Fails if the Cancun fork is combined with a newer rule.
     pub(super) fn apply(&self, genesis: &mut Genesis) -> Outcome<()> {
         genesis.fork = self.fork.unwrap_or(ForkName::NEWEST);
         if genesis.fork == ForkName::Cancun {
@@ -44,10 +47,11 @@ impl MachineOptions {
         Ok(())
     }
 
-    /// The risk of the chosen rules, if they have one.
+    /// Returns a warning about replay attacks if `--unprotected-transactions` is set.
     pub(super) fn warning(&self) -> Option<String> {
-        let risk = "--unprotected-transactions: a transaction without a chain id is valid on every chain that takes them, so \
-                    anybody can repeat here what an account signed elsewhere, and the reverse";
+        let risk = "--unprotected-transactions: a transaction without a chain id is valid on every chain that \
+             accepts such transactions, so anyone can replay it from another chain on this one, or the \
+             reverse";
         self.unprotected_transactions.then(|| risk.to_owned())
     }
 
@@ -59,8 +63,10 @@ impl MachineOptions {
         ];
         let Some((rule, _)) = rules.into_iter().find(|(_, given)| *given) else { return Ok(()) };
         let message = format!(
-            "--fork cancun makes a network that releases before 0.3.0 can join, and they do not know {rule}"
+            "--fork cancun creates a network that releases before 0.3.0 can join, and those releases \
+             do not support {rule}"
         );
-        Err(Failure::usage("needs_osaka", message).hint("leave out one of the two"))
+        Err(Failure::usage("needs_osaka", message)
+            .hint("omit either --fork cancun or the conflicting option"))
     }
 }

@@ -1,17 +1,19 @@
-//! `synod init`: makes a real network's genesis, and the folders of its nodes.
+//! `synod init` creates the genesis of a production network and the data directories of its nodes.
 //!
-//! A network is made once, with all nodes that are known by then. For a node that joins later, `synod init` makes a
-//! folder from a copy of the genesis. Existing files are never replaced: a second genesis would be another network,
-//! and a second key another node.
+//! A network is created once, with all nodes known at that time. For a node that joins later, `synod init`
+//! creates a data directory from a copy of the genesis. Existing files are never overwritten, because a new
+//! genesis would define a different network, and a new key a different node.
 //!
-//! Under a committee, each new node also gets a key for its votes, and an empty `votes/` to remember them. A node
-//! that joins a committee's network follows without a vote until the committee adds it.
+//! On a committee network, each new node also gets a validator key and an empty vote journal in `votes/`. A
+//! node that joins later follows the chain without voting until the committee adds it.
 //!
-//! - [`committee`]: the ordering, and the first members. [`network`]: the rest of a genesis. [`allocation`]: its
-//!   money, also from an [`ethereum_genesis`]. [`machine`]: its rules for contracts. [`consortium`]: its other
-//!   rules. [`state`]: all of these from a network that has ended.
-//! - [`nodes`]: folders and configurations. [`keys`]: the sealed keys in them. [`invited`]: the genesis of an
-//!   invitation.
+//! - [`committee`] selects the ordering and the first members.
+//! - [`network`] builds the genesis.
+//! - [`allocation`] collects the initial balances, and [`ethereum_genesis`] imports them from geth or Besu.
+//! - [`machine`] sets the EVM rules, and [`consortium`] sets the remaining rules.
+//! - [`state`] imports the accounts and rules of a network that has ended.
+//! - [`nodes`] writes the data directories and configurations, and [`keys`] writes the encrypted keys.
+//! - [`invited`] obtains the genesis for an invitation.
 
 mod allocation;
 mod committee;
@@ -56,33 +58,36 @@ use crate::review::{AccountKind, Review, check_native_payer};
 use crate::wallet::draft::Wei;
 use crate::wallet::password::PasswordSource;
 
-/// Make a real network, or a node that joins one
+/// Create a production network, or a node that joins one
 ///
-/// Without --genesis, makes a new network: genesis.json, and a folder for each node with its node.toml and its
-/// password-protected keys. With another --ordering than pow, the new nodes form the committee; --member adds
-/// members whose keys were made elsewhere (`synod validator key`). With --genesis or --invitation, makes the folder of one more node;
-/// under a committee, it has no vote until `synod validator add`. For a network to try things out, see `synod testnet
-/// up`.
+/// By default, creates a new network: genesis.json, and a data directory for each node with its node.toml and
+/// password-protected keys. With any --ordering other than pow, the new nodes form the committee (validator
+/// set). Use --member to add members that generated their own keys with `synod validator key`.
+///
+/// With --genesis or --invitation, creates the data directory of one node on an existing network. On a
+/// committee network, that node does not vote until it is added with `synod validator add`.
+///
+/// For a local test network, use `synod testnet up` instead.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  A network of one mining node, with money for alice:\n    synod init mainnet --alloc alice=1000000 --mine 1 --reward-to alice\n  Three nodes on machines with known addresses, each with its own folder:\n    synod init mainnet --alloc-file owners.txt --node paris=203.0.113.5:30300 \\\n      --node oslo=198.51.100.7:30300 --node rome=192.0.2.9:30300\n  A committee of four machines, which tolerates one that fails or lies:\n    synod init acme --ordering pbft --alloc alice=1000000 --node paris=203.0.113.5:30300 \\\n      --node oslo=198.51.100.7:30300 --node rome=192.0.2.9:30300 --node bonn=192.0.2.14:30300\n  Join, with a copy of the network's genesis.json:\n    synod init node --genesis genesis.json --bootstrap /ip4/203.0.113.5/tcp/30300/p2p/12D3KooW…"
+    after_help = "Examples:\n  A network of one mining node, with an initial balance for alice:\n    synod init mainnet --alloc alice=1000000 --mine 1 --reward-to alice\n  Three nodes on machines with known addresses, each with its own data directory:\n    synod init mainnet --alloc-file owners.txt --node paris=203.0.113.5:30300 \\\n      --node oslo=198.51.100.7:30300 --node rome=192.0.2.9:30300\n  A committee of four machines, which tolerates one failed or Byzantine member:\n    synod init acme --ordering pbft --alloc alice=1000000 --node paris=203.0.113.5:30300 \\\n      --node oslo=198.51.100.7:30300 --node rome=192.0.2.9:30300 --node bonn=192.0.2.14:30300\n  Join, with a copy of the network's genesis.json:\n    synod init node --genesis genesis.json --bootstrap /ip4/203.0.113.5/tcp/30300/p2p/12D3KooW…"
 )]
 pub(crate) struct Init {
-    /// The folder for the files; with --node, it gets a subfolder for each node
+    /// Directory to write the files to; with --node, each node gets a subdirectory
     folder: PathBuf,
-    /// Join the network of this genesis document instead of making a new one
+    /// Join the network defined by this genesis file instead of creating a new one
     #[arg(long, value_name = "FILE", conflicts_with_all = ["network", "machine", "rules", "committee", "nodes"])]
     genesis: Option<PathBuf>,
-    /// Join the network of this word from `synod invite`; unlike `synod join`, it only makes the folder
+    /// Join with an invitation code from `synod invite`; unlike `synod join`, does not start the node
     #[arg(long, conflicts_with_all = ["network", "machine", "rules", "committee", "nodes", "state"])]
     invitation: Option<Invitation>,
-    /// Take over the accounts, contracts, rules and lists that `synod validator state` wrote
+    /// Start from the accounts, contracts, rules and allowlists exported by `synod validator state`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["genesis", "alloc_file"])]
     state: Option<PathBuf>,
-    /// Make a folder for a node with this name and this address for others; may be given again
+    /// Create a node with this name, which peers reach at this address; can be repeated
     #[arg(long = "node", id = "nodes", value_name = "NAME=IP:PORT", conflicts_with_all = ["name", "p2p_listen", "address"])]
     nodes: Vec<NodeAddress>,
-    /// The address at which others reach this node, if it differs from the one where it listens
+    /// Address at which peers reach this node, if different from its listen address
     #[arg(long, value_name = "IP:PORT")]
     address: Option<Endpoint>,
     #[command(flatten)]
@@ -99,7 +104,7 @@ pub(crate) struct Init {
     password: PasswordSource,
 }
 
-/// The result.
+/// The output of `synod init`.
 #[derive(Debug, Serialize)]
 struct Made {
     created: bool,
@@ -123,7 +128,7 @@ struct Made {
     mines: bool,
 }
 
-/// The mining parameters.
+/// The network's initial proof-of-work parameters, as shown in the output.
 #[derive(Debug, Serialize)]
 struct Mining {
     bits: String,
@@ -133,22 +138,23 @@ struct Mining {
     measured: Option<String>,
 }
 
-/// The committee that decides blocks.
+/// The network's first committee and its fault tolerance, as shown in the output.
 #[derive(Debug, Serialize)]
 struct Committee {
     members: Vec<Member>,
     quorum: usize,
     faults: usize,
-    /// Whether the committee bears members that lie, too.
+    /// True if the committee tolerates Byzantine members as well as crashes.
     #[serde(skip)]
     may_lie: bool,
 }
 
 impl Init {
-    /// Makes the network or the node.
+    /// Creates a new network, or a node for an existing network.
     ///
     /// # Errors
-    /// When options are wrong or files exist already; then nothing has been written. Or when the disk fails.
+    /// Fails without writing anything if the options are invalid or the files already exist. Also fails on an
+    /// I/O error.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         keeping_owner(&self.folder.clone(), || self.make(context))
     }
@@ -170,6 +176,7 @@ impl Init {
             refuse_mining(ordering, &self.settings.of_mining())?;
         }
         let nodes = Nodes::plan(&self.folder, &self.nodes, &self.settings, self.address.clone());
+        // The keys come first, because a new genesis contains the members' public keys.
         let nodes = nodes.with_keys(ordering.has_committee(), &self.password)?;
         let (genesis, measured) = match joined {
             Some(genesis) => (genesis, None),
@@ -189,21 +196,23 @@ impl Init {
         let target = check(&genesis)?;
         match public_money(&genesis) {
             Some(problem) if is_own_money => return Err(Failure::usage("genesis", problem)),
-            // Anybody can pay such an account, and that must not block a recovery.
+            // Only warn about inherited balances. Anyone can pay an account whose key is public, and that
+            // must not block a recovery.
             problem => warnings.extend(problem),
         }
         if created && ordering.has_committee() {
-            let for_money = "make the network again with --alloc ACCOUNT=AMOUNT";
+            let for_money = "create the network again with --alloc ACCOUNT=AMOUNT";
             warnings.extend(Review::of_genesis(&genesis).warnings(for_money));
             warnings.extend(check_native_payer(&genesis, &account_kinds(context))?);
         }
         let settings = self.settings.resolve(context, false)?;
         let nodes = nodes.configure(settings, &genesis)?;
+        // Finish all checks before asking for a new password or writing any file.
         nodes.demand_free()?;
         let whose = nodes.whose();
         let password =
             nodes.need_password().then(|| self.password.choose(whose, &context.output)).transpose()?;
-        let progress = context.output.progress("sealing keys");
+        let progress = context.output.progress("encrypting keys");
         let (made, of_nodes) = nodes.write(&genesis, password.as_ref())?;
         drop(progress);
         warnings.splice(0..0, of_nodes);
@@ -237,16 +246,19 @@ impl Init {
         Ok(())
     }
 
-    /// Reads the state to take over, from --state or --alloc-file. Its ordering becomes the default.
+    /// Reads the exported state given with `--state` or `--alloc-file`, if any. The old network's ordering
+    /// becomes the default for the new one.
     fn state(&mut self) -> Outcome<Option<StateFile>> {
         let path =
             self.state.take().or_else(|| self.network.alloc_file.take_if(|path| StateFile::is_at(path)));
         let Some(path) = path else { return Ok(None) };
         if self.machine != MachineOptions::default() || self.rules != RuleOptions::default() {
             let message =
-                format!("{} brings its own rules and lists, so no flag can set them", path.display());
-            return Err(Failure::usage("rules_of_state", message)
-                .hint("leave those flags out; `synod validator set` and `allow` change the rules once the network runs"));
+                format!("{} contains its own rules and allowlists, so flags cannot set them", path.display());
+            return Err(Failure::usage("rules_of_state", message).hint(
+                "omit those flags; `synod validator set` and `allow` change the rules once the \
+                     network is running",
+            ));
         }
         let file = StateFile::read(&path)?;
         self.committee.ordering.get_or_insert(file.state.ordering);
@@ -255,7 +267,7 @@ impl Init {
 }
 
 impl Committee {
-    /// The committee of the first epoch; none under proof of work.
+    /// Returns the committee of the first epoch, or `None` under proof of work.
     fn first(genesis: &Genesis) -> Option<Self> {
         let model = fault_model(genesis.ordering)?;
         let Quorums { quorum, faults, .. } = Quorums::new(genesis.members.len(), model).ok()?;
@@ -264,7 +276,8 @@ impl Committee {
     }
 }
 
-/// The kinds of the accounts in this machine's wallet. Without a readable wallet, no kind is known.
+/// Returns the kind (native or Ethereum) of each account in the local wallet. The map is empty if the wallet
+/// cannot be read.
 fn account_kinds(context: &Context) -> BTreeMap<Address, AccountKind> {
     let keys = context.keystore().and_then(|keystore| keystore.sorted()).map(|sorted| sorted.keys);
     let mut kinds = BTreeMap::new();
@@ -281,12 +294,12 @@ fn joined_genesis(path: &Path) -> Outcome<Genesis> {
     let genesis = read_genesis(path, refused)?;
     if genesis.testnet {
         return Err(refused(format!("{} is the genesis of a test network", path.display()))
-            .hint("use `synod testnet up` for test networks; it makes the nodes' folders itself"));
+            .hint("use `synod testnet up` for test networks; it creates the data directories itself"));
     }
     Ok(genesis)
 }
 
-/// Checks the genesis as a node does before it starts, and returns the first target.
+/// Validates the genesis as a node does at startup, and returns the initial mining target.
 pub(crate) fn check(genesis: &Genesis) -> Outcome<Target> {
     let refused = |problem: String| Failure::usage("genesis", problem);
     genesis.check().map_err(|error| refused(error.to_string()))?;
@@ -295,17 +308,17 @@ pub(crate) fn check(genesis: &Genesis) -> Outcome<Target> {
     Ok(rules.asert.anchor_target)
 }
 
-/// The command with which a member of a closed network lists a node.
+/// Returns the command that a member runs to add a node to a closed network's allowlist.
 pub(crate) fn allow_command(name: &str, peer_id: &str) -> String {
     let name = if is_node_name(name) { name } else { "NAME" };
     format!("synod validator allow node {name} --peer {peer_id} --out change.json --member FOLDER")
 }
 
-/// Names an account with money whose key everybody knows.
+/// Returns a message if the genesis funds a test account whose private key is publicly known.
 fn public_money(genesis: &Genesis) -> Option<String> {
     let address = genesis.alloc.keys().find(|address| synod_testnet::accounts::is_public(address))?;
     let address = synod_types::address::format_address(address);
-    Some(format!("alloc: the key of {address} is public, so anybody could take its money"))
+    Some(format!("alloc: the key of {address} is public, so anyone could spend its balance"))
 }
 
 impl fmt::Display for Made {
@@ -329,25 +342,25 @@ impl fmt::Display for Made {
                 "  members  {}; ordered by {}: {quorum} needed for a decision, {faults} may {}",
                 names.join(", "),
                 self.ordering,
-                if *may_lie { "fail or lie" } else { "fail" }
+                if *may_lie { "fail or be Byzantine" } else { "fail" }
             )?;
         }
         let supply = format_syn(self.supply.0);
         let accounts = self.accounts;
         match accounts {
             0 if self.consortium.mintable && self.consortium.free => {
-                writeln!(formatter, "  money    none until the committee mints some")?;
+                writeln!(formatter, "  supply   none until the committee mints coins")?;
             }
-            0 if self.consortium.free => writeln!(formatter, "  money    none, and none is needed")?,
+            0 if self.consortium.free => writeln!(formatter, "  supply   none, and none is needed")?,
             0 if self.committee.is_some() => {
                 writeln!(
                     formatter,
-                    "  money    none, and there are no rewards: use --alloc to give accounts money"
+                    "  supply   none, and there are no rewards: use --alloc to fund accounts"
                 )?;
             }
-            0 => writeln!(formatter, "  money    none at the start; all of it comes from mining rewards")?,
-            1 => writeln!(formatter, "  money    {supply} SYN in one account")?,
-            _ => writeln!(formatter, "  money    {supply} SYN in {accounts} accounts")?,
+            0 => writeln!(formatter, "  supply   none at the start; all coins come from mining rewards")?,
+            1 => writeln!(formatter, "  supply   {supply} SYN in one account")?,
+            _ => writeln!(formatter, "  supply   {supply} SYN in {accounts} accounts")?,
         }
         writeln!(
             formatter,
@@ -377,7 +390,8 @@ impl Made {
             }
             _ => writeln!(
                 formatter,
-                "  copy each folder to its machine, and run there: synod node --config NAME/node.toml"
+                "  copy each data directory to its machine, and run there: synod node --config \
+                 NAME/node.toml"
             )?,
         }
         if !self.created {
@@ -390,7 +404,7 @@ impl Made {
         if let [node] = self.nodes.as_slice() {
             writeln!(
                 formatter,
-                "  synod invite --config {}    # prints the word with which others join",
+                "  synod invite --config {}    # prints an invitation code for other nodes",
                 shell_word(&node.config)
             )?;
         }
@@ -403,7 +417,7 @@ impl Made {
         )
     }
 
-    /// Shows the command that makes a new node a member, if it is not one yet.
+    /// Prints the commands that add a new node to the committee, unless the node is already a member.
     fn wait_for_a_vote(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Some(committee), [node]) = (&self.committee, self.nodes.as_slice()) else { return Ok(()) };
         let Some(key) = node.validator_key else { return Ok(()) };

@@ -1,11 +1,11 @@
-//! A new network's genesis: its money, its timing and its first difficulty.
+//! Builds a new network's genesis: its balances, block timing and initial difficulty.
 //!
-//! Under a committee nothing is mined, so the flags for mining are refused rather than ignored.
+//! A committee network does no mining, so it rejects mining flags rather than ignoring them.
 //!
-//! The first target is set so that this machine would find one block in the intended time, on as many threads as the
-//! new nodes mine with. From then on, ASERT adjusts it. ASERT works with absolute times: if the first miner starts
-//! long after the genesis time, the network makes up the lost time with easier blocks. The easiest target limits how
-//! easy they get.
+//! The initial target is chosen so that this machine would find one block per block interval, using as many
+//! threads as the new nodes mine with. The ASERT algorithm adjusts the target from then on. ASERT uses
+//! absolute times: if mining starts long after the genesis time, the network catches up with easier blocks,
+//! down to the minimum difficulty.
 
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -24,64 +24,72 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::keystore::random;
 
-/// How long the mining kernel is measured.
+/// The duration of the hash rate benchmark that determines the initial difficulty.
 const CALIBRATION: Duration = Duration::from_millis(500);
-/// How many times easier than at the start mining can ever become.
+/// The ratio of a network's initial difficulty to its minimum difficulty.
 const EASIEST: u64 = 1024;
-/// ASERT's half-life, as a multiple of the spacing: an hour at the default of 30 s.
+/// The default half-life of the ASERT difficulty adjustment, in block intervals. At the default interval of
+/// 30 s, this is one hour.
 const HALF_LIFE_SPACINGS: u32 = 120;
 
-/// The target in a committee's genesis: it must be valid, but nothing reads it.
+/// The placeholder mining target in a committee network's genesis. The target must be valid, but is never
+/// used.
 const UNUSED_BITS: u32 = 0x207f_ffff;
 
-/// The flags for a new network.
+/// The `synod init` flags for a new network's balances, mining parameters and chain id.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "A new network")]
+#[command(next_help_heading = "New network")]
 #[group(id = "network", multiple = true)]
 pub(super) struct NetworkOptions {
-    /// Give an account money in the genesis; may be given again
+    /// Give an account an initial balance; can be repeated
     #[arg(long, value_name = "NAME|ADDRESS=AMOUNT")]
     alloc: Vec<String>,
-    /// The same from a file, one account per line; a table with the columns to and amount; or the accounts and contracts of a geth or Besu genesis
+    /// Read the initial balances from a file
+    ///
+    /// The file can have one ACCOUNT=AMOUNT per line, or be a table with the columns `to` and `amount`. It
+    /// can also be a geth or Besu genesis, whose accounts and contracts are imported.
     #[arg(long, value_name = "FILE")]
     pub(super) alloc_file: Option<PathBuf>,
-    /// The decimal mark of that table, if its amounts do not show it
+    /// Decimal separator in the --alloc-file table, if it cannot be detected from the amounts
     #[arg(long, value_parser = crate::wallet::values::mark(), ignore_case = true, value_name = "MARK", requires = "alloc_file")]
     decimal: Option<crate::table::Mark>,
-    /// Intended seconds between blocks [default: 30]
+    /// Target interval between blocks, in seconds [default: 30]
     #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=86_400))]
     spacing: Option<u32>,
-    /// A block that is so many seconds late halves the difficulty of the next one [default: 120 times the spacing]
+    /// Difficulty half-life: a block this many seconds late halves the difficulty [default: 120 times
+    /// --spacing]
     #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=31_536_000))]
     half_life: Option<u32>,
-    /// Expected hashes for the first block [default: as many as this machine computes in the spacing]
+    /// Initial difficulty, in expected hashes per block [default: calibrated to this machine and --spacing]
     #[arg(long, value_name = "HASHES", conflicts_with = "bits", value_parser = clap::value_parser!(u64).range(1..))]
     difficulty: Option<u64>,
-    /// The same as a compact target, such as 0x1d00ffff
+    /// Initial difficulty as a compact target, such as 0x1d00ffff
     #[arg(long, value_parser = parse_bits)]
     bits: Option<u32>,
-    /// The reward for each of the first blocks [default: 5]
+    /// Initial block reward [default: 5]
     #[arg(long, value_name = "AMOUNT", value_parser = parse_amount)]
     reward: Option<U256>,
-    /// Blocks after which the reward halves [default: 4200000]
+    /// Number of blocks between halvings of the reward [default: 4200000]
     #[arg(long, value_name = "BLOCKS", value_parser = clap::value_parser!(u64).range(1..))]
     halving: Option<u64>,
     /// Depth at which a block counts as settled and its reward can be spent [default: 100]
     #[arg(long, value_name = "BLOCKS", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     settled_depth: Option<u64>,
-    /// The chain's id [default: random]
+    /// Chain id [default: random]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..CHAIN_ID_LIMIT))]
     chain_id: Option<u64>,
-    /// The genesis block's time, in seconds since 1970; no block can be older [default: now]
+    /// Genesis time as a Unix timestamp in seconds; no block can be older [default: now]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..u64::from(u32::MAX)))]
     time: Option<u64>,
 }
 
 impl NetworkOptions {
-    /// Builds the genesis. If its first target was measured on this machine, also returns a text that says how.
+    /// Builds the genesis. If the initial difficulty was calibrated on this machine, also returns a
+    /// description of the measurement.
     ///
     /// # Errors
-    /// For wrong allocations, flags of another ordering, or when the system has no random bytes.
+    /// Fails if an allocation is invalid, a flag does not apply to the ordering, or the system's random
+    /// number generator is unavailable.
     pub(super) fn build(
         &self,
         context: &Context,
@@ -126,7 +134,7 @@ impl NetworkOptions {
         Ok((genesis, measured))
     }
 
-    /// The flags for mined networks only, and whether they were given.
+    /// Returns each flag that requires proof of work, paired with whether the user passed it.
     fn of_mining(&self) -> [(&'static str, bool); 7] {
         [
             ("--spacing", self.spacing.is_some()),
@@ -188,10 +196,10 @@ impl NetworkOptions {
     }
 }
 
-/// Refuses flags for mining on a network that a committee orders.
+/// Rejects mining flags on a committee network.
 ///
 /// # Errors
-/// When one of these flags was given.
+/// Fails if the user passed any of `flags`.
 pub(crate) fn refuse_mining(ordering: Ordering, flags: &[(&'static str, bool)]) -> Outcome<()> {
     match flags.iter().find(|(_, given)| *given) {
         None => Ok(()),
@@ -201,11 +209,11 @@ pub(crate) fn refuse_mining(ordering: Ordering, flags: &[(&'static str, bool)]) 
                 "{flag} needs proof of work, but this network is ordered by {ordering}: its blocks are made on demand"
             ),
         )
-        .hint(format!("leave {flag} out, or make a mined network with --ordering pow"))),
+        .hint(format!("omit {flag}, or create a proof-of-work network with --ordering pow"))),
     }
 }
 
-/// The target that takes `hashes` on average.
+/// Returns the target that a miner meets once in `hashes` attempts on average.
 fn of_difficulty(hashes: U256) -> Target {
     Target::at_least_one(U256::MAX / hashes.max(U256::from(2)))
 }
@@ -221,7 +229,7 @@ fn now() -> UnixMillis {
     UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
 
-/// A warning if the genesis time, in seconds, lies further ahead of `now` than clocks differ.
+/// Returns a warning if the genesis `time` (in seconds) is further in the future than clock skew can explain.
 fn too_late(time: u64, now: UnixMillis) -> Option<String> {
     const CLOCKS_DIFFER_SECONDS: u64 = 10;
     let ahead = time.checked_sub(now.seconds()).filter(|ahead| *ahead > CLOCKS_DIFFER_SECONDS)?;

@@ -1,4 +1,4 @@
-//! Makes the new nodes' folders, with keys and configurations.
+//! Creates the data directories of new nodes, with their keys and configuration files.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -18,12 +18,12 @@ use crate::home::private_folder;
 use crate::wallet::names::{Name, NameError};
 use crate::wallet::password::{Password, PasswordSource};
 
-/// The default port for peers.
+/// The default port for peer-to-peer connections.
 pub(crate) const PEER_PORT: u16 = 30300;
 /// The name of a node's configuration file.
 pub(crate) const CONFIG_FILE: &str = "node.toml";
 
-/// `NAME=IP:PORT`.
+/// A new node's name and public address, parsed from `NAME=IP:PORT`.
 #[derive(Debug, Clone)]
 pub(crate) struct NodeAddress {
     name: Name,
@@ -46,11 +46,12 @@ impl FromStr for NodeAddress {
     }
 }
 
-/// Nodes with a folder but no settings yet.
+/// The nodes that `synod init` will create, after their directories are chosen and before they are
+/// configured.
 pub(crate) struct Nodes {
     root: PathBuf,
     planned: Vec<Planned>,
-    /// The keys of all planned nodes; empty until they are made.
+    /// The keys of each planned node. Empty until `with_keys` is called.
     keys: Vec<NodeKeys>,
 }
 
@@ -58,26 +59,27 @@ struct Planned {
     name: String,
     folder: PathBuf,
     listen: Vec<SocketAddr>,
-    /// The address at which others reach it, if known.
+    /// The address at which peers reach the node, if known.
     address: Option<Endpoint>,
-    /// The number of earlier nodes on the same machine, by which its ports are shifted.
+    /// The number of previously planned nodes on the same machine. The node's RPC and web ports are offset by
+    /// this number.
     neighbours: u16,
 }
 
-/// Nodes that are ready to be written.
+/// Fully configured nodes whose files are ready to be written.
 pub(crate) struct Configured {
     root: PathBuf,
     nodes: Vec<(Planned, Config, NodeKeys)>,
 }
 
-/// A node that was written.
+/// A summary of a node whose data directory has been created.
 #[derive(Debug, Serialize)]
 pub(crate) struct MadeNode {
     pub(crate) name: String,
     pub(crate) folder: String,
     pub(crate) config: String,
     pub(crate) peer_id: String,
-    /// The public key for its votes, under a committee.
+    /// The node's validator public key, on a committee network.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) validator_key: Option<PublicKey>,
     address: Option<String>,
@@ -86,14 +88,15 @@ pub(crate) struct MadeNode {
 }
 
 impl MadeNode {
-    /// Its peer address, with the placeholder ADDRESS if that is unknown.
+    /// Returns the node's peer multiaddress, with the placeholder `ADDRESS` if its IP address is unknown.
     pub(crate) fn shown_address(&self) -> String {
         self.address.clone().unwrap_or_else(|| format!("/ip4/ADDRESS/tcp/{}/p2p/{}", self.port, self.peer_id))
     }
 }
 
 impl Nodes {
-    /// Plans the named nodes, each in a subfolder; without any, a single node in `root` itself.
+    /// Plans one subdirectory of `root` for each named node. If no nodes are named, plans a single node in
+    /// `root` itself.
     pub(crate) fn plan(
         root: &Path,
         named: &[NodeAddress],
@@ -133,10 +136,10 @@ impl Nodes {
         Self { root: root.to_owned(), planned, keys: Vec::new() }
     }
 
-    /// Makes the nodes' keys, or opens those that a member's folder already has.
+    /// Generates the nodes' keys, or opens the keys already in a member's data directory.
     ///
     /// # Errors
-    /// When the system has no random bytes, or the password is wrong.
+    /// Fails if the system's random number generator is unavailable, or if the password is wrong.
     pub(crate) fn with_keys(mut self, votes: bool, password: &PasswordSource) -> Outcome<Self> {
         let waiting = match self.planned.as_slice() {
             [only] if votes => NodeKeys::kept(&only.folder, password)?,
@@ -149,21 +152,21 @@ impl Nodes {
         Ok(self)
     }
 
-    /// The nodes that vote, with the public keys for their votes.
+    /// Returns the name and validator public key of each node that has such a key.
     pub(crate) fn voters(&self) -> impl Iterator<Item = (&str, PublicKey)> {
         let all = self.planned.iter().zip(&self.keys);
         all.filter_map(|(node, keys)| Some((node.name.as_str(), keys.validator?)))
     }
 
-    /// The number of nodes.
+    /// Returns the number of planned nodes.
     pub(crate) fn count(&self) -> usize {
         self.planned.len()
     }
 
-    /// Makes each node's configuration.
+    /// Builds and validates each node's configuration.
     ///
     /// # Errors
-    /// When settings contradict each other.
+    /// Fails if the settings conflict.
     pub(crate) fn configure(self, settings: Settings, genesis: &Genesis) -> Outcome<Configured> {
         let mut nodes: Vec<(Planned, Config, NodeKeys)> = Vec::with_capacity(self.planned.len());
         for (node, keys) in self.planned.into_iter().zip(self.keys) {
@@ -177,9 +180,9 @@ impl Nodes {
             }
             keys.check_journal(&node.folder, genesis)?;
             new_name(&node.name)
-                .map_err(|problem| Failure::usage("bad_name", problem).hint("give one with --name"))?;
+                .map_err(|problem| Failure::usage("bad_name", problem).hint("choose a name with --name"))?;
             let mut config = Config::default();
-            // Earlier releases can join a network of the fork Cancun, and they refuse this setting.
+            // Earlier releases can join a Cancun network, and they reject this setting.
             if genesis.ordering.has_committee() && genesis.fork != synod_types::ForkName::Cancun {
                 config.committee.heartbeat = synod_node::config::CommitteeConfig::NEW_HEARTBEAT;
             }
@@ -206,7 +209,7 @@ impl Nodes {
 }
 
 impl Planned {
-    /// The address that a node announces, if others do not reach it at the one where it listens.
+    /// Returns the public address that the node must announce, if it differs from the listen addresses.
     fn announced(&self) -> Vec<String> {
         let is_heard = |socket: &SocketAddr| self.listen.contains(socket);
         match &self.address {
@@ -221,10 +224,10 @@ impl Planned {
 }
 
 impl Configured {
-    /// Refuses to go on if a file to write exists already.
+    /// Checks that writing the nodes would not overwrite anything.
     ///
     /// # Errors
-    /// When one exists.
+    /// Fails if any file to be written already exists.
     pub(crate) fn demand_free(&self) -> Outcome<()> {
         let files = self.nodes.iter().flat_map(|(node, _, keys)| {
             let keys = if keys.are_fresh() { &KEY_FILES[..] } else { &[] };
@@ -236,32 +239,34 @@ impl Configured {
         }
     }
 
-    /// The keys that the password protects, for the prompt.
+    /// Returns the description of the keys that appears in the password prompt.
     pub(crate) fn whose(&self) -> &'static str {
         if self.nodes.len() == 1 { "the node's key" } else { "the nodes' keys" }
     }
 
-    /// Whether there are new keys to seal; existing ones have their password already.
+    /// Returns true if there are new keys to encrypt. Reused keys already have a password.
     pub(crate) fn need_password(&self) -> bool {
         self.nodes.iter().any(|(_, _, keys)| keys.are_fresh())
     }
 
-    /// Whether the nodes mine.
+    /// Returns true if any of the nodes is configured to mine.
     pub(crate) fn mine(&self) -> bool {
         self.nodes.iter().any(|(_, config, _)| config.mining.enabled)
     }
 
-    /// The network's genesis document.
+    /// Returns the path of the network's genesis file.
     pub(crate) fn genesis_file(&self) -> PathBuf {
         self.root.join(GENESIS_FILE)
     }
 
-    /// Seals the keys, and writes all files. Each configuration lists the other nodes as peers. Also returns warnings
-    /// for the operator. The genesis is the last file in each folder, so that a node cannot start from an incomplete
-    /// folder.
+    /// Writes each node's encrypted keys, configuration and genesis. Returns the created nodes, and warnings
+    /// for the operator.
+    ///
+    /// Each configuration lists the other nodes as peers. The genesis is written last, so that a node cannot
+    /// start from an incomplete data directory.
     ///
     /// # Errors
-    /// When the disk fails, or the system has no random bytes.
+    /// Fails on an I/O error, or if the system's random number generator is unavailable.
     pub(crate) fn write(
         &self,
         genesis: &Genesis,
@@ -309,8 +314,8 @@ impl Configured {
     }
 }
 
-/// The address to listen on so that others reach `address`. A machine behind NAT does not own its public address, so
-/// the node listens on all interfaces.
+/// Returns the listen addresses for a node that peers reach at `address`. A machine behind NAT cannot bind
+/// its public address, so the node listens on all interfaces unless `address` is a loopback address.
 fn listen_for(address: &Endpoint) -> Vec<SocketAddr> {
     match address.socket() {
         Some(socket) if socket.ip().is_loopback() => vec![socket],
@@ -318,12 +323,12 @@ fn listen_for(address: &Endpoint) -> Vec<SocketAddr> {
     }
 }
 
-/// The listeners for a port on all interfaces, for IPv4 and IPv6.
+/// Returns the IPv4 and IPv6 wildcard addresses for `port`.
 pub(crate) fn all_interfaces(port: u16) -> Vec<SocketAddr> {
     vec![(Ipv4Addr::UNSPECIFIED, port).into(), (Ipv6Addr::UNSPECIFIED, port).into()]
 }
 
-/// Whether two nodes share a machine, and so need different ports.
+/// Returns true if two endpoints are on the same host, so their nodes need different ports.
 fn is_one_machine(one: &Endpoint, other: &Endpoint) -> bool {
     let ip = |endpoint: &Endpoint| endpoint.socket().map(|socket| socket.ip());
     ip(one) == ip(other) && one.host_name() == other.host_name()
@@ -331,10 +336,10 @@ fn is_one_machine(one: &Endpoint, other: &Endpoint) -> bool {
 
 fn exists(path: &Path) -> Failure {
     Failure::failed("exists", format!("{} exists already and will not be replaced", path.display()))
-        .hint("choose another folder, or remove that file if you no longer need it")
+        .hint("choose another directory, or remove that file if you no longer need it")
 }
 
-/// The failure for a new file that could not be written.
+/// Converts an I/O error from creating the file at `path` into a user-facing error.
 pub(crate) fn written(path: &Path, error: &std::io::Error) -> Failure {
     if error.kind() == std::io::ErrorKind::AlreadyExists { exists(path) } else { Failure::file(path, error) }
 }

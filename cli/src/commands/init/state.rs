@@ -1,4 +1,4 @@
-//! The file of `synod validator state`, and the genesis that takes its state over.
+//! Defines the file that `synod validator state` exports, and imports that file into a new genesis.
 
 use std::path::Path;
 
@@ -13,16 +13,16 @@ use crate::failure::{Failure, Outcome};
 
 const VERSION: u32 = 1;
 
-/// A network's last state.
+/// A network's last certified state, exported so that a new network can start from it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct StateFile {
-    /// The version of this format.
+    /// The version of the state file format.
     synod_state: u32,
     pub(crate) height: Height,
     pub(crate) block_hash: B256,
-    /// The hash of `state`.
+    /// The hash of `state`, which detects edits and corruption.
     pub(crate) checksum: B256,
-    /// The old genesis, with the last block's time, accounts, rules and lists.
+    /// The old network's genesis, updated with the time, accounts, rules and allowlists of its last block.
     pub(crate) state: Genesis,
 }
 
@@ -32,40 +32,45 @@ impl StateFile {
         Self { synod_state: VERSION, height, block_hash: block_hash.0, checksum: state.hash(), state }
     }
 
-    /// The file's text. It is indented more than a genesis, so the genesis fits into the same limit.
+    /// Serialises the state file as JSON. The file is indented more deeply than a genesis, so if the file
+    /// fits the genesis size limit, the resulting genesis does too.
     ///
     /// # Errors
-    /// When no node would read so large a genesis.
+    /// Fails if the text exceeds the genesis size limit.
     pub(crate) fn text(&self) -> Outcome<String> {
         let text = serde_json::to_string_pretty(self).expect("a state always serializes") + "\n";
         if text.len() <= GENESIS_LIMIT {
             return Ok(text);
         }
         let message = format!(
-            "the state takes {} MiB, and a genesis at most {}",
+            "the state takes {} MiB, but a genesis is limited to {} MiB",
             text.len().div_ceil(1 << 20),
             GENESIS_LIMIT >> 20
         );
         Err(Failure::failed("too_large", message)
-            .hint("`synod validator balances` carries over the money alone"))
+            .hint("use `synod validator balances` to export only the balances"))
     }
 
-    /// Whether this is such a file. A pipe is not looked at, since it can be read only once.
+    /// Returns true if `path` is an exported state file. Pipes are not inspected, because they can be read
+    /// only once.
     pub(super) fn is_at(path: &Path) -> bool {
         path.is_file()
             && files::read_text(path, GENESIS_LIMIT).is_ok_and(|text| text.contains("\"synod_state\""))
     }
 
-    /// Reads and checks the file.
+    /// Reads a state file, and verifies its version and checksum.
     pub(super) fn read(path: &Path) -> Outcome<Self> {
         let refused = |problem: &dyn std::fmt::Display| {
             Failure::usage("bad_state", format!("{} is not a network's state: {problem}", path.display()))
-                .hint("`synod validator state FOLDER --out FILE` writes one; a list of balances goes with --alloc-file")
+                .hint(
+                    "create a state file with `synod validator state FOLDER --out FILE`; for a list of \
+                     balances, use --alloc-file",
+                )
         };
         let text = files::read_text(path, GENESIS_LIMIT)?;
         let file: Self = serde_json::from_str(&files::json(&text)).map_err(|error| refused(&error))?;
         if file.synod_state != VERSION {
-            return Err(refused(&"a later release wrote it"));
+            return Err(refused(&"it was written by a later release"));
         }
         if file.state.hash() != file.checksum {
             return Err(refused(&"it does not match its checksum, so it was edited or damaged"));
@@ -73,7 +78,7 @@ impl StateFile {
         Ok(file)
     }
 
-    /// What no new network can take over.
+    /// Returns a warning that the chain id and block heights do not carry over to the new network.
     pub(crate) fn warning(&self) -> String {
         format!(
             "the new network has another chain id, and its heights begin again at 0: check contracts that have stored a \
@@ -82,18 +87,19 @@ impl StateFile {
         )
     }
 
-    /// Puts the state into a new genesis, whose own balances are added. Returns the warnings.
+    /// Merges the exported state into a new genesis, and returns warnings for the operator. Balances already
+    /// in `genesis` are added to the exported ones.
     ///
     /// # Errors
-    /// When the new network has the old chain id.
+    /// Fails if the new network reuses the old chain id.
     pub(super) fn apply(self, genesis: &mut Genesis) -> Outcome<Vec<String>> {
         let mut warnings = vec![self.warning()];
         let mut state = self.state;
         if genesis.chain_id == state.chain_id {
-            let message = "--chain-id is the old network's, so transactions that were signed for it could run here, too";
-            return Err(
-                Failure::usage("same_chain_id", message).hint("choose another one, or leave --chain-id out")
-            );
+            let message = "--chain-id is the old network's, so transactions signed for that network could be \
+                 replayed here";
+            return Err(Failure::usage("same_chain_id", message)
+                .hint("choose a different chain id, or omit --chain-id"));
         }
         if state.consortium.free && state.consortium.senders == Who::All {
             state.consortium.free = false;
@@ -106,7 +112,7 @@ impl StateFile {
             *balance = balance.saturating_add(*added);
         }
         let Genesis { chain_id, salt, time, ordering, members, pow, testnet, .. } = genesis.clone();
-        // Contracts rely on a time that never goes back.
+        // Contracts rely on block time never going backwards.
         *genesis =
             Genesis { chain_id, salt, time: time.max(state.time), ordering, members, pow, testnet, ..state };
         Ok(warnings)

@@ -1,4 +1,4 @@
-//! First balances from a table, as `synod wallet pay` reads it.
+//! Reads a new network's initial balances from a table, in the format that `synod wallet pay` accepts.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -14,11 +14,11 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::table::{Mark, Reader, Table};
 
-/// The most accounts in a table.
+/// The maximum number of accounts in an allocation table.
 const MOST_ROWS: usize = 2_000_000;
 const SEPARATORS: [char; 3] = [',', ';', '\t'];
 
-/// Whether a text is a table, and not lines of `ACCOUNT=AMOUNT`.
+/// Returns true if `text` looks like a table rather than `ACCOUNT=AMOUNT` lines.
 pub(super) fn is_table(text: &str) -> bool {
     let is_assignment = |line: &str| {
         line.split_once('=').is_some_and(|(account, _)| {
@@ -35,7 +35,7 @@ pub(super) fn is_table(text: &str) -> bool {
 /// Adds the rows of the table in `path` to `balances`.
 ///
 /// # Errors
-/// All faults of the table, each with its row.
+/// Fails if any row is invalid. The error lists every problem with its row number.
 pub(super) fn add(
     context: &Context,
     path: &Path,

@@ -1,6 +1,7 @@
-//! `synod join`: makes a node's folder from an invitation, and runs the node.
+//! `synod join` creates a node's data directory from an invitation, and runs the node.
 //!
-//! - [`report`]: the summary of the network, and the progress. [`wallet`]: leads the wallet to the new node.
+//! - [`report`] prints the network summary and the node's progress.
+//! - [`wallet`] points the wallet at the new node.
 
 mod report;
 
@@ -28,27 +29,29 @@ use crate::ownership::keeping_owner;
 use crate::wallet::keystore::random_secret;
 use crate::wallet::password::{Password, PasswordSource};
 
-/// How many ports are tried, from the usual one on.
+/// The number of consecutive ports to try when looking for a free port, starting at the default.
 const PORTS: u16 = 200;
 
 /// Join a network by invitation, and run a node
 ///
-/// Fetches the genesis from a peer, checks it against the invitation, makes the node's folder, and runs the node until
-/// Ctrl-C. Run again, it continues in that folder; it saves the peers of a newer invitation, and flags apply to that run.
-/// With --json, it prints one object per line.
+/// Downloads the genesis from a peer, verifies it against the invitation, creates a data directory, and runs
+/// the node until you press Ctrl-C.
+///
+/// Repeat the command to restart the same node. The peers of a newer invitation are saved, but other flags
+/// then apply only to that run. With --json, prints one object per line.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod join INVITATION --mine 2 --reward-to bob\n  A closed network:\n    synod join INVITATION --genesis genesis.json --name oslo"
 )]
 pub(crate) struct Join {
-    /// The word that `synod invite` has printed
+    /// Invitation code from `synod invite`
     invitation: Invitation,
-    /// The node's folder [default: one for this network in ~/.synod/networks]
+    /// Data directory [default: a directory for this network in ~/.synod/networks]
     folder: Option<PathBuf>,
-    /// A copy of the network's genesis.json; a closed network does not hand it out
+    /// Copy of the network's genesis.json; required for a closed network, whose peers do not serve it
     #[arg(long, value_name = "FILE")]
     genesis: Option<PathBuf>,
-    /// The address at which others reach this node, if it differs from the one where it listens
+    /// Address at which peers reach this node, if different from its listen address
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "p2p_announce")]
     address: Option<Endpoint>,
     #[command(flatten)]
@@ -58,10 +61,10 @@ pub(crate) struct Join {
 }
 
 impl Join {
-    /// Joins, and runs the node until a signal.
+    /// Joins the network, and runs the node until a signal stops it.
     ///
     /// # Errors
-    /// When no peer gives the genesis, the folder cannot be made, or the node fails.
+    /// Fails if no peer provides the genesis, the data directory cannot be created, or the node fails.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let folder =
             self.folder.clone().map_or_else(|| joined_node::usual_folder(self.invitation.genesis), Ok)?;
@@ -75,13 +78,14 @@ impl Join {
         if home::is_locked(&folder) {
             return Err(node::failure(&NodeError::from(HomeError::Locked(folder)).into()));
         }
+        // The genesis is written last, so its presence normally means that an earlier run created the node.
         let kept = Some(folder.join(GENESIS_FILE)).filter(|file| file.exists());
         if kept.is_some() && !folder.join(CONFIG_FILE).exists() {
             return Err(Failure::usage(
                 "config",
                 format!("{} has a {GENESIS_FILE}, but no node", folder.display()),
             )
-            .hint("name a new folder, and give that file with --genesis"));
+            .hint("choose a new data directory, and pass that file with --genesis"));
         }
         let (genesis, height) =
             invited::genesis(context, &self.invitation, kept.as_deref().or(self.genesis.as_deref()))?;
@@ -92,7 +96,7 @@ impl Join {
 
         let (mut config, _) = node::read(&folder.join(CONFIG_FILE))?;
         config.apply(settings);
-        // A newer invitation may name this node itself.
+        // A newer invitation may list this node among its peers, and the node must not dial itself.
         let name = node::peer_name(&config, &password)?;
         let others = self.invitation.peers.iter().filter(|peer| peer.name != name);
         let invited_peers: Vec<_> = others.map(ToString::to_string).collect();
@@ -131,13 +135,15 @@ impl Join {
         let (running, ended) = sync_channel(0);
         std::thread::scope(|scope| {
             scope.spawn(move || report::follow(output, &client, joined, &ended));
+            // This sender is dropped when the node stops, which ends the reporting thread.
             let _running = running;
             synod_node::run::run(config, Some(password), Some(Path::new(&joined.log)))
                 .map_err(|error| node::failure(&error))
         })
     }
 
-    /// Makes the folder as `synod init` does, but on free ports. Returns the password of its keys.
+    /// Creates the data directory like `synod init`, but picks free ports. Returns the password of the node's
+    /// keys.
     fn make_folder(&self, context: &Context, folder: &Path, genesis: &Genesis) -> Outcome<Password> {
         init::check(genesis)?;
         let mut options = self.settings.clone();
@@ -146,7 +152,8 @@ impl Join {
             init::refuse_mining(genesis.ordering, &options.of_mining())?;
         }
         if self.folder.is_none() {
-            // The usual folder has the same name on every machine.
+            // A node is normally named after its directory, but the default directory has the same name on
+            // every machine.
             options
                 .name
                 .get_or_insert(format!("node-{}", alloy_primitives::hex::encode(&random_secret()?[..3])));
@@ -160,7 +167,7 @@ impl Join {
         settings.reward_to = settings.reward_to.or(reward_variable(context, false)?);
         if settings.mine.is_some_and(|threads| threads > 0) && settings.reward_to.is_none() {
             return Err(Failure::usage("config", "--mine needs --reward-to ACCOUNT")
-                .hint("`synod wallet new NAME` makes an account"));
+                .hint("create an account with `synod wallet new NAME`"));
         }
         settings.rpc.get_or_insert_with(|| free_from(usual.rpc.listen));
         settings.web.get_or_insert_with(|| free_from(usual.web.listen));
@@ -177,10 +184,10 @@ impl Join {
     }
 }
 
-/// The usual address, or the next one that no other program uses.
+/// Returns `usual` if its port is free, and otherwise the address with the next free port.
 ///
-/// The node listens only seconds later. So this process holds the UDP port of the same number on loopback, as a lock
-/// against another `synod join`.
+/// The node binds the port only some seconds later. To keep a concurrent `synod join` from choosing it too,
+/// this process holds the loopback UDP port with the same number as a lock.
 fn free_from(usual: SocketAddr) -> SocketAddr {
     let mut addresses = (0..PORTS).map(|step| SocketAddr::new(usual.ip(), usual.port() + step));
     let lock = |port| UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).map(std::mem::forget).is_ok();

@@ -1,4 +1,4 @@
-//! What `synod join` shows: the network in a few lines, then the node's progress.
+//! Prints the output of `synod join`: a short summary of the network, followed by the node's progress.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -23,20 +23,21 @@ use crate::output::{Output, count, shell_word};
 use crate::reach::{ASK_FOR_BLOCKS, left_behind, lowest_peer};
 use crate::wallet::draft::Wei;
 
-/// How many of the first balances are shown.
+/// The number of genesis balances listed in the network summary.
 const BALANCES: usize = 3;
 const POLL: Duration = Duration::from_millis(500);
-/// The pause between two lines about the sync, and before the one about missing peers.
+/// The interval between sync progress lines, and the delay before reporting that the node has no peers.
 const LINES: Duration = Duration::from_secs(5);
 
-/// The network, and this node in it.
+/// The summary of the network and the local node that `synod join` prints at startup.
 #[derive(Serialize)]
 pub(super) struct Joined {
     event: &'static str,
     chain_id: u64,
     genesis_hash: B256,
     ordering: Ordering,
-    /// The height that a peer claims, if one was asked for the genesis.
+    /// The unverified chain height reported by the peer that served the genesis, if the genesis was
+    /// downloaded.
     height: Option<Height>,
     supply: Wei,
     accounts: usize,
@@ -49,7 +50,7 @@ pub(super) struct Joined {
     pub(super) log: String,
     rpc: String,
     page: String,
-    /// The command for a wallet that is pinned to another network.
+    /// The command that switches the wallet to this network, if the wallet is pinned to a different one.
     pub(super) switch_wallet: Option<String>,
     /// The account whose mining rewards are shown.
     #[serde(skip)]
@@ -98,14 +99,14 @@ impl fmt::Display for Joined {
         writeln!(formatter, "  order    {} in the genesis{height}", self.ordering)?;
         writeln!(
             formatter,
-            "  money    {} in {} at the start",
+            "  supply   {} in {} at the start",
             self.supply,
             count(self.accounts as u64, "account")
         )?;
         for Balance { address, balance } in &self.balances {
             writeln!(formatter, "           {address}  {balance}")?;
         }
-        writeln!(formatter, "  node     {}, page {}\n  log      {}", self.rpc, self.page, self.log)?;
+        writeln!(formatter, "  node     {}, explorer {}\n  log      {}", self.rpc, self.page, self.log)?;
         if let Some(command) = &self.switch_wallet {
             writeln!(
                 formatter,
@@ -116,7 +117,7 @@ impl fmt::Display for Joined {
     }
 }
 
-/// The node's state: `refused`, `alone`, `syncing`, `behind` or `ready`.
+/// A progress report on the joined node. `event` is `refused`, `alone`, `syncing`, `behind` or `ready`.
 #[derive(Serialize)]
 struct State {
     event: &'static str,
@@ -127,7 +128,8 @@ struct State {
 }
 
 impl State {
-    /// `lowest` is the lowest height that a peer claims.
+    /// Builds a progress report from the node's status. `lowest` is the lowest chain height that any peer
+    /// reports.
     fn of(status: &StatusView, joined: &Joined, lowest: Option<Height>) -> Self {
         let height = status.head.height;
         let peers = status.peers;
@@ -170,7 +172,7 @@ impl fmt::Display for State {
     }
 }
 
-/// The earnings of the node's account.
+/// An output event with the mining earnings of the node's reward account.
 #[derive(Serialize)]
 #[serde(tag = "event", rename = "earnings")]
 struct Earned {
@@ -183,7 +185,7 @@ impl fmt::Display for Earned {
     }
 }
 
-/// Reads the earnings at intervals.
+/// Polls the reward account's mining earnings, and remembers the last result.
 #[derive(Default)]
 struct EarningsPoll {
     read_at: Option<Instant>,
@@ -191,7 +193,7 @@ struct EarningsPoll {
 }
 
 impl EarningsPoll {
-    /// The earnings, if they are due and have changed.
+    /// Returns the mining earnings if a poll is due and the amounts have changed.
     fn changed(&mut self, node: &Node, joined: &Joined) -> Option<Earned> {
         if self.read_at.is_some_and(|at| at.elapsed() < Earnings::INTERVAL) {
             return None;
@@ -202,7 +204,8 @@ impl EarningsPoll {
     }
 }
 
-/// Keeps a live line, and prints changes of state, earnings and losses, until the sender of `ended` is dropped.
+/// Updates a progress line, and prints changes in the node's state, earnings and reorganisation losses. Runs
+/// until the sender of `ended` is dropped.
 pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Receiver<()>) {
     let progress = output.progress("starting the node");
     let mut seen = "";
@@ -214,7 +217,8 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
         let Ok(status) = node.status_within(LINES) else { continue };
         let state = State::of(&status, joined, lowest_peer(node));
         progress.say(state.message.lines().next().unwrap_or_default());
-        // A node seems ready between its first connection and the first headers.
+        // A node briefly appears ready between its first connection and the first headers, so wait for two
+        // polls that agree.
         let is_steady = std::mem::replace(&mut seen, state.event) == state.event;
         let is_new = state.event != told;
         let is_due = told_at.elapsed() >= LINES;
@@ -226,7 +230,7 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
         if must_tell {
             told = state.event;
             told_at = Instant::now();
-            // The node runs on, even if nobody reads this.
+            // Ignore write errors: the node must keep running even if its output is closed.
             progress.aside(|| drop(output.result_and_stay(&state)));
         }
         let losses = notices.of_losses(node, &status, status.started_at);

@@ -1,4 +1,5 @@
-//! The miner's main loop: searches the newest template, and submits solutions to the node that gave it.
+//! The main loop of `synod mine` searches the latest block template, and submits each solution to the node
+//! that provided the template.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -23,14 +24,15 @@ use crate::notices::Notices;
 use crate::progress::Progress;
 use crate::wallet::draft::Wei;
 
-/// How often the hash rate is updated.
+/// The interval between updates of the displayed hash rate.
 const TICK: Duration = Duration::from_millis(500);
-/// How often the JSON stream gets a progress object.
+/// The interval between progress objects in the `--json` output.
 const LINES: Duration = Duration::from_secs(5);
-/// Extra nonces for each template. With 2^32 hashes for each of them, no machine runs out.
+/// The number of extra nonces reserved for each mining job. Each allows 2^32 hashes, so no machine exhausts
+/// them.
 const EXTRA_NONCES: u64 = 1 << 32;
 
-/// The state of the main loop.
+/// The state of the miner's main loop: the current block template and the statistics of the run.
 pub(super) struct Dig<'a> {
     context: &'a Context,
     nodes: &'a [Node],
@@ -42,16 +44,17 @@ pub(super) struct Dig<'a> {
     told: Instant,
     first_extra_nonce: u64,
     jobs: u64,
-    /// The template being searched, and the node that gave it.
+    /// The block template being mined, with the index of the node that provided it.
     template: Option<(usize, Box<TemplateView>)>,
-    /// The node of the last template.
+    /// The index of the node that provided the latest block template.
     node: Option<usize>,
-    /// Why each node gives no template, as last reported, without the figures.
+    /// The last reported reason why each node provides no template. Digits are removed, so that changing
+    /// numbers do not trigger a new report.
     reported: Vec<String>,
     network_rate: Option<u64>,
     earnings: Option<Earnings>,
     notices: Notices,
-    /// The node's clock when mining began.
+    /// The time at which mining started, according to the node's clock.
     since: Option<UnixMillis>,
     found: u64,
     stale: u64,
@@ -60,7 +63,8 @@ pub(super) struct Dig<'a> {
 impl<'a> Dig<'a> {
     pub(super) fn new(context: &'a Context, nodes: &'a [Node], miner: &'a Miner, reward_to: Address) -> Self {
         let mut random = [0; 7];
-        // Miners that share a node should not search the same headers. If this fails, they may.
+        // A random start keeps miners that share a node from searching the same headers. Without randomness,
+        // they merely duplicate work.
         let _ = getrandom::fill(&mut random);
         let first_extra_nonce = random.iter().fold(0, |sum, byte| (sum << 8) | u64::from(*byte));
         Self {
@@ -122,7 +126,8 @@ impl<'a> Dig<'a> {
         Ok(())
     }
 
-    /// Handles a node that gives no template. The search continues if its template came from another node.
+    /// Handles a failed template request. Mining continues if the current template came from a different
+    /// node.
     fn lose(&mut self, node: usize, error: CallError) -> Outcome<()> {
         if self.nodes.len() == 1 && is_lasting(&error) {
             return Err(error.into());
@@ -140,7 +145,7 @@ impl<'a> Dig<'a> {
             "silent".to_owned()
         };
         self.progress.say(format!("{reason}; waiting"));
-        // Reported once, not at every attempt.
+        // Report each problem once, rather than on every retry.
         if self.node.take().is_some() || self.reported[node] != kind {
             self.reported[node] = kind;
             self.tell_node(None, Some(hint.map_or(reason.clone(), |hint| format!("{reason}; {hint}"))));
@@ -166,11 +171,11 @@ impl<'a> Dig<'a> {
                 let reason = view.reason.unwrap_or_default();
                 return Err(Failure::failed(
                     "wrong_solution",
-                    format!("the node refused a solution: {reason}"),
+                    format!("the node rejected a solution: {reason}"),
                 ));
             }
             Ok(view) => self.miss(view.reason.unwrap_or_else(|| "another miner was faster".to_owned())),
-            // The node may be back soon; the next template shows it.
+            // The outage may be brief, so count the solution as stale and keep going.
             Err(error @ (CallError::Silent(_) | CallError::Unreachable(_))) => {
                 self.miss(Failure::from(error).to_string());
             }
@@ -181,13 +186,14 @@ impl<'a> Dig<'a> {
         self.renew()
     }
 
-    /// Fetches a new template at once. The long poll would wait until somebody else's block changes it.
+    /// Fetches a new template immediately. The long poll would not return until another miner's block changed
+    /// the template.
     fn renew(&mut self) -> Outcome<()> {
         let Some(node) = self.node else { return Ok(()) };
         match self.nodes[node].template(self.reward_to, None) {
             Ok(template) => self.search(node, Box::new(template)),
             Err(error) if self.nodes.len() == 1 && is_lasting(&error) => Err(error.into()),
-            // The follower's thread sends the next template.
+            // The polling thread will deliver the next template.
             Err(_) => Ok(()),
         }
     }
@@ -217,7 +223,7 @@ impl<'a> Dig<'a> {
         }
     }
 
-    /// Reports the node's isolation, and the losses since the first status.
+    /// Reports whether the node is isolated, and what reorganisations have undone since mining started.
     pub(super) fn note_status(&mut self, node: &Node, status: &StatusView) {
         let since = *self.since.get_or_insert(status.clock);
         let isolation = self.notices.of_isolation(status);
@@ -236,7 +242,8 @@ impl<'a> Dig<'a> {
         report::tell(self.context, Some(&self.progress), &NodeChanged { event: "node", node, reason });
     }
 
-    /// Updates the live line twice a second, and prints a JSON progress object now and then.
+    /// Updates the progress line twice a second. With `--json`, also prints a progress object every five
+    /// seconds.
     fn tick(&mut self) {
         let now = self.miner.snapshot();
         if now.at.saturating_duration_since(self.ticked.at) < TICK {
@@ -275,7 +282,7 @@ impl<'a> Dig<'a> {
         }
     }
 
-    /// The summary of the whole run.
+    /// Returns the statistics of the whole mining run.
     pub(super) fn sum(&self) -> Mined {
         let hashes = self.miner.snapshot().total();
         let elapsed = self.begun.elapsed();
@@ -292,16 +299,16 @@ impl<'a> Dig<'a> {
     }
 }
 
-/// Whether a retry is useless: the node refused, and not only temporarily.
+/// Returns true if the node rejected the request permanently, so that retrying is pointless.
 fn is_lasting(error: &CallError) -> bool {
     matches!(error, CallError::Denied(_))
         || matches!(error, CallError::Refused(refusal) if !is_passing(refusal.code))
 }
 
-/// The search job for a template.
+/// Builds a mining job from a node's block template.
 fn job(template: &TemplateView, id: JobId, first_extra_nonce: u64) -> Outcome<Job> {
     let strange = |problem: String| {
-        Failure::failed("bad_template", format!("the node gave an invalid template: {problem}"))
+        Failure::failed("bad_template", format!("the node sent an invalid template: {problem}"))
     };
     let target = Target::from_compact(template.bits).map_err(|error| strange(error.to_string()))?;
     let header: [u8; HEADER_LENGTH] = template
@@ -315,6 +322,8 @@ fn job(template: &TemplateView, id: JobId, first_extra_nonce: u64) -> Outcome<Jo
         .ok_or_else(|| strange("its commitment is too short".to_owned()))?;
     let rest = rest.to_vec();
     let time = u32::from_le_bytes([header[68], header[69], header[70], header[71]]);
+    // The extra nonce is the last 8 bytes of the commitment, whose hash occupies bytes 36 to 67 of the
+    // header.
     let header_of = move |extra_nonce: u64| {
         let mut header = header;
         header[36..68].copy_from_slice(sha256(&[&rest, &extra_nonce.to_be_bytes()]).as_slice());

@@ -1,4 +1,4 @@
-//! An account's mining rewards: their sum, and when the immature ones can be spent.
+//! Sums an account's mining rewards, and estimates when the immature rewards become spendable.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,34 +11,35 @@ use synod_types::{Address, B256, U256};
 use crate::client::Node;
 use crate::wallet::draft::Wei;
 
-/// How many of the account's newest items are summed.
+/// The number of recent account history entries that are scanned for mining rewards.
 const ITEMS: u32 = 1_000;
-/// How long a node may take to show that it answers.
+/// The timeout for the status request that checks whether a node is responsive.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// The figures of the best chain, so blocks of lost branches do not count.
+/// An account's mining rewards on the best chain. Orphaned blocks do not count.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(crate) struct Earnings {
-    /// The rewards and tips of the blocks after `after_height`.
+    /// The total of the rewards and tips earned in blocks above `after_height`.
     earned: Wei,
     after_height: u64,
     immature: Wei,
-    /// By this block all immature rewards can be spent.
+    /// The height at which all currently immature rewards become spendable.
     mature_height: Option<u64>,
-    /// The expected time until then.
+    /// The expected number of seconds until the chain reaches `mature_height`.
     mature_seconds: Option<u64>,
 }
 
 impl Earnings {
-    /// How often a running command reads the earnings.
+    /// The interval at which `synod mine` and `synod join` refresh the earnings.
     pub(crate) const INTERVAL: Duration = Duration::from_secs(10);
 
-    /// Whether the amounts differ from those that were last shown.
+    /// Returns true if the earned or immature amount differs from the last displayed earnings.
     pub(crate) fn differs_from(&self, shown: Option<Self>) -> bool {
         shown.is_none_or(|old| old.earned.0 != self.earned.0 || old.immature.0 != self.immature.0)
     }
 
-    /// Asks a node; `None` if it does not answer, or is of another network.
+    /// Queries a node for the earnings of `account`. Returns `None` if the node does not respond or is on a
+    /// different network.
     pub(crate) fn ask(node: &Node, genesis: B256, account: Address) -> Option<Self> {
         let status = node.status_within(PATIENCE).ok().filter(|status| status.genesis_hash == genesis)?;
         let fact = |name: &str| status.facts.get(name)?.parse::<u64>().ok();

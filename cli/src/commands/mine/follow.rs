@@ -1,5 +1,5 @@
-//! Follows templates: keeps a long poll open with the preferred node, moves on to the next one when it fails, and
-//! returns when a preferred one answers again.
+//! Fetches block templates by long-polling the preferred node. If that node fails, the poller moves to the
+//! next one, and switches back when a preferred node responds again.
 
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
@@ -12,46 +12,46 @@ use super::earnings::Earnings;
 use crate::client::{CallError, Node};
 use crate::failure::{Exit, Failure};
 
-/// How long to wait after no node has given a template.
+/// The delay before retrying after every node has failed to provide a block template.
 const RETRY: Duration = Duration::from_secs(1);
-/// How often to check whether a preferred node is back.
+/// The interval between checks on whether a more preferred node has recovered.
 const LOOK_BACK: Duration = Duration::from_secs(5);
 /// How often to estimate the network's hash rate.
 const ESTIMATE: Duration = Duration::from_secs(10);
-/// The number of blocks that the estimate is based on.
+/// The number of recent blocks used to estimate the network's hash rate.
 const ESTIMATED_BLOCKS: u64 = 30;
 
-/// An event for the main loop.
+/// An event that a background thread sends to the miner's main loop.
 pub(super) enum Event {
-    /// A new template to search, with the index of its node.
+    /// A new block template, with the index of the node that provided it.
     Template(usize, Box<TemplateView>),
-    /// The node with this index gives no template.
+    /// The node with this index failed to provide a block template.
     NoTemplate(usize, CallError),
     /// The network's hash rate, estimated from its last blocks, in hashes per second.
     NetworkRate(u64),
-    /// The account's rewards, if a node has told them.
+    /// The account's mining rewards, or `None` if no node responded.
     Earnings(Option<Earnings>),
     /// The status of the first node that responds, with its index.
     Status(usize, Box<StatusView>),
-    /// The miner found a solution, or has searched everything.
+    /// A mining thread found a solution or exhausted its search space.
     Search(Report),
 }
 
-/// The thread that follows templates.
+/// The background task that polls the nodes for new block templates.
 pub(super) struct Follower<'a> {
-    /// The nodes in order of preference; at least one.
+    /// The nodes to mine for, in order of preference. Never empty.
     pub(super) nodes: &'a [Node],
-    /// The network to mine on.
+    /// The genesis hash of the network to mine on.
     pub(super) genesis_hash: B256,
-    /// The account that gets the rewards.
+    /// The account that receives the mining rewards.
     pub(super) reward_to: Address,
-    /// The channel to the main loop.
+    /// The channel that delivers templates and errors to the miner's main loop.
     pub(super) events: SyncSender<Event>,
 }
 
 impl Follower<'_> {
-    /// Asks for a template, and for the next one as soon as that is out of date, until Ctrl-C or until the main loop
-    /// ends.
+    /// Requests a new template whenever the current one becomes outdated, until Ctrl-C or the end of the main
+    /// loop.
     pub(super) fn run(&self) {
         let mut at = 0;
         let mut failures = 0;
@@ -82,6 +82,7 @@ impl Follower<'_> {
                     self.events.send(Event::NoTemplate(failed, error))
                 }
             };
+            // Fail over immediately, and pause only after every node has failed in turn.
             let is_round = failures > 0 && failures % self.nodes.len() == 0;
             if sent.is_err() || (is_round && self.nodes[at].pause(RETRY).is_err()) {
                 return;
@@ -103,7 +104,7 @@ impl Follower<'_> {
         }
         let node = &self.nodes[index];
         match node.template(self.reward_to, current) {
-            // Too many miners are waiting at this node, so this one polls.
+            // The node has too many long polls open, so fall back to periodic polling.
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Busy && current.is_some() => {
                 node.pause(RETRY)?;
                 node.template(self.reward_to, None)
@@ -112,7 +113,7 @@ impl Follower<'_> {
         }
     }
 
-    /// Checks that the node answers and belongs to the network.
+    /// Checks that the node at `index` responds and has the expected genesis.
     fn check(&self, index: usize) -> Result<(), CallError> {
         let node = &self.nodes[index];
         let status = node.status()?;
@@ -121,7 +122,7 @@ impl Follower<'_> {
         }
         let message = format!("the node at {} belongs to another network", node.url());
         let failure = Failure::new(Exit::Failed, "wrong_network", message);
-        Err(CallError::Silent(failure.hint("name only nodes of one network with --rpc")))
+        Err(CallError::Silent(failure.hint("all nodes in --rpc must belong to the same network")))
     }
 
     /// Estimates the network's hash rate from the last blocks.

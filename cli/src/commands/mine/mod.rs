@@ -1,8 +1,9 @@
-//! `synod mine`: a miner that works for a node over its RPC.
+//! `synod mine` is a standalone miner that gets its work from a node over RPC.
 //!
-//! - [`follow`]: one thread keeps a long poll for templates open, with the first node that answers.
-//! - [`dig`]: the miner's threads search, and the main thread submits solutions to the node and prints progress.
-//! - [`report`]: the messages. [`earnings`]: the account's rewards.
+//! - [`follow`] runs a thread that long-polls the first responsive node for block templates.
+//! - [`dig`] is the main loop, which feeds the mining threads, submits their solutions and prints progress.
+//! - [`report`] defines the output.
+//! - [`earnings`] sums the account's rewards.
 
 mod dig;
 pub(super) mod earnings;
@@ -26,40 +27,43 @@ use crate::client::{Node, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
-/// How often the node's status is read, and how long the node may take to respond.
+/// The polling interval for the node's status, which is also the timeout of each status request.
 const STATUS_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Mine for a node, over its RPC
+/// Mine blocks for a node over RPC
 ///
-/// Shows the hash rate, the number of accepted and stale blocks, the expected time to the next block, and the share
-/// of the network's hash rate; also what the account has earned, and when it can be spent.
-/// With several nodes, it mines for the first that answers, and uses the next ones while
-/// that one is down. Ctrl-C ends it with a summary; Ctrl-Z and `fg` pause and resume it. With --json, it prints one
-/// object per line.
+/// Shows the hash rate, the accepted and stale blocks, the expected time to the next block, and your share of
+/// the network's hash rate. Also shows the account's earnings and when they become spendable. With --json,
+/// prints one object per line.
+///
+/// With several nodes in --rpc, mines for the first node that responds, and fails over to the others while it
+/// is down.
+///
+/// Press Ctrl-C to stop and print a summary. Ctrl-Z pauses mining, and `fg` resumes it.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod mine --threads 2 --to alice\n  synod mine --to alice --rpc http://10.0.0.1:8545,http://10.0.0.2:8545\n\nOther SHA-256d miners work without this command, if the node has [getwork] enabled = true in node.toml, as in local networks:\n  minerd -a sha256d -o http://127.0.0.1:9332 -u synod -p synod\nIf the user name is an address, it gets the rewards."
 )]
 pub(crate) struct Mine {
-    /// The account that gets the rewards: a name or an address
+    /// Account that receives the rewards (name or address)
     #[arg(long, value_name = "ACCOUNT")]
     to: String,
     /// Number of mining threads
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=1024))]
     threads: u16,
-    /// Share of its time that each thread mines, in percent
+    /// Percentage of time that each thread spends mining
     #[arg(long, default_value_t = 100, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(1..=100))]
     share: u32,
-    /// Stop after this many blocks
+    /// Stop after mining this many blocks
     #[arg(long, value_name = "COUNT")]
     blocks: Option<u64>,
 }
 
 impl Mine {
-    /// Mines until Ctrl-C, or until the given number of blocks is found.
+    /// Mines until Ctrl-C, or until the requested number of blocks has been found.
     ///
     /// # Errors
-    /// When no node gives a template, or the system cannot start threads.
+    /// Fails if no node provides a block template, or if the mining threads cannot be started.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         if session.network_has_committee() {
@@ -115,12 +119,12 @@ impl Mine {
             let mut dig = Dig::new(context, &nodes, &miner, reward_to);
             dig.note_status(&session.node, &session.status);
             let outcome = dig.run(&received, self.blocks);
-            // Stops the follower's thread, whose long poll watches this flag.
+            // Stop the polling threads, whose requests watch this flag.
             interrupt::flag().store(true, Ordering::Relaxed);
             drop(received);
             outcome.map(|()| dig.sum())
         })?;
-        // The flag would end this last call, too.
+        // Clear the flag, or it would also cancel the final earnings request.
         interrupt::flag().store(false, Ordering::Relaxed);
         miner.clear();
         mined.earnings = earnings();
@@ -129,7 +133,7 @@ impl Mine {
     }
 }
 
-/// Sends the status of the first node that responds, until the miner stops.
+/// Sends the status of the first responsive node to the main loop at intervals, until the miner stops.
 fn follow_status(nodes: &[Node], genesis_hash: B256, events: SyncSender<Event>) {
     while nodes[0].pause(STATUS_INTERVAL).is_ok() {
         let mut statuses = nodes

@@ -1,4 +1,5 @@
-//! The miner's messages: a stream of objects with --json, else lines of text and one live line.
+//! Defines the output of `synod mine`: a stream of objects with `--json`, and otherwise text with a progress
+//! line.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -11,7 +12,7 @@ use crate::output::{count, shown};
 use crate::progress::Progress;
 use crate::wallet::draft::Wei;
 
-/// Prints an event: as a JSON object on its own line, or as text above the live line.
+/// Prints an event, either as one line of JSON or as text above the progress line.
 pub(super) fn tell<T: Serialize + Display>(context: &Context, progress: Option<&Progress>, event: &T) {
     if context.output.is_json() {
         return context.output.line(event);
@@ -23,28 +24,28 @@ pub(super) fn tell<T: Serialize + Display>(context: &Context, progress: Option<&
     }
 }
 
-/// The search begins.
+/// The event printed when mining starts.
 #[derive(Debug, Serialize)]
 pub(super) struct Started {
     pub(super) event: &'static str,
     pub(super) reward_to: String,
     pub(super) threads: u16,
     pub(super) kernel: &'static str,
-    /// The nodes in order of preference.
+    /// The URLs of the nodes to mine for, in order of preference.
     pub(super) nodes: Vec<String>,
 }
 
-/// The miner changed to another node, or has none.
+/// The event printed when the miner switches to another node or loses its node.
 #[derive(Debug, Serialize)]
 pub(super) struct NodeChanged {
     pub(super) event: &'static str,
-    /// The node that gives the templates; `null` while there is none.
+    /// The URL of the node that now provides block templates, or `null` if there is none.
     pub(super) node: Option<String>,
-    /// Why the node before it was given up.
+    /// The reason why the miner stopped using the previous node.
     pub(super) reason: Option<String>,
 }
 
-/// A block was found.
+/// The event printed when the node accepts a mined block.
 #[derive(Debug, Serialize)]
 pub(super) struct Found {
     pub(super) event: &'static str,
@@ -55,34 +56,34 @@ pub(super) struct Found {
     pub(super) node: String,
 }
 
-/// A solution was not accepted.
+/// The event printed when a solution arrives too late or cannot be submitted.
 #[derive(Debug, Serialize)]
 pub(super) struct Stale {
     pub(super) event: &'static str,
     pub(super) reason: String,
 }
 
-/// The progress so far.
+/// The miner's periodic progress report.
 #[derive(Debug, Serialize)]
 pub(super) struct Going {
     pub(super) event: &'static str,
-    /// Hashes per second.
+    /// The combined rate of all mining threads, in hashes per second.
     pub(super) hash_rate: u64,
-    /// The same for each thread.
+    /// The rate of each mining thread, in hashes per second.
     pub(super) hash_rates: Vec<u64>,
     pub(super) accepted: u64,
     pub(super) stale: u64,
-    /// The average time to the next block.
+    /// The expected time until this miner finds a block, in seconds.
     pub(super) expected_seconds: Option<u64>,
     /// The hash rate of all miners, estimated from the last blocks.
     pub(super) network_hash_rate: Option<u64>,
-    /// This miner's share of it, in percent.
+    /// This miner's share of the network's hash rate, in percent.
     pub(super) network_share: Option<f64>,
     pub(super) earnings: Option<Earnings>,
     pub(super) node: Option<String>,
 }
 
-/// The summary of the whole run.
+/// The summary printed when mining stops.
 #[derive(Debug, Serialize)]
 pub(super) struct Mined {
     pub(super) event: &'static str,

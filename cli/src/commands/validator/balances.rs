@@ -1,7 +1,8 @@
-//! `synod validator balances`: writes the last certified balances to a file, to start a new network with them.
+//! `synod validator balances` exports the last certified balances, so that a new network can start with them.
 //!
-//! If most members of a committee lose their disks, it can never decide again: a member may only vote if it remembers
-//! its earlier votes. Then the members have to agree on a new network, and this file carries the money over.
+//! A member may vote only with its vote journal, so a committee in which most members have lost their disks
+//! can never decide again. The members must then agree on a new network, and the exported file transfers the
+//! balances to it.
 
 use std::fmt;
 use std::fmt::Write as _;
@@ -24,34 +25,35 @@ use crate::output::{count, shell_word};
 use crate::ownership::keeping_owner;
 use crate::wallet::draft::Wei;
 
-/// The hint for a folder without certified balances.
-const FOLDER: &str =
-    "give the folder of a stopped member or follower; `synod testnet stop NODE` stops a local one";
+/// The hint shown when a directory holds no readable certified balances.
+const FOLDER: &str = "pass the data directory of a stopped member or follower; `synod testnet stop NODE` stops a \
+     local node";
 
-/// Write the last final balances to a file, to start a new network with them
+/// Export the latest final balances, to start a new network with them
 ///
-/// This is for a committee that can never decide again because most of its members lost their disks. Give the folder
-/// of a stopped member or follower; if there are several, the one with the highest final block. The balances are
-/// checked from the genesis on.
+/// Use this command when a committee can never reach a quorum again because most members lost their disks.
+/// Pass the data directory of the stopped member or follower with the highest final block. The balances are
+/// verified from the genesis.
 ///
-/// The new network takes over balances only. Contracts, tokens, nonces, rules and lists are lost; `synod validator
-/// state` keeps them. The money of contracts is left out and listed, unless --contracts-to names an account that gets it.
+/// Only balances are exported. To keep contracts, tokens, nonces, rules and allowlists, use `synod validator
+/// state` instead. Balances held by contracts are reported but not exported, unless --contracts-to assigns
+/// them to an account.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod validator balances /srv/synod --out balances.txt\n  synod init acme2 --ordering pbft --alloc-file balances.txt --node paris=203.0.113.5:30300 …"
 )]
 pub(crate) struct Balances {
-    /// The node's folder; on a local test network, its name is enough
+    /// Data directory of a stopped node, or its name on the local test network
     folder: PathBuf,
-    /// The file for `synod init --alloc-file`
+    /// Output file, for use with `synod init --alloc-file`
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
-    /// The account that gets the money of contracts: a name or an address
+    /// Account that receives the balances held by contracts (name or address)
     #[arg(long, value_name = "ACCOUNT")]
     contracts_to: Option<String>,
 }
 
-/// The result.
+/// The output of `synod validator balances`.
 #[derive(Debug, Serialize)]
 struct Written {
     file: PathBuf,
@@ -63,12 +65,13 @@ struct Written {
     #[serde(skip)]
     ordering: String,
     accounts: usize,
-    /// How many of them have keys that everybody knows, and stand in the file as comments.
+    /// The number of test accounts whose private keys are publicly known. These accounts are commented out in
+    /// the file.
     public_accounts: usize,
     total: Wei,
-    /// How many of the last blocks were decided, and have no certificate in this folder.
+    /// The number of trailing blocks that were decided but have no certificate in this data directory.
     uncertified_blocks: u64,
-    /// The contracts whose money is left out.
+    /// The contracts whose balances were not exported.
     contracts: Vec<Held>,
 }
 
@@ -113,7 +116,7 @@ impl Balances {
     }
 }
 
-/// The given folder, or that of the local node with this name.
+/// Returns `given` if it is a directory, and otherwise the data directory of the local node with that name.
 pub(super) fn stopped_folder(context: &Context, given: &Path) -> Outcome<PathBuf> {
     if given.is_dir() {
         return Ok(given.to_owned());
@@ -121,10 +124,11 @@ pub(super) fn stopped_folder(context: &Context, given: &Path) -> Outcome<PathBuf
     folder_of_node(context, &given.display().to_string()).map_err(|failure| failure.hint(FOLDER))
 }
 
-/// Accounts with their balances.
+/// A list of account addresses and their balances, in wei.
 type Shares = Vec<(Address, U256)>;
 
-/// The balances, with the contracts' money added to the heir's; and the contracts whose money nobody gets.
+/// Returns the balances to export and the contract balances that are omitted. If `heir` is given, that
+/// account receives all contract balances instead.
 fn share(found: &CertifiedBalances, heir: Option<Address>) -> (Shares, Shares) {
     let mut balances = found.accounts.clone();
     let Some(heir) = heir.filter(|_| !found.contracts.is_empty()) else {
@@ -142,7 +146,8 @@ fn sum(balances: &[(Address, U256)]) -> U256 {
     balances.iter().fold(U256::ZERO, |sum, (_, balance)| sum + balance)
 }
 
-/// The text of the file. Accounts with public keys become comments, since a real network refuses them.
+/// Formats the balances file. Accounts with publicly known private keys are commented out, because a
+/// production network rejects them.
 fn text(found: &CertifiedBalances, balances: &[(Address, U256)]) -> String {
     let mut text = format!(
         "# Balances after block {} ({}) of network {}, genesis {}.\n# {} members signed that block {} is final.\n",
@@ -155,12 +160,13 @@ fn text(found: &CertifiedBalances, balances: &[(Address, U256)]) -> String {
     );
     for (address, balance) in balances {
         let public = if is_public(address) { "# this key is public: " } else { "" };
-        writeln!(text, "{public}{}={balance}wei", format_address(address)).expect("strings take everything");
+        writeln!(text, "{public}{}={balance}wei", format_address(address))
+            .expect("writing to a string cannot fail");
     }
     text
 }
 
-/// The failure for a data directory whose last state cannot be read.
+/// Builds the error for a data directory whose latest state cannot be read.
 pub(super) fn unreadable(code: &'static str, error: &BalancesError) -> Failure {
     let hint = match error {
         BalancesError::OnlyGenesis => {

@@ -1,4 +1,4 @@
-//! Sends a change of the committee in a transaction, and waits for the epoch that it begins.
+//! Submits a committee change in a transaction, and waits for the new epoch to start.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -31,31 +31,33 @@ use crate::wallet::names::{Account, Signer};
 use crate::wallet::payments::engine::Wait;
 use crate::wallet::payments::record::PaymentKey;
 
-/// How long members may take to connect to a new one.
+/// The grace period in which members may connect to a new member before a warning is printed.
 const ACQUAINTANCE: Duration = Duration::from_secs(10);
-/// How long they may take to report their connections in the new epoch.
+/// The maximum time to wait for all members to report their connections in the new epoch.
 const REPORTS: Duration = Duration::from_secs(5);
 
-/// The flags for the transaction that carries a change.
+/// The flags for the transaction that submits a committee change.
 #[derive(Debug, Args)]
 pub(super) struct CarryOptions {
-    /// The account that pays for the transaction [default on a test network: dev0]
+    /// Account that pays the transaction fee [default on a test network: dev0]
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
     #[command(flatten)]
     send: SendOptions,
-    /// The command's arguments, by which a later run recognises its transaction.
+    /// The canonical form of the command's arguments, which lets a repeated command find its earlier
+    /// transaction.
     #[arg(skip)]
     request: Option<String>,
-    /// The reference of a mint.
+    /// The idempotency key given with `validator mint --reference`.
     #[arg(skip)]
     pub(super) reference: Reference,
-    /// The changes of rejected transactions with the same request. A node may have carried them itself.
+    /// The signed changes from earlier rejected transactions for the same request. A node that saw such a
+    /// change may have submitted it in its own transaction.
     #[arg(skip)]
     rejected: Vec<SignedChange>,
 }
 
-/// The result.
+/// The output printed when a committee change has taken effect.
 #[derive(Debug, Serialize)]
 struct Changed {
     what: String,
@@ -67,20 +69,25 @@ struct Changed {
     members: Vec<String>,
     quorum: u32,
     faults: u32,
-    /// The assumption about the members that safety rests on; none if they may lie.
+    /// The assumption about member behaviour that the new protocol needs for safety. `None` if it tolerates
+    /// Byzantine members.
     #[serde(skip_serializing_if = "Option::is_none")]
     assumes: Option<&'static str>,
 }
 
 impl CarryOptions {
-    /// Resumes the change that an earlier command with the same `request` sent and did not report. Returns whether there
-    /// is one. This must come first: a change that has taken effect cannot be built again.
+    /// Resumes a change that an earlier command with the same `request` submitted but did not report. Returns
+    /// true if there was such a change.
+    ///
+    /// Call this before building the change, because a change that has already taken effect cannot be built
+    /// again.
     pub(super) fn resume(&mut self, context: &Context, request: String) -> Outcome<bool> {
         self.request = Some(request.clone());
-        // Only the receipt shows that this change began the next epoch, and not a rival.
+        // Always wait for the receipt. Nothing else shows that this change, and not a competing one, started
+        // the next epoch.
         self.send.waiting.wait = self.send.waiting.wait.max(Wait::Included);
         let standing = Standing::ask(context)?;
-        // The command reports a missing payer later, after the problems of the change itself.
+        // A missing payer is reported later, after any problems with the change itself.
         let Ok(signer) = self.signer(&standing) else { return Ok(false) };
         let from = signer.account().address;
         let payment = self.send.payment(context, &standing.session, from)?.with_reference(&self.reference);
@@ -91,7 +98,8 @@ impl CarryOptions {
         };
         let rejected = journal.unresolved().filter(has_request).filter(|key| journal.is_rejected(*key));
         self.rejected = rejected.filter_map(|key| journal.payment(key).call.committee_change()).collect();
-        // A later change may have undone an old one, which must not be resumed then. Nothing undoes a mint.
+        // Do not resume a change that a later epoch may have reverted. Mints are exempt, because nothing
+        // reverts them.
         let is_outdated = |key: &PaymentKey| {
             let signed = journal.payment(*key).call.committee_change();
             signed.is_some_and(|signed| {
@@ -139,7 +147,9 @@ impl CarryOptions {
                 format!("the change has {approvals} of the {needed} approvals that it needs"),
             )
             .hint(
-                "more members must sign: `synod validator sign FILE --member FOLDER`; the command that makes a change takes --member, too, and writes the file with --out FILE",
+                "more members must sign with `synod validator sign FILE --member FOLDER`; the \
+                 command that creates a change also accepts --member, and writes the file with --out \
+                 FILE",
             ));
         }
         let signer = self.signer(standing)?;
@@ -166,9 +176,12 @@ impl CarryOptions {
         };
         let mint = self.sent_mint(context, standing)?;
         if mints(signed) {
+            // Anyone can submit a signed change, so an earlier attempt may have minted even though its
+            // transaction was rejected. Check before minting again.
             for earlier in &self.rejected {
                 if let Some(outcome) = unless_without_effect(standing, earlier)? {
-                    // The note lets a reference find this mint after the journal has closed the rejected transaction.
+                    // Record the mint, so that its reference still finds it after the payment journal closes
+                    // the rejected transaction.
                     mint.write(earlier)?;
                     return mint.reported(Err(outcome.at("the same mint was sent before")));
                 }
@@ -184,7 +197,7 @@ impl CarryOptions {
         mint.reported(sent.and_then(|sent| self.finish(&payment, standing, sent, signed, what)))
     }
 
-    /// The account that pays.
+    /// Returns the signer of the account that pays the transaction fee.
     fn signer(&self, standing: &Standing) -> Outcome<Signer> {
         let session = &standing.session;
         let from = match &self.from {
@@ -193,14 +206,14 @@ impl CarryOptions {
             None => {
                 return Err(Failure::usage(
                     "from_needed",
-                    "name the account that pays for the transaction with --from ACCOUNT",
+                    "specify the account that pays for the transaction with --from ACCOUNT",
                 ));
             }
         };
         session.names.signer(from)
     }
 
-    /// Waits for a submitted change and for its epoch, and prints the result.
+    /// Waits until a submitted change is executed and its epoch starts, and prints the result.
     fn finish(
         &self,
         payment: &Payment<'_>,
@@ -249,7 +262,7 @@ impl CarryOptions {
         }
     }
 
-    /// Warns about members that are not connected to each other, after all had time to dial the new one.
+    /// Warns about members that are still disconnected after they have had time to dial a new member.
     fn tell_apart(&self, context: &Context) -> Outcome<()> {
         let patience = ACQUAINTANCE.min(Duration::from_secs(self.send.waiting.timeout));
         let ask = || context.session()?.node.validators().settle();
@@ -260,7 +273,7 @@ impl CarryOptions {
         Ok(())
     }
 
-    /// Waits for the epoch after `ending`.
+    /// Waits until the epoch after `ending` has started, and returns the new committee.
     fn wait(&self, context: &Context, standing: &Standing, ending: Epoch) -> Outcome<CommitteeView> {
         let _progress = context.output.progress("waiting for the next epoch");
         let until = Instant::now() + Duration::from_secs(self.send.waiting.timeout);
@@ -276,14 +289,15 @@ impl CarryOptions {
                     "timed_out",
                     format!("epoch {ending} has not ended yet"),
                 )
-                .hint("the change is in a block; `synod doctor` says what the committee waits for"));
+                .hint("the change is in a block; `synod doctor` shows what the committee is waiting for"));
             }
             std::thread::sleep(Duration::from_millis(50));
         }
     }
 }
 
-/// Replaces the refusal of a change that has lost a race by what became of it.
+/// Improves the error for a rejected change whose epoch has since ended, by saying whether it took effect or
+/// was superseded.
 fn explained(context: &Context, signed: &SignedChange, failure: Failure) -> Failure {
     if failure.exit() != Exit::Refused {
         return failure;
@@ -292,7 +306,7 @@ fn explained(context: &Context, signed: &SignedChange, failure: Failure) -> Fail
     fate.ok().flatten().unwrap_or(failure)
 }
 
-/// Whether a change gives a vote to a member that has none now.
+/// Returns true if the change adds a new member or a new incarnation of an existing member.
 fn brings_votes(record: &EpochRecord, change: &CommitteeChange) -> bool {
     let votes_now = |member: &Member| {
         record.members.iter().any(|old| (old.key, old.incarnation) == (member.key, member.incarnation))
@@ -300,7 +314,7 @@ fn brings_votes(record: &EpochRecord, change: &CommitteeChange) -> bool {
     !change.members.iter().all(votes_now)
 }
 
-/// The most gas that a change can use, as if no byte of it were zero.
+/// Returns an upper bound on the gas for a committee change, pricing every data byte as non-zero.
 fn gas_of(data: &Bytes) -> u64 {
     TRANSFER_GAS + 16 * data.len() as u64 + CHANGE_GAS
 }
@@ -311,7 +325,7 @@ impl fmt::Display for Changed {
         let members: Vec<_> = self.members.iter().map(|name| quoted(name)).collect();
         writeln!(formatter, "  members    {}", members.join(", "))?;
         let may = match &self.assumes {
-            None => "fail or lie".to_owned(),
+            None => "fail or be Byzantine".to_owned(),
             Some(assumption) => format!("fail; safe if {assumption}"),
         };
         writeln!(formatter, "  quorum     {} needed for a decision, {} may {may}", self.quorum, self.faults)?;

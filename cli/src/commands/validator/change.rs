@@ -1,4 +1,4 @@
-//! Builds a change of the committee, and signs it with members' keys.
+//! Builds a committee change, and signs it with the members' validator keys.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -19,38 +19,41 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{in_quotes, quoted, shown};
 use crate::wallet::password::PasswordSource;
 
-/// How long an epoch may take to begin.
+/// The maximum time to wait for a new epoch to start, or for a verifiable committee.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How often to check whether it has begun.
+/// The polling interval while waiting for a new epoch to start.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// The present committee, which a change replaces.
+/// The current committee and its quorum size, with the node session that reported them.
 pub(super) struct Standing {
     pub(super) session: Session,
     pub(super) record: EpochRecord,
     pub(super) quorum: usize,
 }
 
-/// The hint when there is no password for a member's key. The wallet's has another flag.
-const MEMBERS_PASSWORD: &str = "name the file with the password of the members' keys with --member-password-file FILE, or \
-                                in SYNOD_MEMBER_PASSWORD_FILE";
+/// The hint shown when the password of a member's key is missing. The wallet's own password uses a different
+/// flag.
+const MEMBERS_PASSWORD: &str = "pass a file with the password of the members' keys in --member-password-file FILE, or in \
+     SYNOD_MEMBER_PASSWORD_FILE";
 
-/// The flags for the keys that sign.
+/// The flags that select the validator keys with which a change is approved.
 #[derive(Debug, Args)]
 pub(super) struct Approvers {
-    /// A member's node folder, to approve with its validator.key [default on a test network: all members]
+    /// Approve with the validator.key in this member's data directory; can be repeated [default on a test
+    /// network: all members]
     #[arg(long = "member", value_name = "FOLDER")]
     folders: Vec<PathBuf>,
-    /// A file with the password of these keys; without it, the command asks for each password
+    /// Read the password of the members' keys from this file instead of prompting
     #[arg(long, value_name = "FILE", env = "SYNOD_MEMBER_PASSWORD_FILE")]
     member_password_file: Option<PathBuf>,
 }
 
 impl Standing {
-    /// Asks the node for the present committee. If its last block is made, waits a while for the next one.
+    /// Queries the node for the current committee. If that committee's epoch is ending, waits briefly for the
+    /// next one.
     ///
     /// # Errors
-    /// When no node answers, or the network has no committee.
+    /// Fails if no node responds, or if the network has no committee.
     pub(super) fn ask(context: &Context) -> Outcome<Self> {
         let session = context.session()?;
         let begun = Instant::now();
@@ -63,7 +66,8 @@ impl Standing {
         }
     }
 
-    /// A change names all members of the next epoch, so a node must not be able to slip one in.
+    /// Fetches and verifies the current committee. A change lists all members of the next epoch, so an
+    /// unverified response would let the node insert a member of its own.
     fn committee(session: &Session) -> Outcome<CommitteeView> {
         let begun = Instant::now();
         loop {
@@ -87,10 +91,11 @@ impl Standing {
         Ok(Self { session, record, quorum })
     }
 
-    /// Asks for the committee that a quorum knows. A member that lags may still report one that has ended.
+    /// Queries the current committee, and confirms with a quorum that it is up to date. A lagging member
+    /// alone could report the committee of a past epoch.
     ///
     /// # Errors
-    /// As [`Standing::ask`], and when no quorum answers.
+    /// Fails in the same cases as [`Standing::ask`], and if no quorum responds.
     pub(super) fn ask_quorum(context: &Context) -> Outcome<Self> {
         let begun = Instant::now();
         loop {
@@ -112,43 +117,45 @@ impl Standing {
         self.session.network.genesis_hash
     }
 
-    /// The rules of the next block. With `only`, no other listed account is shown.
+    /// Returns the rules that apply to the next block. If `only` is set, the account allowlist is filtered to
+    /// that address.
     pub(super) fn rules(&self, only: Option<Address>) -> Outcome<RulesView> {
         match self.session.node.rules(only, None) {
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
                 let message =
                     format!("the release of the node at {} cannot change rules", self.session.node.url());
                 Err(Failure::new(Exit::Refused, "old_release", message)
-                    .hint("update synod there, restart the node, and try again"))
+                    .hint("update synod on that machine, restart the node, and try again"))
             }
             rules => rules.settle(),
         }
     }
 
-    /// The index of a member by its name. `3` is short for `node3`, unless `synod chain validators` shows another
-    /// member with that number.
+    /// Returns the index of the member called `name`. `3` is short for `node3`, but is rejected as ambiguous
+    /// if a different member has index 3.
     pub(super) fn find(&self, name: &str) -> Outcome<usize> {
         find(&self.record.members, name)
     }
 
-    /// The change to these members, if they form a valid committee.
+    /// Builds a change to the given `members` under the current ordering. Fails if they do not form a valid
+    /// committee.
     pub(super) fn change(&self, members: Vec<Member>) -> Outcome<CommitteeChange> {
         self.change_to(&self.record.ordering, members)
     }
 
-    /// The change to these members under this ordering.
+    /// Builds a change to the given `members` and `ordering`. Fails if they do not form a valid committee.
     pub(super) fn change_to(&self, ordering: &str, members: Vec<Member>) -> Outcome<CommitteeChange> {
         if let Some(problem) = too_many(ordering, members.len()) {
             return Err(Failure::usage("bad_committee", problem));
         }
         let change = CommitteeChange { epoch: self.record.epoch, ordering: ordering.to_owned(), members };
-        // Any height will do here; the real one is known when a block includes the change.
+        // Any height works for validation. The real height is known only once a block includes the change.
         change.follow(&self.record, self.record.base).map_err(|error| refused(&error))?;
         Ok(change)
     }
 }
 
-/// The name of the protocol that a change chooses.
+/// Returns the name of the consensus protocol that `change` selects, without any rule amendments.
 pub(super) fn ordering_of(change: &CommitteeChange) -> String {
     change.terms().map_or_else(|| change.ordering.clone(), |terms| terms.ordering)
 }
@@ -173,7 +180,7 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
             None => ("no_such_member", format!("no member is called {name}; the number belongs to {other}")),
         };
         return Err(Failure::usage(code, message)
-            .hint("give the member's name; `synod chain validators` shows all names"));
+            .hint("use the member's full name; `synod chain validators` shows all names"));
     }
     meant.ok_or_else(|| {
         let known: Vec<String> = members.iter().map(|member| quoted(&member.name)).collect();
@@ -182,12 +189,12 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
     })
 }
 
-/// Refuses to add a key that one of these members has.
+/// Fails if `key` already belongs to one of the `members`.
 pub(super) fn check_is_new(members: &[Member], key: &PublicKey) -> Outcome<()> {
     match members.iter().find(|member| member.key == *key) {
         Some(member) => {
             Err(Failure::usage("is_member", format!("{} is a member already", shown(&member.name)))
-                .hint("if it lost its votes, readmit it with `synod validator rejoin`"))
+                .hint("if the member lost its vote journal, readmit it with `synod validator rejoin`"))
         }
         None => Ok(()),
     }
@@ -197,13 +204,13 @@ pub(super) fn refused(error: &ChangeError) -> Failure {
     Failure::new(Exit::Refused, "bad_change", error.to_string())
 }
 
-/// `node2` for `2`, as in the commands for the local network.
+/// Expands a number such as `2` to the local node name `node2`. Other names are returned unchanged.
 pub(super) fn full_name(name: &str) -> String {
     let is_number = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit());
     if is_number { format!("node{name}") } else { name.to_owned() }
 }
 
-/// The folder of the local network's node with this name.
+/// Returns the data directory of the named node on the local test network.
 pub(super) fn folder_of_node(context: &Context, name: &str) -> Outcome<PathBuf> {
     let folder = context.home()?.testnet().join(full_name(name));
     if folder.is_dir() {
@@ -212,10 +219,10 @@ pub(super) fn folder_of_node(context: &Context, name: &str) -> Outcome<PathBuf> 
     Err(Failure::usage("no_folder", format!("there is no node {name:?} in the local network")))
 }
 
-/// The public key for the votes of the local network's node with this name. `otherwise` says how the command takes a key
-/// instead.
+/// Returns the validator public key of the named local node. `otherwise` completes the error hint, and says
+/// how to pass a key explicitly.
 pub(super) fn key_of_node(context: &Context, name: &str, otherwise: &str) -> Outcome<PublicKey> {
-    let hint = format!("give the public key for its votes {otherwise}");
+    let hint = format!("pass the node's validator public key {otherwise}");
     let folder = folder_of_node(context, name).map_err(|failure| failure.hint(&hint))?;
     let key = identity::open_validator(&folder, true, None)
         .map_err(|error| Failure::failed("validator_key", error.to_string()))?;
@@ -225,7 +232,8 @@ pub(super) fn key_of_node(context: &Context, name: &str, otherwise: &str) -> Out
 }
 
 impl Approvers {
-    /// Approves the change with each member's key in the given folders. `what` is shown before any password is asked for.
+    /// Signs the change with the validator key in each selected data directory. The description `what` is
+    /// printed before any password prompt.
     pub(super) fn approve(
         &self,
         context: &Context,
@@ -266,7 +274,7 @@ impl Approvers {
     }
 }
 
-/// The folders of the local network's nodes that have a key for votes.
+/// Returns the data directories of the local network's nodes that have a validator key.
 fn local_folders(context: &Context) -> Outcome<Vec<PathBuf>> {
     let root = context.home()?.testnet();
     let Ok(entries) = std::fs::read_dir(&root) else { return Ok(Vec::new()) };

@@ -1,7 +1,8 @@
-//! Whether a change is pending, made or void.
+//! Determines whether a signed committee change is pending, has taken effect, or is void.
 //!
-//! The ledger gives one reason for both of the last two: the change's epoch has ended. But a mint that was made must not be
-//! signed again. So the command reads the blocks that have ended epochs since.
+//! The ledger rejects applied and void changes with the same reason: their epoch has ended. The difference
+//! matters, because a mint that took effect must not be signed again. This module therefore reads the last
+//! block of each epoch that has ended since the change was signed.
 
 use serde_json::json;
 use synod_api::types::{BlockReference, BlockTransactions, BlockView};
@@ -15,34 +16,38 @@ use crate::client::{Node, Settle};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::effect::change_made_by;
 
-/// What became of a change.
+/// The outcome of a signed committee change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
-    /// Its epoch goes on.
+    /// The change's epoch is still current, so the change can still be submitted.
     Pending,
-    /// It took effect with this block.
+    /// The change took effect in the block at this height.
     Made(Height),
-    /// Another change ended its epoch with the block `at`. The same amendments may have been made by a later one.
+    /// A different change ended the epoch, in block `at`. `repeated` is the block in which another change
+    /// made the same amendments, if any did.
     Void { at: Height, repeated: Option<Height> },
-    /// Its epoch has ended, and the node no longer has that block.
+    /// The change's epoch has ended, but the node has pruned the block that shows which change ended it.
     Pruned,
-    /// It is void, and the wallet has seen later epochs than the node shows.
+    /// The change is void, but the node lags behind epochs that the wallet has seen, so a later change may
+    /// have repeated it.
     Stale,
-    /// The node is still in this earlier epoch.
+    /// The change is for a future epoch. The value is the node's current epoch.
     Ahead(Epoch),
-    /// It was signed for another network.
+    /// The change was signed for a different network.
     Foreign,
 }
 
-/// `None` while a change is pending. Otherwise the failure says what became of it, and what to do.
+/// Returns `None` if the change is still pending, and otherwise an error value that explains its outcome and
+/// the next step.
 ///
 /// # Errors
-/// When the node does not answer.
+/// Fails if the node does not respond.
 pub(super) fn unless_pending(standing: &Standing, signed: &SignedChange) -> Outcome<Option<Failure>> {
     Ok(failure(ask(standing, signed)?, signed.change.epoch))
 }
 
-/// The same, but also `None` for a void change that nobody has repeated.
+/// Returns `None` if the change has certainly had no effect: it is pending, or it is void and no other change
+/// repeated it. Otherwise returns an error value that explains the outcome.
 pub(super) fn unless_without_effect(standing: &Standing, signed: &SignedChange) -> Outcome<Option<Failure>> {
     Ok(match ask(standing, signed)? {
         Fate::Void { repeated: None, .. } => None,
@@ -50,9 +55,9 @@ pub(super) fn unless_without_effect(standing: &Standing, signed: &SignedChange) 
     })
 }
 
-/// Whether a failure says that the change was made.
+/// Returns true if `failure` reports that the change has already taken effect.
 pub(super) fn is_made(failure: &Failure) -> bool {
-    // A node's refusal has another code, whatever its details say.
+    // Check the code first: a node controls the details of its own rejections, which have other codes.
     matches!(failure.code(), "bad_change" | "transaction_failed")
         && failure.to_json()["error"]["details"]["state"] == "made"
 }
@@ -70,7 +75,7 @@ fn failure(fate: Fate, epoch: Epoch) -> Option<Failure> {
             "void",
             Some(at),
             format!("this change is void, but an equal one took effect in block {later}"),
-            "nothing is left to do, unless you want it twice",
+            "nothing is left to do, unless you want to apply the change twice",
         ),
         Fate::Void { at, repeated: None } => (
             "void",
@@ -78,43 +83,49 @@ fn failure(fate: Fate, epoch: Epoch) -> Option<Failure> {
             format!(
                 "this change is void, and had no effect: another one ended its epoch {epoch} in block {at}"
             ),
-            "if it is still wanted, make it again with the command that first made it",
+            "if you still want the change, make it again by repeating the command that created it",
         ),
         Fate::Pruned => (
             "unknown",
             None,
             format!(
-                "epoch {epoch} has ended, and this node no longer has the block that shows whether by this change"
+                "epoch {epoch} has ended, and this node no longer has the block that shows whether \
+                 this change ended it"
             ),
-            "before you make it again, ask a node that has all blocks with --rpc, or look at `synod chain rules`",
+            "before you repeat the change, use --rpc to query a node that has all blocks, or check \
+             `synod chain rules`",
         ),
         Fate::Stale => (
             "unknown",
             None,
             "this change had no effect, but the node is behind, so an equal one may have taken effect since"
                 .to_owned(),
-            "before you make it again, ask another node with --rpc",
+            "before you repeat the change, query another node with --rpc",
         ),
         Fate::Foreign => (
             "unknown",
             None,
-            "no member of this network has signed this change, so it may be pending or made on another one"
+            "no member of this network has signed this change, so it may be pending or in effect on \
+             another network"
                 .to_owned(),
-            "ask a node of its own network with --rpc",
+            "use --rpc to query a node of the network that the change was signed for",
         ),
         Fate::Ahead(present) => (
             "unknown",
             None,
             format!("this change ends epoch {epoch}, and the node is in epoch {present}"),
-            "the node is behind, or the file is of another network; `synod chain status` shows both",
+            "the node is behind, or the file is for another network; check both with `synod chain \
+             status`",
         ),
     };
     let failure = Failure::new(Exit::Refused, "bad_change", message).hint(hint);
     Some(failure.details(json!({"state": state, "height": height})))
 }
 
-/// Whether a change has approvals, and none of them is for this network. The members of its epoch are not known any more,
-/// so the present ones and those that it names are tried.
+/// Returns true if the change has approvals but none is valid on this network.
+///
+/// The members of the change's epoch are no longer known, so each signature is checked against the current
+/// members and the members that the change lists.
 pub(super) fn is_foreign(standing: &Standing, signed: &SignedChange) -> bool {
     let is_for_this = |approval: &Approval| {
         let alone = SignedChange {
@@ -139,6 +150,8 @@ fn ask(standing: &Standing, signed: &SignedChange) -> Outcome<Fate> {
     let pruned = node.status().settle()?.base_height;
     let mut at = present.base;
     let mut repeated = None;
+    // Walk backwards through the last block of each epoch, until reaching the epoch that the change was
+    // signed in.
     while at > pruned {
         let block = node.checked_block(BlockReference::Height(at), true)?.value;
         if !block.settled {
@@ -165,7 +178,7 @@ fn ask(standing: &Standing, signed: &SignedChange) -> Outcome<Fate> {
     Ok(Fate::Pruned)
 }
 
-/// The change that took effect with an epoch's last block.
+/// Returns the committee change that took effect in `block`, which is the last block of an epoch.
 fn made_in(node: &Node, block: &BlockView) -> Outcome<Option<CommitteeChange>> {
     let BlockTransactions::Full(transactions) = &block.transactions else { return Ok(None) };
     for transaction in transactions.iter().filter(|one| one.to == Some(COMMITTEE_ADDRESS)) {

@@ -1,5 +1,5 @@
-//! `synod validator sign` and `submit`: work on the file with a change, which the members of a real network pass
-//! around.
+//! Implements `synod validator sign` and `submit`. Both work on a change file, which the members of a
+//! production network pass around to collect approvals.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -20,21 +20,21 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{quoted, shell_word};
 
-/// Approve a change of the committee
+/// Add a member's approval to a committee change file
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod validator sign change.json --member /srv/synod")]
 pub(crate) struct Sign {
-    /// The file with the change; the approval is added to it
+    /// Change file to sign; the file is updated in place
     file: PathBuf,
     #[command(flatten)]
     approvers: Approvers,
 }
 
-/// Submit a change that a quorum has approved
+/// Submit a committee change that a quorum has approved
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod validator submit change.json --from alice")]
 pub(crate) struct Submit {
-    /// The file with the change
+    /// Change file to submit
     file: PathBuf,
     #[command(flatten)]
     force: Force,
@@ -42,7 +42,7 @@ pub(crate) struct Submit {
     carry: CarryOptions,
 }
 
-/// The contents of a file, for the output.
+/// The summary printed after a change file has been written.
 #[derive(Debug, Serialize)]
 struct Written {
     file: PathBuf,
@@ -59,7 +59,7 @@ impl Sign {
         let standing = Standing::ask(context)?;
         let mut signed = read(&self.file, &standing)?;
         let what = difference(&standing, &signed)?;
-        // Only `submit` refuses: until then, members may still start or be updated.
+        // Only warn here. Members can still be started or upgraded before `submit`, which enforces the check.
         match ready::check(context, &standing, &signed.change, Force::default(), false) {
             Err(failure) if failure.exit() != Exit::Interrupted => context.output.warning(failure),
             checked => checked?,
@@ -70,7 +70,7 @@ impl Sign {
 }
 
 impl Submit {
-    /// As [`CarryOptions::resume`].
+    /// Resumes an earlier, unreported submission of the same change file. See [`CarryOptions::resume`].
     pub(super) fn resume(&mut self, context: &Context) -> Outcome<bool> {
         let change = codec::encode(&parse(&self.file)?.change);
         self.carry.resume(context, format!("submit {}", sha256(&[&change])))
@@ -123,17 +123,18 @@ fn difference(standing: &Standing, signed: &SignedChange) -> Outcome<String> {
 fn parse(path: &Path) -> Outcome<SignedChange> {
     let text = files::read_text(path, 4 * CHANGE_LIMIT)?;
     serde_json::from_str(&files::json(&text)).map_err(|error| {
-        Failure::usage("malformed", format!("{} is not a change of a committee: {error}", path.display()))
+        Failure::usage("malformed", format!("{} is not a committee change file: {error}", path.display()))
     })
 }
 
-/// Reads a change, and checks that it fits the present epoch and that all its approvals are valid.
+/// Reads a change file, and checks that the change applies to the current epoch and that all its approvals
+/// are valid.
 fn read(path: &Path, standing: &Standing) -> Outcome<SignedChange> {
     let signed = parse(path)?;
     if signed.change.terms().is_none() {
         let message = format!("{} has an ordering or a rule that this release does not know", path.display());
         return Err(Failure::new(Exit::Refused, "bad_change", message)
-            .hint("update synod; if the file was edited, make it again"));
+            .hint("update synod; if the file was edited, create it again"));
     }
     unless_pending(standing, &signed)?.map_or(Ok(()), Err)?;
     signed.change.follow(&standing.record, standing.record.base).map_err(|error| refused(&error))?;
@@ -141,10 +142,12 @@ fn read(path: &Path, standing: &Standing) -> Outcome<SignedChange> {
     Ok(signed)
 }
 
-/// The change to write to `path`. If the file has it already, its approvals stay.
+/// Returns the signed change to write to `path`. If the file already contains the same change, its approvals
+/// are kept.
 ///
 /// # Errors
-/// When something would be lost: a signed change whose epoch has not ended, or a file that is no change, such as a key.
+/// Fails if writing would destroy a signed change whose epoch has not ended, or a file of another kind, such
+/// as a key.
 pub(super) fn in_place_of(
     path: &Path,
     standing: &Standing,
@@ -168,7 +171,7 @@ pub(super) fn in_place_of(
         Err(_) => "something other than a change".to_owned(),
     };
     Err(Failure::failed("exists", format!("{} holds {holds}", path.display()))
-        .hint("choose another file with --out; --overwrite replaces this one, and its content is lost"))
+        .hint("choose another file with --out, or pass --overwrite to discard this file's contents"))
 }
 
 /// Writes the change to a file, and prints how many approvals are missing.

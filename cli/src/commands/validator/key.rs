@@ -1,7 +1,7 @@
-//! `synod validator key`: makes a member's keys before its network exists.
+//! `synod validator key` generates a member's keys before its network exists.
 //!
-//! A genesis contains its members' public keys, and a private key should never leave its machine. So each member
-//! makes its own keys first, and sends the public one to the network's founder.
+//! A genesis contains the members' public keys, and a private key should never leave its machine. Each member
+//! therefore generates its own keys first, and sends the public key to the network's founder.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -17,28 +17,30 @@ use crate::output::shell_word;
 use crate::ownership::keeping_owner;
 use crate::wallet::password::PasswordSource;
 
-/// Make a member's keys before its network is made
+/// Generate a member's keys before its network is created
 ///
-/// The folder gets node.key and validator.key, protected by a password, and an empty votes/. The founder of the
-/// network adds the printed public key with `synod init … --member NAME=KEY`. With the founder's genesis.json, `synod
-/// init FOLDER --genesis genesis.json` completes the folder.
+/// Writes the password-protected node.key and validator.key, and an empty vote journal (votes/), to the data
+/// directory. Send the printed public key to the network's founder, who adds it with `synod init … --member
+/// NAME=KEY`. Once you have the founder's genesis.json, complete the data directory with `synod init FOLDER
+/// --genesis genesis.json`.
 ///
-/// With --next, a member's folder gets validator.next.key instead, for `synod validator replace`. Its node may run.
+/// With --next, writes validator.next.key to an existing member's data directory instead, for use with `synod
+/// validator replace`. The node may keep running.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod validator key /srv/synod\n  synod validator key /srv/synod --next"
 )]
 pub(crate) struct Key {
-    /// The node's folder
+    /// Data directory of the member's node
     folder: PathBuf,
-    /// Make the key that is to replace the member's present one, or show it again
+    /// Generate a replacement for the member's current key, or show the replacement if it exists
     #[arg(long)]
     next: bool,
     #[command(flatten)]
     password: PasswordSource,
 }
 
-/// The public part of the keys.
+/// The output of `synod validator key`: the new validator public key and peer id.
 #[derive(Debug, Serialize)]
 struct MadeKeys {
     folder: String,
@@ -54,15 +56,19 @@ impl Key {
         if let Some(name) = KEY_FILES.into_iter().find(|name| self.folder.join(name).exists()) {
             let path = self.folder.join(name);
             let message = format!("{} exists already and will not be replaced", path.display());
-            return Err(Failure::failed("exists", message)
-                .hint("choose another folder; --next makes a key that replaces this member's"));
+            return Err(Failure::failed("exists", message).hint(
+                "choose another directory, or pass --next to generate a replacement for this \
+                     member's key",
+            ));
         }
         let keys = NodeKeys::fresh(true)?;
         let password = self.password.choose("the member's keys", &context.output)?;
-        let progress = context.output.progress("sealing keys");
+        let progress = context.output.progress("encrypting keys");
         keeping_owner(&self.folder, || keys.write(&self.folder, Some(&password)))?;
         drop(progress);
-        let key = keys.validator.ok_or_else(|| Failure::failed("validator_key", "no key was made"))?;
+        let key = keys
+            .validator
+            .ok_or_else(|| Failure::failed("validator_key", "no validator key was generated"))?;
         context.output.result(&MadeKeys {
             folder: self.folder.display().to_string(),
             key,
@@ -77,7 +83,8 @@ impl fmt::Display for MadeKeys {
         let Self { folder, key, peer_id } = self;
         writeln!(
             formatter,
-            "✓ made a member's keys in {folder}; back up node.key and validator.key, and send these to the network's founder:"
+            "✓ generated a member's keys in {folder}; back up node.key and validator.key, and send \
+             the following to the network's founder:"
         )?;
         writeln!(formatter, "  key      {key}")?;
         writeln!(formatter, "  address  /ip4/ADDRESS/tcp/30300/p2p/{peer_id}")?;

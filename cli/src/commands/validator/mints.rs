@@ -1,7 +1,8 @@
-//! Remembers a mint from its sending until a command has reported it.
+//! Records each mint on disk from its submission until a command reports it, to prevent minting twice.
 //!
-//! Any account can carry a signed change. So a mint may take effect although the wallet's own transaction has failed or
-//! expired, which is all that the payment engine can see. Other changes do no harm if they are made again.
+//! Any account can submit a signed change. A mint can therefore take effect even if the wallet's own
+//! transaction failed or expired, which the payment engine cannot detect. Other kinds of change need no
+//! record, because repeating them is harmless.
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -19,17 +20,18 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::payments::store::Store;
 
-/// No transaction can carry a longer change.
+/// The maximum size of a recorded mint, in bytes. No transaction can contain a larger change.
 const LENGTH_LIMIT: usize = 256 * 1024;
 
 pub(super) fn mints(signed: &SignedChange) -> bool {
     signed.change.amendments().iter().any(|one| matches!(one, Amendment::Mint(..)))
 }
 
-/// The file for the unreported mint of one command.
+/// The file that records one command's mint until the mint has been reported.
 pub(super) struct SentMint {
     path: PathBuf,
-    /// True if the mint has a reference, which must find it again even after a report.
+    /// True if the mint has a `--reference`. The record is then kept after reporting, so that the reference
+    /// never mints twice.
     has_reference: bool,
 }
 
@@ -40,7 +42,7 @@ impl SentMint {
         request: &str,
         reference: Option<&str>,
     ) -> Outcome<Self> {
-        // The files stay where release 0.4.0 looks for them.
+        // Keep the files in the location where release 0.4.0 looks for them.
         let [_, outbox, _] = Store::directories(&context.wallet()?, &standing.session.network);
         let name =
             reference.map_or_else(|| request.to_owned(), |name| format!("reference {}", name.to_lowercase()));
@@ -48,30 +50,34 @@ impl SentMint {
         Ok(Self { path, has_reference: reference.is_some() })
     }
 
-    /// Fails unless a new mint in the epoch of `standing` would be the only one.
+    /// Fails if the previously recorded mint took effect or may have done so, because a new mint would then
+    /// duplicate it.
     pub(super) fn demand_no_effect(&self, standing: &Standing) -> Outcome<()> {
         let bytes = match read_bytes(&self.path, LENGTH_LIMIT) {
             Err(FileError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => return Ok(()),
             read => read?,
         };
         let earlier = SignedChange::from_bytes(&bytes).map_err(|error| {
-            Failure::failed("record_damaged", format!("{}: {error}", self.path.display()))
-                .hint("the same mint was sent before, and may have been made; --again mints all the same")
+            Failure::failed("record_damaged", format!("{}: {error}", self.path.display())).hint(
+                "the same mint was sent before, and may have taken effect; pass --again to mint \
+                     anyway",
+            )
         })?;
         let fate = unless_without_effect(standing, &earlier)?;
         fate.map_or(Ok(()), |fate| Err(fate.at("the same mint was sent before")))
     }
 
     pub(super) fn write(&self, signed: &SignedChange) -> Outcome<()> {
-        private_folder(self.path.parent().expect("it is in a folder"))?;
+        private_folder(self.path.parent().expect("the record's path has a parent directory"))?;
         write_private(&self.path, &signed.to_bytes(), Existing::Replace)
             .map_err(|error| Failure::file(&self.path, &error))
     }
 
-    /// Forgets the mint if the command's outcome says that it was made.
+    /// Deletes the record of a mint without a reference if `outcome` shows that the mint took effect. Returns
+    /// `outcome` unchanged.
     pub(super) fn reported(&self, outcome: Outcome<()>) -> Outcome<()> {
         if !self.has_reference && outcome.as_ref().err().is_none_or(is_made) {
-            // A file that stays makes the next command report the mint again.
+            // If the deletion fails, the next command merely reports the mint again.
             let _ = std::fs::remove_file(&self.path);
         }
         outcome

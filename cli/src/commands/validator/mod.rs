@@ -1,18 +1,21 @@
-//! `synod validator`: changes the committee, and the chain's rules.
+//! The `synod validator` commands change the committee and the chain's rules.
 //!
-//! A quorum of the members signs a change. Then anybody with an account submits it, and the block that includes it
-//! ends the epoch. On a test network all members' keys are on this machine, so one command does everything. On a real
-//! network the members pass the change around as a file: `--out` writes it, `sign` adds a member's approval, `submit`
-//! submits it.
+//! A quorum of the members signs a change, and any account can then submit it. The block that includes the
+//! change ends the epoch. On a test network, all members' keys are on this machine, so one command does
+//! everything. On a production network, the members pass the change around as a file: `--out` writes it,
+//! `sign` adds a member's approval, and `submit` sends it.
 //!
-//! - [`key`]: makes a member's keys on its own machine.
-//! - [`change`]: builds a change, and signs it with members' keys.
-//! - [`carry`]: submits a change, and waits for the next epoch.
-//! - [`order`]: another ordering. [`replace`]: another key. [`ready`]: whether the members are ready for a change.
-//! - [`rejoin`]: a new journal for a member that lost its own.
-//! - [`amend`]: other rules, the lists of nodes and accounts, and new money.
-//! - [`mod@file`]: the file with a change. [`fate`]: whether a change is pending, made or void.
-//! - [`state`], [`balances`]: save the state, or its money, for a new network when this one can never decide again.
+//! - [`key`] generates a member's keys on its own machine.
+//! - [`change`] builds a change and signs it with the members' keys.
+//! - [`ready`] checks whether the members are ready for a change.
+//! - [`carry`] submits a change and waits for the next epoch.
+//! - [`order`] switches the consensus protocol, and [`replace`] replaces a member's key.
+//! - [`rejoin`] readmits a member that lost its vote journal.
+//! - [`amend`] changes the rules and allowlists, and mints coins.
+//! - [`mod@file`] reads and writes change files.
+//! - [`fate`] determines whether a change is pending, in effect or void.
+//! - [`state`] and [`balances`] export the state for a new network when the committee has permanently lost
+//!   its quorum.
 
 mod amend;
 mod balances;
@@ -42,7 +45,7 @@ use super::members::parse_key;
 use crate::context::Context;
 use crate::failure::Outcome;
 
-/// Change the committee's members, keys and ordering, the chain's rules, and who may take part
+/// Change the committee's members, keys and consensus protocol, and the chain's rules and allowlists
 #[derive(Debug, Subcommand)]
 #[command(
     after_help = "Examples:\n  synod testnet join && synod validator add node4\n  synod validator remove node4\n  synod validator rejoin node3\n  synod validator order zab\n  synod validator set closed=true\n  synod validator add acme --key 3b6a27bc… --out change.json"
@@ -66,19 +69,19 @@ pub(crate) enum Validator {
     Balances(balances::Balances),
 }
 
-/// Add a member to the committee
+/// Add a member (validator) to the committee
 ///
-/// Its node should follow the chain already (`synod testnet join`, or `synod init --genesis`). It votes as soon as it
-/// has the block with this change.
+/// The new member's node should already be following the chain; see `synod testnet join` or `synod init
+/// --genesis`. The node starts voting as soon as it receives the block with this change.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod validator add node4\n  synod validator add acme --key 3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29 --out change.json"
 )]
 pub(crate) struct Add {
-    /// The member's name; on a test network, the name of a local node, whose key is used
+    /// Name of the new member; on a test network, a local node's name also supplies the key
     #[arg(value_parser = super::settings::new_name)]
     name: String,
-    /// The public key for its votes, 64 hex digits, as `synod init --genesis` and `synod validator key` print it
+    /// Validator public key (64 hex digits), as printed by `synod init --genesis` or `synod validator key`
     #[arg(long, value_name = "KEY", value_parser = parse_key)]
     key: Option<PublicKey>,
     #[command(flatten)]
@@ -89,19 +92,19 @@ pub(crate) struct Add {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod validator remove node4")]
 pub(crate) struct Remove {
-    /// The member's name; 3 is short for node3
+    /// Name of the member (3 is short for node3)
     name: String,
     #[command(flatten)]
     options: ChangeOptions,
 }
 
-/// The flags of every command that changes the committee.
+/// The flags shared by all commands that create a committee change.
 #[derive(Debug, Args)]
 pub(crate) struct ChangeOptions {
-    /// Write the change and its approvals to a file for others to sign, and submit nothing
+    /// Write the change to a file for other members to sign, instead of submitting it
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Replace that file even if it holds a signed change that is still pending, or something else
+    /// Overwrite the --out file even if it holds a pending signed change or other data
     #[arg(long, requires = "out")]
     overwrite: bool,
     #[command(flatten)]
@@ -113,7 +116,7 @@ pub(crate) struct ChangeOptions {
 }
 
 impl Validator {
-    /// Runs the command.
+    /// Runs the selected `synod validator` subcommand.
     pub(crate) fn run(mut self, context: &Context) -> Outcome<()> {
         if self.resume(context)? {
             return Ok(());
@@ -136,7 +139,8 @@ impl Validator {
         }
     }
 
-    /// Resumes the change of an earlier, equal command that timed out or was interrupted. Returns whether there is one.
+    /// Resumes the change from an identical earlier command that timed out or was interrupted. Returns true
+    /// if there was such a change.
     fn resume(&mut self, context: &Context) -> Outcome<bool> {
         let (request, options) = match self {
             Self::Add(Add { name, key, options }) => {
@@ -192,7 +196,8 @@ impl ChangeOptions {
         change: CommitteeChange,
         what: &str,
     ) -> Outcome<()> {
-        // A file is submitted later, and checked then. Only another ordering is refused at once.
+        // With `--out`, readiness problems are only warnings, because `submit` checks again. A protocol
+        // switch is the exception, and is rejected immediately.
         let is_binding = self.out.is_none() || change::ordering_of(&change) != standing.record.ordering;
         let mut signed = match &self.out {
             Some(path) if !self.overwrite => file::in_place_of(path, &standing, change)?,

@@ -1,4 +1,4 @@
-//! `synod validator order`: another protocol orders the transactions from the next epoch on.
+//! `synod validator order` switches the network to another consensus protocol, starting with the next epoch.
 
 use std::collections::BTreeSet;
 
@@ -14,22 +14,22 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::shown;
 
-/// Change the protocol that orders the transactions
+/// Switch the ordering (consensus protocol)
 ///
-/// The chain, its accounts and its members stay. Members can join and leave in the same change. All members and all nodes
-/// that follow need a release that knows the new ordering.
+/// The chain, its accounts and its members are kept. You can add and remove members in the same change. Every
+/// member and follower must run a release that supports the new protocol.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod validator order zab\n  synod validator order pbft --add node3\n  synod validator order paxos --out change.json --member /srv/synod"
 )]
 pub(crate) struct Order {
-    /// The new ordering
+    /// Consensus protocol to switch to
     #[arg(value_parser = committees())]
     ordering: Ordering,
-    /// Add a member in the same change: NAME for a node of the local test network, else NAME=KEY; may be given again
+    /// Also add a member, as NAME=KEY or as the NAME of a local test node; can be repeated
     #[arg(long, value_name = "NAME[=KEY]")]
     add: Vec<String>,
-    /// Remove this member in the same change; may be given again
+    /// Also remove this member; can be repeated
     #[arg(long, value_name = "NAME")]
     remove: Vec<String>,
 
@@ -38,7 +38,8 @@ pub(crate) struct Order {
 }
 
 impl Order {
-    /// The arguments that determine the change, and the other flags.
+    /// Returns the canonical form of the arguments, which identifies a repeated command, and the shared
+    /// change options.
     pub(super) fn request(&mut self) -> (String, &mut ChangeOptions) {
         let add = self.add.join(",");
         let remove = self.remove.join(",");

@@ -1,8 +1,9 @@
-//! Whether the members are ready for a change.
+//! Checks whether the members are ready for a committee change.
 //!
-//! A committee that cannot decide after the change stops for good, because changing back needs a decision, too. So the
-//! members are asked first: each must know the new ordering and rules, and enough of them must vote now. If the old ordering
-//! tolerates lying members and the new one does not, members that are proven to have lied must leave.
+//! A committee that has no quorum after a change halts, and cannot revert the change because that also needs
+//! a quorum. The members are therefore queried first. Each must support the new ordering and rules, and
+//! enough of them must currently be voting. When switching from a Byzantine-tolerant protocol to a
+//! crash-tolerant one, members that are proven to be Byzantine must leave.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -23,26 +24,26 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shell_word, shown};
 
-/// A member that is at most this many blocks behind counts as being at the tip, because the others continue while it
-/// answers.
+/// The number of blocks by which a member may lag and still count as up to date. The chain keeps advancing
+/// while the members respond.
 const NEAR: u64 = 64;
-/// How long members may take to begin an epoch, to connect, or to read a new key.
+/// The time allowed for members to start an epoch, connect or load a new key before they count as not ready.
 const PATIENCE: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Whether to go on against advice.
+/// The `--force` flag, which overrides the readiness checks for a committee change.
 #[derive(Debug, Clone, Copy, Default, Args)]
 pub(super) struct Force {
-    /// Go on even if too few members are there to decide afterwards, or one was caught in a lie
+    /// Proceed even if too few members are online for a quorum afterwards, or a member is proven Byzantine
     #[arg(long)]
     force: bool,
 }
 
-/// Refuses a change after which the committee could not decide, or would trust a liar. Unless `is_binding`, it only
-/// warns.
+/// Rejects a change after which the committee would have no quorum, or would have to trust a Byzantine
+/// member. If `is_binding` is false, those two problems are only warnings.
 ///
 /// # Errors
-/// A failure that names the problem and the members.
+/// Fails with an error that describes the problem and the members involved.
 pub(super) fn check(
     context: &Context,
     standing: &Standing,
@@ -57,6 +58,7 @@ pub(super) fn check(
     let present = &standing.record;
     let until = Instant::now() + PATIENCE;
     let is_switch = change.ordering != present.ordering;
+    // Retry briefly, because a node that has just started or received a new key may be ready in a moment.
     let told = loop {
         let Some(told) = ask(context, standing, is_switch)? else { return Ok(()) };
         let next = Next { told: &told, present, change, model };
@@ -70,15 +72,19 @@ pub(super) fn check(
     let next = Next { told: &told, present, change, model };
     if is_switch && let Some(problem) = next.outdated() {
         return Err(Failure::new(Exit::Refused, "old_release", problem)
-            .hint("update synod there, restart the node, and try again"));
+            .hint("update synod on each of those nodes, restart it, and try again"));
     }
     amended.map_or(Ok(()), |amended| amended.check(context, &told, change))?;
     let liars = if present.model == FaultModel::Byzantine { next.liars() } else { None };
     let stuck = next.no_quorum()?;
     next.doubts(stuck.is_none()).iter().for_each(|doubt| context.output.warning(doubt));
     let findings = [
-        (stuck, "start them first; --force goes on, but a committee that cannot decide cannot change back"),
-        (liars, "leave them out with --remove NAME; --force trusts them all the same"),
+        (
+            stuck,
+            "start the missing members first; --force proceeds anyway, but a committee without a quorum \
+             cannot revert the change",
+        ),
+        (liars, "remove those members with --remove NAME, or pass --force to trust them anyway"),
     ];
     for (problem, hint) in findings {
         match problem {
@@ -93,7 +99,7 @@ pub(super) fn check(
     for name in next.unasked() {
         let ordering = &change.ordering;
         context.output.warning(format_args!(
-            "{name} could not be asked: before it votes, its release must know {ordering}"
+            "{name} could not be queried: to vote, it needs a release that supports {ordering}"
         ));
     }
     if let Some(note) = next.wasted() {
@@ -102,7 +108,8 @@ pub(super) fn check(
     Ok(())
 }
 
-/// A member that joins with this key. A former member comes back with the incarnation of the journal that it has kept.
+/// Builds the committee entry for a member that joins with `key`. A returning member gets the incarnation
+/// number of the vote journal that it still has.
 pub(super) fn newcomer(
     context: &Context,
     standing: &Standing,
@@ -128,7 +135,7 @@ pub(super) fn newcomer(
 }
 
 fn readiness(context: &Context, standing: &Standing) -> Result<ReadinessView, CallError> {
-    let _progress = context.output.progress("asking the members");
+    let _progress = context.output.progress("querying the members");
     let node = &standing.session.node;
     let until = Instant::now() + 3 * PATIENCE;
     let mut told = node.readiness();
@@ -141,26 +148,25 @@ fn readiness(context: &Context, standing: &Standing) -> Result<ReadinessView, Ca
     told
 }
 
-/// The members' answers. `None` if the node's release cannot ask them, and the change does not need that.
+/// Queries the members' readiness through the node. Returns `None` if the node's release does not support the
+/// query and the change does not switch protocols.
 fn ask(context: &Context, standing: &Standing, is_switch: bool) -> Outcome<Option<ReadinessView>> {
     let node = &standing.session.node;
     match readiness(context, standing) {
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound && !is_switch => {
-            context
-                .output
-                .warning("this node's release cannot ask the members whether enough of them are there");
+            context.output.warning("this node's release cannot check whether enough members are online");
             Ok(None)
         }
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
             let message = format!("the release of the node at {} cannot change the ordering", node.url());
             Err(Failure::new(Exit::Refused, "old_release", message)
-                .hint("update synod there, restart the node, and try again"))
+                .hint("update synod on that machine, restart the node, and try again"))
         }
         told => told.settle().map(Some),
     }
 }
 
-/// The next committee, and the answers of the present members.
+/// The proposed next committee, together with the readiness reports of the current members.
 struct Next<'a> {
     told: &'a ReadinessView,
     present: &'a EpochRecord,
@@ -173,8 +179,8 @@ impl Next<'_> {
         self.told.members.iter().find(|member| member.key == *key)
     }
 
-    /// The members whose release does not support the next ordering. It would stop at the change, or treat it as a
-    /// failed transaction.
+    /// Returns a message naming the members whose release does not support the next ordering. Such a release
+    /// would stop at the change, or treat it as a failed transaction.
     fn outdated(&self) -> Option<String> {
         let ordering = &self.change.ordering;
         let lacks = |member: &&ReadyMemberView| match member.answer {
@@ -193,7 +199,7 @@ impl Next<'_> {
         }
     }
 
-    /// The names of the next members that did not report which orderings they support.
+    /// Returns the names of the next committee's members that did not report which orderings they support.
     fn unasked(&self) -> Vec<String> {
         let has_answered = |member: &&Member| {
             self.answer(&member.key).is_some_and(|told| told.answer == MemberAnswer::Answered)
@@ -206,7 +212,7 @@ impl Next<'_> {
         self.present.members.iter().any(|old| (old.key, old.incarnation) == (member.key, member.incarnation))
     }
 
-    /// The members that get a new seat.
+    /// Returns the members that enter the next committee with a new key or incarnation.
     fn joining(&self) -> impl Iterator<Item = &Member> {
         self.change.members.iter().filter(|member| !self.stays(member))
     }
@@ -216,7 +222,7 @@ impl Next<'_> {
             && self.told.candidates.iter().all(|one| one.key != member.key)
     }
 
-    /// The node that will vote for a member that joins, or why there is none.
+    /// Returns the connected node that will vote as the joining `member`, or the reason why no node can.
     fn candidate(&self, member: &Member) -> Result<&CandidateView, String> {
         let fits = |one: &CandidateView| one.incarnation.is_none_or(|own| own == member.incarnation);
         let nodes = self.told.candidates.iter().filter(|one| one.key == member.key);
@@ -237,24 +243,26 @@ impl Next<'_> {
         }
     }
 
-    /// Warnings about members that join, and may not vote. Without a quorum, the absent ones are named elsewhere.
+    /// Returns warnings about joining members that may be unable to vote. If there is no quorum, absent
+    /// members are omitted, because the quorum error lists them.
     fn doubts(&self, has_quorum: bool) -> Vec<String> {
-        let doubt = |member: &Member| {
-            match self.absence(member) {
-            Some(absence) => has_quorum.then(|| format!("{absence}; until it votes, it counts as a failed member")),
+        let doubt = |member: &Member| match self.absence(member) {
+            Some(absence) => {
+                has_quorum.then(|| format!("{absence}; until it votes, it counts as a failed member"))
+            }
             None => self.candidate(member).ok()?.incarnation.is_none().then(|| {
                 format!(
-                    "the incarnation of {name} is unknown, because its node or the asked one has an older release; if it \
-                     does not vote afterwards, it needs `synod validator rejoin {name}`",
+                    "the incarnation of {name} is unknown, because its node or the queried node runs \
+                     an older release; if it does not vote afterwards, it needs `synod validator \
+                     rejoin {name}`",
                     name = shell_word(&member.name)
                 )
             }),
-        }
         };
         self.joining().filter_map(doubt).collect()
     }
 
-    /// Why a member does not count towards the quorum now.
+    /// Returns the reason why `member` does not currently count towards the quorum, or `None` if it is ready.
     fn absence(&self, member: &Member) -> Option<String> {
         let name = shown(&member.name);
         let tip = self.told.members.iter().filter_map(|member| member.height).max().unwrap_or(Height(0));
@@ -263,10 +271,10 @@ impl Next<'_> {
                 Ok(candidate) => candidate.height,
                 Err(problem) => return Some(format!("{name} joins with this change, and {problem}")),
             },
-            // It is connected, and can tell no more.
+            // An older release cannot report its readiness. It is connected, so assume that it is ready.
             Some(told) if told.answer == MemberAnswer::OldRelease => return None,
             Some(told) if told.answer != MemberAnswer::Answered => {
-                return Some(format!("{name} does not answer"));
+                return Some(format!("{name} does not respond"));
             }
             Some(told) if !told.votes || self.has_no_journal(member) => {
                 return Some(format!("{name} does not vote"));
@@ -277,7 +285,7 @@ impl Next<'_> {
             .then(|| format!("{name} is at block {height}, and the tip is {tip}"))
     }
 
-    /// Why the next committee could not decide, if too few of its members vote now.
+    /// Returns an explanation if too few members of the next committee are ready to form a quorum.
     fn no_quorum(&self) -> Outcome<Option<String>> {
         let members = self.change.members.len();
         let quorums = Quorums::new(members, self.model);
@@ -295,7 +303,8 @@ impl Next<'_> {
         }))
     }
 
-    /// The next members that are proven to have lied, if the next ordering assumes that none does.
+    /// Returns a message naming the proven Byzantine members of the next committee, if the next ordering
+    /// cannot tolerate them.
     fn liars(&self) -> Option<String> {
         self.model.assumption()?;
         let staying: BTreeSet<&PublicKey> = self.change.members.iter().map(|member| &member.key).collect();
@@ -304,12 +313,18 @@ impl Next<'_> {
             .map(|liar| format!("{} {} in epoch {}", shown(&liar.name), liar.proves, liar.epoch))
             .collect();
         (!told.is_empty()).then(|| {
-            format!("{} is safe only if no member lies, and {}", self.change.ordering, told.join("; "))
+            format!(
+                "{} is safe only if no member is Byzantine, and {}",
+                self.change.ordering,
+                told.join("; ")
+            )
         })
     }
 
-    /// A note about a useless member: where a majority decides, an even number of members tolerates no more failures
-    /// than one member less. Under Fast Paxos it may, and under EPaxos it serves clients of its own.
+    /// Returns a note if the committee has a redundant member.
+    ///
+    /// With majority quorums, an even number of members tolerates no more failures than one member fewer.
+    /// Fast Paxos and EPaxos are exempt: the extra member can help the fast path, or serve its own clients.
     fn wasted(&self) -> Option<String> {
         let members = self.change.members.len();
         let quorums = Quorums::new(members, self.model).ok()?;
@@ -399,7 +414,7 @@ mod tests {
         let told = without("pbft", 5, &|view| view.members[1].answer = MemberAnswer::NotConnected).unwrap();
         assert_eq!(
             told,
-            "under pbft 4 of 5 members must vote, and 3 are ready: node1 does not answer; node4 joins with this change, \
+            "under pbft 4 of 5 members must vote, and 3 are ready: node1 does not respond; node4 joins with this change, \
              and no node with its key is connected"
         );
         assert_eq!(without("paxos", 5, &|view| view.members[1].answer = MemberAnswer::NotConnected), None);

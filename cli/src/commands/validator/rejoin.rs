@@ -1,4 +1,5 @@
-//! `synod validator rejoin`: a new journal for a member that lost its own, and the change that announces it.
+//! `synod validator rejoin` creates a new vote journal for a member that lost its own, and submits the
+//! committee change that readmits the member.
 
 use std::path::{Path, PathBuf};
 
@@ -14,19 +15,22 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{shell_word, shown};
 use crate::ownership::keeping_owner;
 
-/// Readmit a member that lost its votes
+/// Readmit a member that lost its vote journal
 ///
-/// A member without its votes/ does not know what it voted for, so it follows the chain and may not vote. So does a
-/// member of a test network after `synod testnet attack`. This command creates a new votes/ in its folder, as the
-/// member's next incarnation, and asks the committee to accept its votes from the next epoch on.
+/// A member without its vote journal (votes/) does not know how it voted before, so it follows the chain but
+/// may not vote. The same applies to a test network member after `synod testnet attack`.
+///
+/// This command creates a new vote journal in the member's data directory, under the next incarnation number.
+/// It then asks the committee to accept the member's votes, starting with the next epoch.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod validator rejoin node3\n  synod validator rejoin acme --folder /srv/synod --out change.json"
 )]
 pub(crate) struct Rejoin {
-    /// The member's name; 3 is short for node3
+    /// Name of the member (3 is short for node3)
     pub(super) name: String,
-    /// The folder of its node, for the new votes/ [default on a test network: the local node with its name]
+    /// Data directory in which to create the vote journal [default on a test network: that of the local node
+    /// with this name]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
     #[command(flatten)]
@@ -35,8 +39,8 @@ pub(crate) struct Rejoin {
 
 impl Rejoin {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        // A member that lags could report an old incarnation. The next one might then have voted already, and the new
-        // `votes/` would not contain those votes.
+        // Confirm the committee with a quorum. A lagging node could report an old incarnation, whose
+        // successor may already have cast votes that the new journal would not contain.
         let standing = Standing::ask_quorum(context)?;
         let at = standing.find(&self.name)?;
         let mut members = standing.record.members.clone();
@@ -44,10 +48,10 @@ impl Rejoin {
         let folder = match self.folder {
             Some(folder) => folder,
             None => change::folder_of_node(context, &member.name)
-                .map_err(|failure| failure.hint("give the node's folder with --folder"))?,
+                .map_err(|failure| failure.hint("pass the node's data directory with --folder"))?,
         };
         if is_lying(&folder) {
-            let message = format!("{} still lies to the others, so it cannot rejoin", shown(&member.name));
+            let message = format!("{} is still running an attack, so it cannot rejoin", shown(&member.name));
             return Err(Failure::new(Exit::Refused, "still_lies", message).hint(format!(
                 "end its attack first: synod testnet stop {name} && synod testnet start {name}",
                 name = shell_word(&member.name)
@@ -82,9 +86,10 @@ fn refusal(error: RejoinError, name: &str, folder: &Path) -> Failure {
         RejoinError::HasMemory => Failure::new(
             Exit::Refused,
             "has_memory",
-            format!("{name} still has its votes and takes part, so it cannot rejoin"),
+            format!("{name} still has its vote journal and takes part, so it cannot rejoin"),
         )
-        .hint("if its folder is a restored copy, stop the node, delete votes/, and run the command again"),
+        .hint("if its data directory is a restored copy, stop the node, delete votes/, and run the command \
+             again"),
         RejoinError::NoKey(Some(found)) => no_key().hint(format!(
             "that key is in {}: move it to {}, and run the command again",
             found.display(),

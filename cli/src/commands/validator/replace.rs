@@ -1,6 +1,8 @@
-//! `synod validator replace`: another key for a member, in one change that keeps its name and the committee's size.
+//! `synod validator replace` gives a member a new key in a single change, keeping its name and the
+//! committee's size.
 //!
-//! A running member finds the new key in its folder as `validator.next.key`, and changes over when the epoch begins.
+//! A running member finds the new key as `validator.next.key` in its data directory, and switches to it when
+//! the new epoch starts.
 
 use std::fmt;
 use std::path::Path;
@@ -23,26 +25,29 @@ use crate::ownership::keeping_owner;
 use crate::wallet::keystore::{random_secret, seal};
 use crate::wallet::password::PasswordSource;
 
-/// Replace the key of a member that lost or leaked it
+/// Replace a member's lost or leaked key
 ///
-/// The member keeps its name, and the committee its size. The member may be down. If its node still has its folder,
-/// `synod validator key FOLDER --next` makes the new key there, and a running node changes over without a pause.
-/// Otherwise `synod init FOLDER --genesis genesis.json` makes a new folder, and prints its key.
+/// The member keeps its name, and the committee keeps its size. The member does not need to be online.
+///
+/// If the member still has its data directory, generate the new key with `synod validator key FOLDER --next`;
+/// a running node then switches keys without downtime. Otherwise, `synod init FOLDER --genesis genesis.json`
+/// creates a new data directory and prints its key.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod validator replace node3\n  synod validator replace acme --key 3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29 --out change.json"
 )]
 pub(crate) struct Replace {
-    /// The member's name; 3 is short for node3
+    /// Name of the member (3 is short for node3)
     name: String,
-    /// The new public key, 64 hex digits [default on a test network: a new key in the local node's folder]
+    /// New validator public key (64 hex digits) [default on a test network: generated in the local node's
+    /// data directory]
     #[arg(long, value_name = "KEY", value_parser = parse_key)]
     key: Option<PublicKey>,
     #[command(flatten)]
     options: ChangeOptions,
 }
 
-/// A member's next key.
+/// The output of `synod validator key --next`: the public key that will replace the member's current key.
 #[derive(Debug, Serialize)]
 struct NextKey {
     folder: String,
@@ -66,9 +71,9 @@ impl Replace {
                 let folder = local.ok_or_else(|| {
                     Failure::usage(
                         "key_needed",
-                        format!("give the new key of {} with --key KEY", shown(&name)),
+                        format!("pass the new key of {} with --key KEY", shown(&name)),
                     )
-                    .hint("on the member's machine, `synod validator key FOLDER --next` makes one")
+                    .hint("generate a key on the member's machine with `synod validator key FOLDER --next`")
                 })?;
                 keeping_owner(&folder, || local_key(context, &folder))?
             }
@@ -76,9 +81,9 @@ impl Replace {
         if let Some(owner) = members.iter().find(|member| member.key == key) {
             return Err(Failure::usage(
                 "is_member",
-                format!("this is the present key of {}", shown(&owner.name)),
+                format!("this is the current key of {}", shown(&owner.name)),
             )
-            .hint("on the member's machine, `synod validator key FOLDER --next` makes a new one"));
+            .hint("generate a new key on the member's machine with `synod validator key FOLDER --next`"));
         }
         members[at] = super::ready::newcomer(context, &standing, &name, key)?;
         let change = standing.change(members)?;
@@ -86,7 +91,8 @@ impl Replace {
     }
 }
 
-/// The next key of a local node. A node that has lost its votes gets a journal for that key, as in a rejoin.
+/// Returns the replacement key of a local node. If the node has lost its vote journal, also creates a journal
+/// for that key, as a rejoin does.
 fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
     let key = next_key(folder, &PasswordSource::from_file(None))?;
     if !has_votes(folder) {
@@ -99,15 +105,16 @@ fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
     Ok(key)
 }
 
-/// `synod validator key --next`.
+/// Implements `synod validator key --next`, which generates the member's replacement key if needed and prints
+/// its public key.
 pub(super) fn show_next_key(context: &Context, folder: &Path, password: &PasswordSource) -> Outcome<()> {
     let key = keeping_owner(folder, || next_key(folder, password))?;
     let name =
         Config::read(&folder.join("node.toml")).map_or_else(|_| "NAME".to_owned(), |config| config.name);
     if !has_votes(folder) {
         context.output.warning(format_args!(
-            "this folder has no votes/, and a key alone gives no vote: after the replacement, run `synod validator \
-             rejoin {}`",
+            "this data directory has no votes/, and a node cannot vote without that vote journal: \
+             after the replacement, run `synod validator rejoin {}`",
             shell_word(&name)
         ));
     }
@@ -115,17 +122,21 @@ pub(super) fn show_next_key(context: &Context, folder: &Path, password: &Passwor
     Ok(())
 }
 
-/// The next key in a node's folder. It is made if there is none, and protected as the node's other keys are.
+/// Returns the replacement public key in a data directory, generating the key if none exists. A new key gets
+/// the same password protection as the node's other keys.
 fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<PublicKey> {
     let failed = |error: identity::IdentityError| Failure::failed("validator_key", error.to_string());
-    let genesis = read_genesis(folder).ok().filter(|_| folder.join(NODE_KEY_FILE).exists()).ok_or_else(|| {
-        Failure::usage("no_folder", format!("{} is not a node's folder", folder.display()))
-            .hint("if the member has lost it, `synod init FOLDER --genesis genesis.json` makes a new one with a new key")
-    })?;
+    let genesis =
+        read_genesis(folder).ok().filter(|_| folder.join(NODE_KEY_FILE).exists()).ok_or_else(|| {
+            Failure::usage("no_folder", format!("{} is not a node's data directory", folder.display())).hint(
+                "if the member has lost its data directory, `synod init FOLDER --genesis genesis.json` \
+                 creates a new one with a new key",
+            )
+        })?;
     let is_sealed = identity::needs_password(folder).map_err(failed)?;
     let password =
         is_sealed.then(|| password.ask(&format!("the keys in {}", folder.display()))).transpose()?;
-    // The node opens the new key with the password of its other keys.
+    // Verify the password now, because the node will open the new key with the password of its other keys.
     identity::open(folder, genesis.testnet, &[0; 32], password.as_ref()).map_err(failed)?;
     if let Some(key) =
         identity::open_next_validator(folder, genesis.testnet, password.as_ref()).map_err(failed)?
@@ -135,7 +146,8 @@ fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<PublicKey> {
     let path = folder.join(NEXT_VALIDATOR_KEY_FILE);
     let seed = random_secret()?;
     let key = SecretKey::from_seed(&seed).public();
-    // The note comes first: only a key that does not exist yet is sure to have signed nothing.
+    // Record the key as unused before writing it. Only a key that is not on disk yet is certain to have
+    // signed nothing.
     note_next_key(folder, &key).map_err(|error| Failure::failed("file", error.to_string()))?;
     match &password {
         Some(password) => write_private(&path, seal(&seed, password)?.to_json().as_bytes(), Existing::Keep)

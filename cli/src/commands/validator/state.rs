@@ -1,4 +1,5 @@
-//! `synod validator state`: writes the whole last state and its rules to a file, for `synod init --state`.
+//! `synod validator state` exports the complete latest state and its rules to a file, for `synod init
+//! --state`.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -18,34 +19,34 @@ use crate::output::{count, shell_word};
 use crate::ownership::keeping_owner;
 use crate::wallet::draft::Wei;
 
-/// Write the whole last state and its rules to a file, to start a new network with them
+/// Export the complete latest state and rules, to start a new network with them
 ///
-/// This is for a committee that can never decide again because most of its members lost their disks. Give the folder
-/// of a stopped member or follower; if there are several, the one with the highest final block. The state is checked
-/// from the genesis on.
+/// Use this command when a committee can never reach a quorum again because most members lost their disks.
+/// Pass the data directory of the stopped member or follower with the highest final block. The state is
+/// verified from the genesis.
 ///
-/// The new network takes over balances, nonces, contracts with their storage, the rules, and the lists of nodes and
-/// accounts. It has another chain id, and its heights begin again.
+/// The new network inherits the balances, nonces, contracts with their storage, rules and allowlists. It has
+/// a different chain id, and its block heights restart at 0.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod validator state /srv/synod --out state.json\n  synod init acme2 --state state.json --node paris=203.0.113.5:30300 …"
 )]
 pub(crate) struct State {
-    /// The node's folder; on a local test network, its name is enough
+    /// Data directory of a stopped node, or its name on the local test network
     folder: PathBuf,
-    /// The file for `synod init --state`
+    /// Output file, for use with `synod init --state`
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
 }
 
-/// The result.
+/// The output of `synod validator state`.
 #[derive(Debug, Serialize)]
 struct Written {
     file: PathBuf,
     chain_id: u64,
     height: Height,
     block_hash: B256,
-    /// How many of the last blocks were decided, and have no certificate in this folder.
+    /// The number of trailing blocks that were decided but have no certificate in this data directory.
     uncertified_blocks: u64,
     ordering: String,
     accounts: u64,
@@ -54,7 +55,7 @@ struct Written {
     slots: u64,
     listed_nodes: u64,
     listed_accounts: u64,
-    /// It is the same at all nodes that have stopped at this block.
+    /// The hash of the exported state. All nodes that stopped at the same block produce the same checksum.
     checksum: B256,
     warnings: Vec<String>,
 }
@@ -111,7 +112,7 @@ impl fmt::Display for Written {
         }
         writeln!(
             formatter,
-            "  money      {} SYN in {}",
+            "  supply     {} SYN in {}",
             format_syn(self.total.0),
             count(self.accounts, "account")
         )?;

@@ -1,4 +1,4 @@
-//! `synod wallet balance`: shows spendable, immature and pending money.
+//! `synod wallet balance` shows the spendable, immature, pending and token balances of accounts.
 
 use std::fmt;
 
@@ -21,22 +21,24 @@ use crate::wallet::maturity::Maturity;
 use crate::wallet::names::Account;
 use crate::wallet::tokens::{Holdings, Token, TokenAmount};
 
-/// How many tokens without a name are listed.
+/// The maximum number of unnamed tokens whose addresses are listed for an account.
 const LISTED: usize = 3;
 
-/// Show the balances of accounts: spendable, immature, pending, and tokens
+/// Show account balances: spendable, immature, pending, and tokens
 ///
-/// Immature money is mining rewards that are not settled yet. Pending money is what the waiting transactions may cost
-/// the account, or will bring to it. Tokens are shown if this wallet has a name for their contract.
+/// The immature balance consists of mining rewards whose blocks are not yet settled. The pending amounts are
+/// what transactions in the mempool may debit or credit. A token's balance is shown if its contract has a
+/// name in this wallet.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod wallet balance alice\n  synod wallet balance alice --linearizable\n  synod wallet balance 0x305498f8e08BC65DBacb4514475E01AFbE03f575 --json"
 )]
 pub(crate) struct Balance {
-    /// Names or addresses [default: all accounts of this wallet]
+    /// Accounts to show (names or addresses) [default: all accounts in this wallet]
     #[arg(value_name = "ACCOUNT")]
     accounts: Vec<String>,
-    /// Ask a quorum of members first, so that the balance includes every transaction that was final anywhere before
+    /// Confirm with a quorum of members, so that the balance reflects every transaction already final on any
+    /// node
     #[arg(long)]
     linearizable: bool,
     #[command(flatten)]
@@ -47,7 +49,7 @@ pub(crate) struct Balance {
 struct Balances {
     accounts: Vec<Held>,
     height: u64,
-    /// The weakest outcome among the accounts.
+    /// The weakest verification result among the accounts' balances.
     #[serde(flatten)]
     check: Check,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -60,17 +62,17 @@ struct Held {
     address: String,
     spendable: Wei,
     immature: Wei,
-    /// When the immature money can be spent.
+    /// The time at which the immature mining rewards become spendable.
     maturity: Option<Maturity>,
     pending_out: Wei,
     pending_in: Wei,
     nonce: u64,
     pending_nonce: u64,
-    /// Whether `spendable` and `nonce` are proven.
+    /// True if `spendable` and `nonce` were verified with a proof.
     checked: bool,
-    /// The tokens that the wallet knows, and the account holds.
+    /// The account's balances in the tokens that have a name in this wallet.
     tokens: Vec<TokenAmount>,
-    /// The addresses of its other tokens; `null` if the node does not tell.
+    /// The contract addresses of the account's unnamed tokens, or `null` if the node does not report them.
     other_tokens: Option<Vec<String>>,
     #[serde(skip)]
     token_lines: Vec<String>,
@@ -95,7 +97,7 @@ impl Balance {
             check: Check::Skipped,
             warnings,
         };
-        // A token's contract is a stranger's code, and must not keep the balances from being shown.
+        // Token contracts are untrusted code, so their failures must not prevent showing the balances.
         let mut warn = |failure: Failure| balances.warnings.push(format!("tokens may be missing: {failure}"));
         let known = Token::known(&session).map_err(&mut warn).unwrap_or_default();
         for account in &accounts {
@@ -121,6 +123,7 @@ impl Balance {
             ));
         }
         balances.warnings.extend(session.questions.warning());
+        // The client has already printed its own warnings, so add them only to the JSON output.
         let unsaid = balances.warnings.clone();
         balances.warnings.extend(session.node.take_warnings());
         context.output.result(&balances);
@@ -161,7 +164,7 @@ impl Held {
 impl fmt::Display for Balances {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.accounts.is_empty() {
-            return formatter.write_str("no accounts yet; make one: synod wallet new NAME");
+            return formatter.write_str("no accounts yet; create one: synod wallet new NAME");
         }
         for held in &self.accounts {
             writeln!(formatter, "{held}")?;
@@ -213,7 +216,8 @@ impl fmt::Display for Held {
         )?;
         writeln!(
             formatter,
-            "  anybody can send tokens; to see one that you trust: synod contract add NAME ADDRESS"
+            "  anyone can send you tokens; to show a token that you trust: synod contract add NAME \
+             ADDRESS"
         )
     }
 }

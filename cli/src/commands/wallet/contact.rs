@@ -1,4 +1,5 @@
-//! `synod wallet contact`: gives names to other people's addresses.
+//! The `synod wallet contact` commands manage the address book, which gives names to other people's
+//! addresses.
 
 use std::fmt;
 
@@ -16,9 +17,10 @@ use crate::wallet::contacts;
 use crate::wallet::labels::Labels;
 use crate::wallet::names::{Account, Name, Names, as_meant};
 
-/// Give names to other people's addresses
+/// Manage names for other people's addresses
 ///
-/// A contact's name works wherever an address does. Its address is shown before anything is signed.
+/// You can use a contact's name wherever an address is expected. The wallet shows the address before it signs
+/// anything.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Contact {
     Add(Add),
@@ -28,22 +30,22 @@ pub(crate) enum Contact {
     /// Remove a contact
     #[command(after_help = "Example:\n  synod wallet contact remove landlord")]
     Remove {
-        /// The contact's name
+        /// Name of the contact to remove
         name: String,
     },
 }
 
-/// Give a name to an address
+/// Save an address under a name
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod wallet contact add landlord 0x305498f8e08BC65DBacb4514475E01AFbE03f575\n  synod wallet send --from alice --to landlord 800"
 )]
 pub(crate) struct Add {
-    /// The contact's name: a to z, 0 to 9 and -, beginning with a letter
+    /// Name for the contact: a-z, 0-9 and -, starting with a letter
     name: String,
-    /// The contact's address
+    /// Address of the contact
     address: String,
-    /// A note about the contact
+    /// Free-text note about the contact
     #[arg(long, value_name = "TEXT")]
     label: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! `synod wallet export`: shows an account's secret, after a warning.
+//! `synod wallet export` prints an account's secret seed after a warning, or its encrypted key file.
 
 use std::fmt;
 
@@ -11,18 +11,18 @@ use crate::failure::{Failure, Outcome};
 use crate::wallet::names::{Names, Signer};
 use crate::wallet::password::PasswordSource;
 
-/// Show an account's secret seed, or its key file
+/// Print an account's secret seed or encrypted key file
 ///
-/// Anybody who has the seed can spend all the money. The 24 words are not stored, so they cannot be shown again; the
-/// seed restores the account just as well.
+/// Anyone who has the seed can spend the account's funds. The recovery phrase is not stored and cannot be
+/// shown again, but the seed also restores the account.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod wallet export alice\n  synod wallet export alice --encrypted > alice.json"
 )]
 pub(crate) struct Export {
-    /// The account's name
+    /// Name of the account
     name: String,
-    /// Print the key file, still protected by its password
+    /// Print the password-protected key file instead of the seed
     #[arg(long)]
     encrypted: bool,
     /// Do not ask for confirmation
@@ -52,7 +52,8 @@ impl Export {
             return Ok(());
         }
         context.output.warning(
-            "anybody who sees the seed can spend all the money; never give it to anyone who offers support",
+            "anyone who sees the seed can spend all the account's funds; never give it to anyone who \
+             offers support",
         );
         context.confirm(&format!("Show the secret seed of {} here?", key.name), self.yes)?;
         let secret = key.open(&self.password.ask(key.name.as_ref())?)?;

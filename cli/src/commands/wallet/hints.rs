@@ -1,4 +1,4 @@
-//! Turns the remedy of a payment's error into a hint with commands and flags.
+//! Converts the remedy attached to a payment error into a hint with concrete commands and flags.
 
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
@@ -7,19 +7,19 @@ use synod_types::{TransactionId, U256};
 use crate::failure::Failure;
 use crate::wallet::payments::error::{PaymentError, Remedy};
 
-/// What happens if the command runs again after a timeout or Ctrl-C.
+/// The effect of repeating a paying command after a timeout or Ctrl-C.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rerun {
-    /// The command resumes the payment.
+    /// Repeating the command resumes the same payment.
     Resumes,
-    /// The command has `--again`, so it would pay once more.
+    /// The command has `--again`, so repeating it would make a second payment.
     PaysAgain,
-    /// The command would replace the payment once more.
+    /// Repeating the command would replace the pending transaction again, as `bump` and `cancel` do.
     Replaces,
 }
 
 impl Rerun {
-    /// How to wait for the payment with this id.
+    /// Returns advice on how to keep waiting for the payment `id` without paying twice.
     pub(super) fn advice(self, id: TransactionId) -> String {
         match self {
             Self::Resumes => {
@@ -33,7 +33,7 @@ impl Rerun {
         }
     }
 
-    /// The failure of a single payment, with its hint.
+    /// Converts the error of a single payment into a user-facing error with a hint.
     pub(super) fn explain(self, error: PaymentError) -> Failure {
         let hint = match (first_step(&error), error.pending) {
             (_, Some(id)) if *error.remedy == Remedy::Bump => {
@@ -56,7 +56,7 @@ impl Rerun {
     }
 }
 
-/// What to do before the command is repeated.
+/// Returns the action that the user should take before repeating the command, if any.
 pub(super) fn first_step(error: &PaymentError) -> Option<String> {
     Some(match *error.remedy {
         Remedy::AsHinted => return error.failure.next_step().map(str::to_owned),
@@ -65,7 +65,8 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
             format!("`synod chain tx {id}` shows its status; for a second payment, add --again")
         }
         Remedy::SendAgain => {
-            "this transaction can never execute; if the payment is still wanted, send it again".to_owned()
+            "this transaction can never execute; if you still want to make the payment, send it again"
+                .to_owned()
         }
         Remedy::Resolve { id, other } => format!(
             "`synod chain tx {other}` shows that transaction; if it made this payment, run `synod wallet resolve {id} --paid`; \
@@ -104,8 +105,10 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
             };
             format!("if the network's rules require it, the committee can list the account: {command}")
         }
-        Remedy::StartNode => "start the node, or name another one with --rpc".to_owned(),
-        Remedy::CheckNetwork => "run `synod doctor`, which says what the network needs".to_owned(),
-        Remedy::Mine => "`synod doctor` says why, and `synod mine --to ACCOUNT` mines".to_owned(),
+        Remedy::StartNode => "start the node, or select another node with --rpc".to_owned(),
+        Remedy::CheckNetwork => "run `synod doctor` to diagnose the network".to_owned(),
+        Remedy::Mine => {
+            "run `synod doctor` to find the cause, or mine with `synod mine --to ACCOUNT`".to_owned()
+        }
     })
 }

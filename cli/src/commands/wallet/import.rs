@@ -18,33 +18,36 @@ use crate::wallet::password::PasswordSource;
 use crate::wallet::secret::{Choice, Secret, of_keystore, recognise, what_is_missing};
 use crate::wallet::terminal::{NothingLeft, Typed, Unseen, is_terminal};
 
-/// The longest input that is read; every form of a key is far shorter.
+/// The maximum size of the imported secret, in bytes. Every supported key format is far smaller.
 const LENGTH_LIMIT: usize = 16 * 1024;
 
-/// Add an existing account by its words, its seed or its key file
+/// Import an account from a recovery phrase, seed or key file
 ///
-/// Reads 12 to 24 words, 64 hex digits, a key file from another home, or an Ethereum keystore (version 3): from the
-/// terminal (without showing the input), from standard input, or from a file. Also reads the output of `wallet new`
-/// and `wallet export`, with and without --json. Key files and keystores keep their passwords.
+/// Accepts a recovery phrase of 12 to 24 words, a seed or private key of 64 hex digits, a Synod key file, or
+/// an Ethereum keystore (version 3). The output of `wallet new` and `wallet export` also works, with or
+/// without --json.
+///
+/// The secret is read from the terminal without echo, from standard input, or from --from-file. Key files and
+/// keystores keep their passwords.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod wallet import alice\n  synod wallet import alice-2 --index 1\n  synod wallet import bob --from-file bob.json\n  synod wallet import metamask --kind ethereum"
 )]
 pub(crate) struct Import {
-    /// The account's name in this wallet
+    /// Name to give the account in this wallet
     name: String,
     /// Read the secret from this file
     #[arg(long, value_name = "FILE")]
     from_file: Option<PathBuf>,
-    /// The kind of account [default: native]
+    /// Kind of account [default: native]
     ///
-    /// Choose `ethereum` for words and private keys from MetaMask and other Ethereum tools.
+    /// Choose `ethereum` for recovery phrases and private keys from MetaMask and other Ethereum tools.
     #[arg(long, value_parser = crate::wallet::values::kind(), ignore_case = true)]
     kind: Option<Kind>,
-    /// The number of the account to derive from the words
+    /// Index of the account to derive from the recovery phrase
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..1 << 31))]
     index: u32,
-    /// A note about the account
+    /// Free-text note about the account
     #[arg(long, value_name = "TEXT")]
     label: Option<String>,
     #[command(flatten)]
@@ -56,14 +59,16 @@ struct Imported {
     name: String,
     address: String,
     key_file: String,
-    /// The account that `--kind ethereum` would have given, if the secret does not say its kind.
+    /// The address that `--kind ethereum` would have derived, if the secret could belong to either kind of
+    /// account.
     #[serde(skip_serializing_if = "Option::is_none")]
     ethereum_address: Option<String>,
 }
 
 impl Import {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        // No part of a pasted secret may reach the shell, even after an error.
+        // Discard unread terminal input on exit, even after an error, so that no part of a pasted secret
+        // reaches the shell.
         let source = self.from_file.as_deref().unwrap_or(Path::new("-"));
         let _left = is_terminal(source).then_some(NothingLeft);
         let name = new_name(context, &self.name, self.label.as_deref())?;
@@ -105,12 +110,15 @@ impl Import {
     }
 }
 
-/// Reads the secret from a file, from a pipe, or from the terminal without showing it.
+/// Reads the secret from a file, from a pipe, or from the terminal with echo disabled.
 fn read_secret(source: &Path, choice: Choice) -> Outcome<Zeroizing<String>> {
     if is_terminal(source) {
-        let failed = |error: std::io::Error| Failure::failed("file", format!("the terminal: {error}"));
+        let failed = |error: std::io::Error| {
+            Failure::failed("file", format!("cannot read from the terminal: {error}"))
+        };
         let mut terminal = Unseen::begin().map_err(failed)?;
-        let typed = terminal.read("Words or seed (not shown): ", |text| what_is_missing(text, choice));
+        let typed =
+            terminal.read("Recovery phrase or seed (not shown): ", |text| what_is_missing(text, choice));
         return match typed.map_err(failed)? {
             Typed::Text(text) => Ok(text),
             Typed::Interrupted => {

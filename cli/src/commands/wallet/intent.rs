@@ -1,7 +1,8 @@
-//! The flags and prompts that all commands which sign and send share.
+//! Defines the flags and prompts shared by all commands that sign and send a transaction.
 //!
-//! The payment engine first runs without a key, so that resuming a payment needs no simulation, password or confirmation. Only if
-//! the engine must sign does the command check the balance, open the key, show the transaction and ask.
+//! The payment engine first runs without a key, so resuming a payment needs no simulation, password or
+//! confirmation. Only if the engine needs a signature does the command check the balance, decrypt the key,
+//! show the transaction and ask for confirmation.
 
 use clap::Args;
 use synod_api::types::AccountView;
@@ -28,18 +29,20 @@ use crate::wallet::payments::record::{self, Call, PaymentKey, Purpose, Reporting
 // The flag of the commands that take an idempotency key.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Reference {
-    /// Pay only once under this name, such as invoice-17: repeating the command resumes the payment or shows its receipt
+    /// Idempotency key, such as invoice-17: the wallet pays only once under this name
+    ///
+    /// Repeating the command with the same reference resumes the payment or shows its receipt.
     #[arg(id = "reference", long, value_name = "NAME", value_parser = runs::parse_name, conflicts_with = "again")]
     pub(crate) name: Option<String>,
 }
 
-/// The flags of every command that signs and sends.
+/// The flags shared by all commands that sign and send a transaction.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct SendOptions {
-    /// Send a new transaction, even if an earlier command for the same one timed out or was interrupted
+    /// Send a new transaction instead of resuming an identical one that timed out or was interrupted
     #[arg(long)]
     pub(crate) again: bool,
-    /// Do not ask for confirmation; test networks never ask
+    /// Do not ask for confirmation (implied on test networks)
     #[arg(long, short)]
     yes: bool,
     #[command(flatten)]
@@ -51,22 +54,22 @@ pub(crate) struct SendOptions {
 }
 
 impl SendOptions {
-    /// The defaults, for a command that pays from a funded account of a test network.
+    /// Returns default options for a command that pays from a test network's prefunded account.
     pub(crate) fn of_testnet(waiting: WaitOptions, again: bool) -> Self {
         let fees = FeeOptions::default();
         let password = PasswordSource::from_file(None);
         Self { again, yes: true, waiting, fees, password }
     }
 
-    /// Whether the flags spare the user the question.
+    /// Returns true if `--yes` or `--json` skips the confirmation prompt.
     pub(super) fn is_confirmed(&self, context: &Context) -> bool {
         self.yes || context.output.is_json()
     }
 
-    /// Prepares to pay from `sender`'s account.
+    /// Prepares a payment from the account `sender`.
     ///
     /// # Errors
-    /// When there is no home.
+    /// Fails if the home directory cannot be determined.
     pub(crate) fn payment<'a>(
         &'a self,
         context: &'a Context,
@@ -78,40 +81,41 @@ impl SendOptions {
     }
 }
 
-/// A transaction to make.
+/// A transaction that the user wants to send, before it has a nonce or a signature.
 pub(crate) struct Intent<'a> {
-    /// The account that signs and pays.
+    /// The account that signs the transaction and pays for it.
     pub(crate) signer: &'a Signer,
     /// The recipient or the called contract; `None` creates a contract.
     pub(crate) to: Option<&'a Account>,
-    /// The money to send, in wei.
+    /// The amount to send, in wei.
     pub(crate) value: U256,
     /// The call data, or the bytecode that creates the contract.
     pub(crate) data: &'a Bytes,
-    /// The call as text.
+    /// A human-readable description of the contract call or committee change.
     pub(crate) action: Option<&'a str>,
-    /// The command's request, if its transaction will differ once this one has taken effect.
+    /// A key that identifies the command when it is repeated. Needed if the same command would build
+    /// different call data after this transaction executes.
     pub(crate) request: Option<&'a str>,
-    /// The salted fees, if the amount depends on them.
+    /// The exact fees to use, already salted. Set when the amount was calculated from the fees.
     pub(crate) fees: Option<Fees>,
-    /// The question to confirm on networks with real money.
+    /// The confirmation prompt, which is shown only on production networks.
     pub(crate) question: &'a str,
-    /// The flags.
+    /// The command's fee, wait, password and confirmation flags.
     pub(crate) options: &'a SendOptions,
 }
 
 impl<'a> Payment<'a> {
-    /// Makes the payment the only one with this reference.
+    /// Attaches the `--reference` idempotency key, under which the wallet pays at most once.
     pub(crate) fn with_reference(mut self, reference: &Reference) -> Self {
         self.reference.clone_from(&reference.name);
         self
     }
 
-    /// Submits an intent, or resumes the same payment of an earlier command. `prepare` runs only if a transaction must be signed,
-    /// and returns its gas limit.
+    /// Signs and submits `intent`, or resumes an identical payment from an earlier command. `prepare` returns
+    /// the gas limit, and runs only if a transaction must be signed.
     ///
     /// # Errors
-    /// When nothing was sent; or the failure says that something may have been sent.
+    /// Fails if the payment cannot be submitted. Nothing was sent unless the error says otherwise.
     pub(crate) fn make(
         &self,
         intent: &Intent<'_>,
@@ -126,7 +130,8 @@ impl<'a> Payment<'a> {
         Ok(Sent { payer, key })
     }
 
-    /// Resumes the payment of an earlier command with the same `request`, whose call cannot be built again.
+    /// Resumes the payment of an earlier command with the same `request`, without rebuilding its call data.
+    /// Returns `None` if there is no such payment.
     pub(crate) fn resume(&self, request: &str) -> Outcome<Option<Sent<'a>>> {
         let mut payer = self.payer()?;
         let purpose = Purpose { request: request.to_owned(), action: String::new() };
@@ -188,7 +193,7 @@ impl<'a> Payment<'a> {
         )?;
         let key = open(context, intent.signer, &options.password)?;
 
-        // The account is not locked while the user reads, so the nonce may still change.
+        // The account is not locked during the prompt, so another command may take this nonce.
         let expected_nonce = payer.engine().payment(0).map_or(account.pending_nonce, |earlier| earlier.nonce);
         self.show(intent, expected_nonce, &fees);
         context.confirm(intent.question, session.network.testnet || options.is_confirmed(context))?;
@@ -229,7 +234,8 @@ impl Intent<'_> {
     }
 }
 
-/// Checks the balance before anything is signed; the node would refuse the transaction only afterwards.
+/// Fails if the account's balance is below `needed`. Checking locally avoids signing a transaction that the
+/// node would reject.
 pub(super) fn demand_funds(
     session: &Session,
     from: &Account,
@@ -239,6 +245,7 @@ pub(super) fn demand_funds(
     if held.balance >= needed {
         return Ok(());
     }
+    // The first balance was only the node's claim. Request a proof before reporting insufficient funds.
     let Checked { value: held, check } = &session.node.checked_account(from.address, false)?;
     if held.balance >= needed {
         return Ok(());
@@ -255,13 +262,13 @@ pub(super) fn demand_funds(
             failure.hint(format!("another {} SYN are mining rewards, which {maturity}", format_syn(immature)))
         }
         (None, true) => {
-            failure.hint(format!("get money from dev0: synod wallet send --from dev0 --to {name} 100"))
+            failure.hint(format!("fund the account from dev0: synod wallet send --from dev0 --to {name} 100"))
         }
         (None, false) => failure,
     })
 }
 
-/// The failure for a balance that is too low, marked if that balance is not proven.
+/// Builds an `insufficient_funds` error, marked "not checked" if the balance could not be verified.
 pub(super) fn lack_of_funds(message: String, check: &Check) -> Failure {
     let failure = Failure::new(Exit::Refused, "insufficient_funds", message);
     if let Check::Unproven(reason) = check { failure.at(&format!("not checked ({reason})")) } else { failure }

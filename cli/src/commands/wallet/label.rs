@@ -1,4 +1,4 @@
-//! `synod wallet label`: sets a note about an account.
+//! `synod wallet label` attaches a free-text note to an account or address.
 
 use std::fmt;
 
@@ -16,9 +16,9 @@ use crate::wallet::names::{Account, Names};
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod wallet label alice \"flat in town\"")]
 pub(crate) struct Label {
-    /// A name or an address
+    /// Account to label (name or address)
     account: String,
-    /// The label, at most 80 characters
+    /// Text of the label, at most 80 characters
     label: String,
 }
 

@@ -1,4 +1,4 @@
-//! `synod wallet list`: lists the accounts of this home.
+//! `synod wallet list` lists the wallet's accounts and labelled addresses.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ use crate::output::shown;
 use crate::wallet::keystore::{Sorted, StoredKey};
 use crate::wallet::labels::Labels;
 
-/// List the accounts of this wallet
+/// List the accounts in this wallet
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod wallet list --json | jq -r '.accounts[].address'")]
 pub(crate) struct List {}
@@ -20,7 +20,7 @@ pub(crate) struct List {}
 #[derive(Debug, Serialize)]
 struct Listing {
     accounts: Vec<Entry>,
-    /// Labels of other addresses.
+    /// Labelled addresses for which the wallet has no key.
     others: Vec<Other>,
     /// Key files that cannot be read.
     damaged: Vec<Damaged>,
@@ -77,7 +77,7 @@ impl List {
 impl fmt::Display for Listing {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.accounts.is_empty() && self.others.is_empty() && self.damaged.is_empty() {
-            return formatter.write_str("no accounts yet; make one: synod wallet new NAME");
+            return formatter.write_str("no accounts yet; create one: synod wallet new NAME");
         }
         let width = self.accounts.iter().map(|account| account.name.len()).max().unwrap_or_default();
         for account in &self.accounts {

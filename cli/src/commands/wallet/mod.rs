@@ -1,4 +1,4 @@
-//! `synod wallet`: keys, balances and payments.
+//! The `synod wallet` commands manage keys, show balances and make payments.
 
 mod balance;
 mod contact;
@@ -30,7 +30,7 @@ use clap::Subcommand;
 use crate::context::Context;
 use crate::failure::Outcome;
 
-/// The commands of the wallet.
+/// The subcommands of `synod wallet`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Wallet {
     New(new::New),
@@ -58,7 +58,7 @@ pub(crate) enum Wallet {
 }
 
 impl Wallet {
-    /// Runs the command.
+    /// Runs the selected `synod wallet` subcommand.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self {
             Self::New(command) => command.run(context),

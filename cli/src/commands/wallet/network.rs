@@ -1,4 +1,4 @@
-//! `synod wallet network`: shows or changes the network that this wallet signs for.
+//! `synod wallet network` shows or changes the network to which the wallet is pinned.
 
 use std::fmt;
 
@@ -14,18 +14,21 @@ use crate::wallet::network::{Network, Pin, trust};
 
 /// Show or change the network that this wallet signs for
 ///
-/// The wallet pins the first network that it meets. To use another one, accept it here by its genesis hash.
+/// The wallet is pinned to the first network that it connects to. To switch to another network, pass its
+/// genesis hash to --accept.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod wallet network\n  synod wallet network --accept 0x8f52…")]
 pub(crate) struct PinnedNetwork {
-    /// Use the network of the node that answers, if it has this genesis hash
+    /// Switch to the connected node's network, which must have this genesis hash
     #[arg(long, value_name = "HASH", value_parser = genesis_hash)]
     accept: Option<B256>,
 }
 
 fn genesis_hash(text: &str) -> Result<B256, String> {
     let digits = text.strip_prefix("0x").filter(|digits| digits.len() == 64);
-    digits.and_then(|_| text.parse().ok()).ok_or_else(|| "a genesis hash is 0x and 64 hex digits".to_owned())
+    digits
+        .and_then(|_| text.parse().ok())
+        .ok_or_else(|| "a genesis hash must be 0x followed by 64 hex digits".to_owned())
 }
 
 #[derive(Debug, Serialize)]
@@ -40,7 +43,8 @@ impl PinnedNetwork {
             let mut node = context.node()?;
             let mut status = node.status().settle()?;
             if status.genesis_hash == hash && context.checking != Checking::Off {
-                // The chain id and the mark of a test network come from the genesis.
+                // Take the chain id and the test network flag from the verified genesis, not from the node's
+                // status.
                 node.start_checks(trust(&context.home()?, hash), &mut status)?;
                 node.demand_genesis()?;
             }
@@ -64,9 +68,10 @@ impl fmt::Display for Shown {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.network {
             Some(network) => write!(formatter, "{}\n  genesis  {}", network.title(), network.genesis_hash),
-            None => {
-                formatter.write_str("no network yet; the wallet will use that of the first node that answers")
-            }
+            None => formatter.write_str(
+                "no network yet; the wallet will use the network of the first node that it connects \
+                     to",
+            ),
         }
     }
 }

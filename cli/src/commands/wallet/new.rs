@@ -1,4 +1,4 @@
-//! `synod wallet new`: makes a new key, and shows the words that restore it.
+//! `synod wallet new` generates a new account key, and shows its recovery phrase.
 
 use std::fmt;
 
@@ -16,28 +16,29 @@ use crate::wallet::mnemonic::{Kind, Words};
 use crate::wallet::names::{Name, NameError, Names};
 use crate::wallet::password::PasswordSource;
 
-/// Make a new account
+/// Create a new account
 ///
-/// A password protects the key. Its 24 words are shown once and never stored. Anybody who has them can spend the
-/// money; and without them, you lose the money if you lose the key file or the password.
+/// The key is encrypted with a password. Its 24-word recovery phrase is shown once and never stored. Anyone
+/// who has the phrase can spend the account's funds. Without the phrase, losing the key file or the password
+/// means losing the funds.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod wallet new alice\n  synod wallet new rent --label \"flat in town\"\n  synod wallet new dapps --kind ethereum"
 )]
 pub(crate) struct New {
-    /// The account's name: a to z, 0 to 9 and -, beginning with a letter
+    /// Name for the account: a-z, 0-9 and -, starting with a letter
     name: String,
-    /// The kind of account
+    /// Kind of account to create
     #[arg(long, value_parser = crate::wallet::values::kind(), ignore_case = true, default_value = "native")]
     kind: Kind,
-    /// A note about the account
+    /// Free-text note about the account
     #[arg(long, value_name = "TEXT")]
     label: Option<String>,
     #[command(flatten)]
     password: PasswordSource,
 }
 
-/// The result.
+/// The output of `synod wallet new`, including the recovery phrase.
 #[derive(Debug, Serialize)]
 struct Created {
     name: String,
@@ -69,10 +70,11 @@ impl New {
     }
 }
 
-/// Checks the name and the label for a new key. Afterwards it would be too late: the words are shown only once.
+/// Validates the name and label of a new account before its key is created. A later failure would leave a key
+/// whose recovery phrase was never shown.
 ///
 /// # Errors
-/// When it is not a valid name, or is taken.
+/// Fails if the name or label is invalid, or if the name is taken.
 pub(super) fn new_name(context: &Context, text: &str, label: Option<&str>) -> Outcome<Name> {
     let name = free_name(context, text)?;
     if let Some(label) = label {
@@ -84,10 +86,10 @@ pub(super) fn new_name(context: &Context, text: &str, label: Option<&str>) -> Ou
     Ok(name)
 }
 
-/// Checks a name for an account or a contact.
+/// Parses the name for a new account or contact, and checks that it is unused.
 ///
 /// # Errors
-/// When it is not a valid name, or belongs to an account, a contact or a contract.
+/// Fails if the name is invalid, or already belongs to an account, a contact or a contract.
 pub(super) fn free_name(context: &Context, text: &str) -> Outcome<Name> {
     let name: Name = text.parse().map_err(|error: NameError| {
         Failure::usage("bad_name", format!("{} is not a valid name: {error}", in_quotes(text)))
@@ -110,10 +112,10 @@ pub(super) fn free_name(context: &Context, text: &str) -> Outcome<Name> {
     names.contact(text)?.map_or(Ok(name.clone()), |contact| Err(contacts::taken(&name, contact.address)))
 }
 
-/// Sets the label of a new key, if one is given.
+/// Sets the label of a new account, if the user gave one.
 ///
 /// # Errors
-/// As [`Labels::set`].
+/// Fails if [`Labels::set`] fails.
 pub(super) fn put_label(context: &Context, key: &StoredKey, label: Option<&str>) -> Outcome<()> {
     match label {
         Some(label) => Labels::read(&context.wallet()?)?.set(key.address(), label),
@@ -126,7 +128,8 @@ impl fmt::Display for Created {
         writeln!(formatter, "✓ {} is {}\n", self.name, self.address)?;
         writeln!(
             formatter,
-            "Write these 24 words on paper. They restore the account, and are shown only once:\n"
+            "Write down this recovery phrase on paper. These 24 words restore the account, and are \
+             shown only once:\n"
         )?;
         writeln!(formatter, "{}\n", self.columns)?;
         writeln!(formatter, "  key file  {}", self.key_file)?;

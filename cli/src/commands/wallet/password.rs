@@ -14,12 +14,12 @@ use crate::wallet::password::PasswordChange;
 
 /// Change the password of an account
 ///
-/// The key file is replaced in one step, so after a crash either the old password opens it or the new one. Copies of the
-/// file keep the old password.
+/// The key file is replaced atomically, so after a crash either the old or the new password opens it.
+/// Existing copies of the file keep the old password.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod wallet password alice")]
 pub(crate) struct ChangePassword {
-    /// The account's name
+    /// Name of the account
     name: String,
     #[command(flatten)]
     passwords: PasswordChange,

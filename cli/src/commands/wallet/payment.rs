@@ -1,4 +1,5 @@
-//! Shared by all paying commands: the flags for waiting, and the output.
+//! Waits for a submitted payment and prints its receipt. All paying commands share these flags and this
+//! output.
 
 use std::fmt;
 use std::time::Duration;
@@ -29,13 +30,13 @@ use crate::wallet::payments::record::{self, Call, PaymentKey};
 use crate::wallet::payments::store::Store;
 use crate::wallet::tokens::{Token, TokenAmount};
 
-/// The depth at which a block is called safe.
+/// The number of confirmations after which a mined block is considered safe.
 const SAFE_DEPTH: u64 = 6;
 
-/// The flags for waiting.
+/// The flags that control how long a command waits for its transaction.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct WaitOptions {
-    /// How long to wait
+    /// Stage that the transaction must reach before the command returns
     #[arg(long, value_parser = crate::wallet::values::wait(), ignore_case = true, default_value = "included")]
     pub(crate) wait: Wait,
     /// Give up with exit code 5 after this many seconds without progress
@@ -45,7 +46,7 @@ pub(crate) struct WaitOptions {
     checks: CheckFlags,
 }
 
-/// A command that pays from one account.
+/// The context of a command that pays from one account: its node session, sender and wait options.
 pub(crate) struct Payment<'a> {
     pub(crate) context: &'a Context,
     pub(crate) session: &'a Session,
@@ -55,29 +56,30 @@ pub(crate) struct Payment<'a> {
     options: &'a WaitOptions,
 }
 
-/// A submitted payment.
+/// A submitted payment, with the payer that tracks it.
 pub(crate) struct Sent<'a> {
     pub(super) payer: Payer<'a>,
     pub(crate) key: PaymentKey,
 }
 
 impl Sent<'_> {
-    /// The payment's record in the journal.
+    /// Returns the payment's record in the payment journal.
     pub(crate) fn record(&self) -> &record::Payment {
         self.payer.journal().payment(self.key)
     }
 
-    /// The payment's transaction.
+    /// Returns the id of the payment's transaction.
     pub(crate) fn id(&self) -> TransactionId {
         self.payer.journal().id(self.key)
     }
 
-    /// Records that the user has seen the result. From then on, the same command makes a new payment.
+    /// Records that the user has seen the result. Repeating the command afterwards makes a new payment.
     pub(crate) fn mark_reported(&mut self) -> Outcome<()> {
         self.payer.mark_reported([self.key])
     }
 
-    /// The call that was executed, or else the one that is pending.
+    /// Returns the call of the transaction in `view`, or the journal's call if the node has not returned the
+    /// transaction.
     fn call(&self, view: &TransactionStatusView) -> Call {
         match &view.transaction {
             Some(executed) => Call { to: executed.to, value: executed.value, data: executed.data.clone() },
@@ -87,10 +89,10 @@ impl Sent<'_> {
 }
 
 impl<'a> Payment<'a> {
-    /// Prepares to pay from `sender`'s account.
+    /// Prepares a payment from the account `sender`.
     ///
     /// # Errors
-    /// When responses must be checked, and no node gives the genesis.
+    /// Fails if responses must be verified but no node provides the genesis.
     pub(super) fn new(
         context: &'a Context,
         session: &'a Session,
@@ -103,7 +105,7 @@ impl<'a> Payment<'a> {
         Ok(Self { context, session, sender, options, rerun, reference: None })
     }
 
-    /// Locks the account, and opens its journal.
+    /// Locks the sender's account, and returns a payer with its payment journal open.
     pub(crate) fn payer(&self) -> Outcome<Payer<'a>> {
         let mut payer =
             Payer::open(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
@@ -111,7 +113,7 @@ impl<'a> Payment<'a> {
         Ok(payer)
     }
 
-    /// A payer that changes no file.
+    /// Returns a read-only payer, which never writes to the payment journal.
     pub(super) fn reader(&self) -> Outcome<Payer<'a>> {
         let store = Store::read(&self.context.wallet()?, &self.session.network, self.sender)?;
         let mut payer = Payer::reader(self.session, store, self.sender, &self.context.output);
@@ -119,12 +121,13 @@ impl<'a> Payment<'a> {
         Ok(payer)
     }
 
-    /// Shows a warning, and keeps it for the result.
+    /// Prints a warning, and saves it for the command's JSON output.
     pub(super) fn warn(&self, warning: String) {
         self.session.node.warn(warning);
     }
 
-    /// Submits a transaction that is already signed. With a `key`, gaps that the wallet has left below it are filled.
+    /// Submits a signed transaction. If `key` is given, the wallet also fills any nonce gaps that it left
+    /// before this transaction.
     pub(super) fn submit(
         &self,
         payer: &mut Payer<'_>,
@@ -149,13 +152,13 @@ impl<'a> Payment<'a> {
     /// Waits for a submitted payment, and prints the outcome.
     ///
     /// # Errors
-    /// As [`Self::watch`], and when the transaction is in a block but failed.
+    /// Fails if [`Self::watch`] would fail, or if the transaction was included in a block but failed.
     pub(super) fn finish(&self, sent: &mut Sent<'_>) -> Outcome<()> {
         self.wait(sent)?;
         self.print_receipt(sent)
     }
 
-    /// Prints the outcome of a payment as the journal has it now.
+    /// Prints the payment's outcome as currently recorded in the journal, without waiting.
     pub(super) fn print_receipt(&self, sent: &mut Sent<'_>) -> Outcome<()> {
         let (view, paid) = self.receipt(sent)?;
         if let Some(transfer @ Transfer { token: Some(contract), .. }) = sent.call(&view).transfer()
@@ -170,7 +173,8 @@ impl<'a> Payment<'a> {
         verdict(&view)
     }
 
-    /// Prints what a transfer of a token moved.
+    /// Prints the receipt of a token transfer, including the amount that arrived. Fails if no tokens moved or
+    /// the effect is unclear.
     fn report_transfer(
         &self,
         sent: &mut Sent<'_>,
@@ -215,10 +219,10 @@ impl<'a> Payment<'a> {
         )))
     }
 
-    /// Waits for a submitted payment. Returns the transaction's status, and its outcome for the user.
+    /// Waits for a submitted payment. Returns the transaction's status and a printable outcome.
     ///
     /// # Errors
-    /// Exit code 5 at the timeout, 3 when another transaction used the nonce, and 130 at Ctrl-C.
+    /// Fails with exit code 5 on a timeout, 3 if another transaction used the nonce, and 130 on Ctrl-C.
     pub(crate) fn watch(&self, sent: &mut Sent<'_>) -> Outcome<(TransactionStatusView, Paid)> {
         self.wait(sent)?;
         self.receipt(sent)
@@ -242,16 +246,17 @@ impl<'a> Payment<'a> {
         Ok((view, Paid { check, warnings: self.session.node.take_warnings(), ..paid }))
     }
 
-    /// Prints the command's result. From then on, the same command makes a new payment.
+    /// Prints the command's result and marks the payment as reported. Repeating the command afterwards makes
+    /// a new payment.
     ///
     /// # Errors
-    /// When the result or the record cannot be written. Then the same command resumes this payment.
+    /// Fails if the output or the journal cannot be written. Repeating the command then resumes this payment.
     pub(crate) fn report<T: Serialize + fmt::Display>(&self, sent: &mut Sent<'_>, result: &T) -> Outcome<()> {
         let reported = self.context.output.result_and_stay(result).and_then(|()| sent.mark_reported());
         reported.map_err(|failure| self.after(sent, failure))
     }
 
-    /// Adds to a failure that the payment was sent before it.
+    /// Annotates an error that occurred after submission, so that the user knows that the payment was sent.
     fn after(&self, sent: &Sent<'_>, failure: Failure) -> Failure {
         let id = sent.id();
         failure
@@ -261,12 +266,12 @@ impl<'a> Payment<'a> {
     }
 }
 
-/// The error of a transaction that is in a block and failed.
+/// Returns an error if the transaction was included in a block but failed.
 pub(super) fn verdict(view: &TransactionStatusView) -> Outcome<()> {
     view.receipt.as_ref().map_or(Ok(()), verdict_of)
 }
 
-/// The same by its receipt.
+/// Returns an error if the receipt shows that its transaction failed.
 pub(crate) fn verdict_of(receipt: &ReceiptView) -> Outcome<()> {
     match receipt.succeeded {
         false => Err(Failure::new(
@@ -278,10 +283,11 @@ pub(crate) fn verdict_of(receipt: &ReceiptView) -> Outcome<()> {
     }
 }
 
-/// Opens the key that signs, and asks for its password if it has one. Warns if other users can read the key file.
+/// Loads the signer's private key, asking for its password if it has one. Warns if other users can read the
+/// key file.
 ///
 /// # Errors
-/// For a wrong password.
+/// Fails if the password is wrong.
 pub(super) fn open(context: &Context, signer: &Signer, password: &PasswordSource) -> Outcome<AccountKey> {
     match signer {
         Signer::Stored(key) => {
@@ -294,7 +300,7 @@ pub(super) fn open(context: &Context, signer: &Signer, password: &PasswordSource
     }
 }
 
-/// The outcome of a payment.
+/// The outcome of a payment, as printed by the paying commands.
 #[derive(Debug, Serialize)]
 pub(crate) struct Paid {
     id: String,
@@ -316,30 +322,30 @@ pub(crate) struct Paid {
     check: Check,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
-    /// The payment as text: `12.5 SYN to alice`.
+    /// A short description of the payment, such as `12.5 SYN to alice`.
     #[serde(skip)]
     title: String,
-    /// Whether a committee has certified the block, so that the payment is final.
+    /// True if a committee has certified the payment's block, which makes the payment final.
     #[serde(skip)]
     is_certified: bool,
 }
 
-/// The outcome of a payment in a token.
+/// The outcome of an ERC-20 token payment.
 #[derive(Serialize)]
 struct TokenPaid {
     #[serde(flatten)]
     paid: Paid,
     recipient: String,
     token: TokenAmount,
-    /// What the recipient got, in the token's smallest unit.
+    /// The amount that the recipient actually received, in the token's smallest unit.
     arrived: Option<String>,
 }
 
 impl Paid {
-    /// The outcome of a payment, from the transaction's status.
+    /// Builds a payment's outcome from its transaction status.
     ///
     /// # Errors
-    /// When the names of this home cannot be read.
+    /// Fails if the wallet's account names cannot be read.
     fn new(payment: &Payment<'_>, sent: &Sent<'_>, view: &TransactionStatusView) -> Outcome<Self> {
         let session = payment.session;
         let transaction = sent.call(view);
@@ -370,18 +376,19 @@ impl Paid {
         })
     }
 
-    /// The same for a result that states an assumption of its own.
+    /// Removes the trust assumption from the verification result, for output that states the assumption
+    /// separately.
     pub(crate) fn without_assumption(self) -> Self {
         if self.check.is_proven() { Self { check: Check::Proven(None), ..self } } else { self }
     }
 
-    /// The same outcome under another title.
+    /// Replaces the payment's description with `title`.
     pub(crate) fn titled(self, title: String) -> Self {
         Self { title, ..self }
     }
 }
 
-/// `submitted`, `included`, `settled`, or `unknown`.
+/// Returns the transaction's status for the JSON output: `submitted`, `included`, `settled` or `unknown`.
 fn status_word(view: &TransactionStatusView) -> &'static str {
     match view.status {
         TransactionStatus::Included if view.settled => "settled",
@@ -391,7 +398,7 @@ fn status_word(view: &TransactionStatusView) -> &'static str {
     }
 }
 
-/// A block's depth as text: `1 of 6 confirmations`, `12 deep`, `settled (100 deep)`.
+/// Describes a mined block's depth, such as `1 of 6 confirmations`, `12 deep` or `settled (100 deep)`.
 pub(crate) fn depth_words(depth: u64, settled: bool) -> String {
     match depth {
         _ if settled => format!("settled ({depth} deep)"),
@@ -400,7 +407,8 @@ pub(crate) fn depth_words(depth: u64, settled: bool) -> String {
     }
 }
 
-/// The same for any network: under a committee, settled blocks are final.
+/// Describes a block's finality: `final` or `not final yet` under a committee, and its depth under proof of
+/// work.
 pub(crate) fn finality_words(depth: u64, settled: bool, has_committee: bool) -> String {
     match (has_committee, settled) {
         (true, true) => "final".to_owned(),
@@ -429,11 +437,7 @@ impl fmt::Display for Paid {
             _ if self.status == "unknown" => {
                 writeln!(formatter, "{title} counts as made by your decision; no node has its receipt")?;
             }
-            _ => writeln!(
-                formatter,
-                "✓ {title}, submitted; `synod chain tx {}` shows where it stands",
-                self.id
-            )?,
+            _ => writeln!(formatter, "✓ {title}, submitted; `synod chain tx {}` shows its status", self.id)?,
         }
         if let (Some(Wei(fee)), Some(gas)) = (self.fee, self.gas_used) {
             let each = fee.checked_div(U256::from(gas)).unwrap_or_default();
@@ -455,12 +459,14 @@ impl fmt::Display for TokenPaid {
     }
 }
 
-/// Reads a transaction's id.
+/// Parses a transaction id.
 ///
 /// # Errors
-/// When the text is not an id.
+/// Fails unless the text is `0x` followed by 64 hex digits.
 pub(crate) fn parse_id(text: &str) -> Result<TransactionId, String> {
     let text = &as_meant(text);
     let digits = text.strip_prefix("0x").filter(|digits| digits.len() == 64);
-    digits.and_then(|_| text.parse().ok()).ok_or_else(|| "an id is 0x and 64 hex digits".to_owned())
+    digits
+        .and_then(|_| text.parse().ok())
+        .ok_or_else(|| "a transaction id must be 0x followed by 64 hex digits".to_owned())
 }

@@ -1,4 +1,4 @@
-//! `synod wallet payments`: lists the unresolved payments.
+//! `synod wallet payments` lists the wallet's unresolved payments, with advice for each state.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -19,13 +19,14 @@ use crate::wallet::payments::payer::Payer;
 use crate::wallet::payments::store::Store;
 use crate::wallet::tokens::Token;
 
-/// List the payments that are pending, rejected, or need your decision
+/// List payments that are pending, were rejected, or need your decision
 ///
-/// Also lists payments that were executed after their command had ended. Nothing is submitted or changed.
+/// Also lists payments that were executed after their command had exited. This command does not submit or
+/// change anything.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod wallet payments\n  synod wallet payments --from alice")]
 pub(crate) struct Payments {
-    /// Only the payments of this account
+    /// Show only the payments from this account
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
 }
@@ -46,7 +47,7 @@ struct Row {
     nonce: u64,
     reference: Option<String>,
     created_at: UnixMillis,
-    /// The equal transaction that has used the nonce of an ambiguous payment.
+    /// For an ambiguous payment, the id of the equal transaction, signed elsewhere, that used its nonce.
     other: Option<String>,
     #[serde(skip)]
     title: String,
@@ -94,7 +95,7 @@ impl Row {
     }
 }
 
-/// The name of a state, and what to do about it.
+/// Returns the display name of a payment state, and advice on how to resolve it.
 fn describe(state: PaymentState) -> (&'static str, &'static str) {
     match state {
         PaymentState::Rejected => (

@@ -1,4 +1,4 @@
-//! `synod wallet remove`: takes an account out of the wallet.
+//! `synod wallet remove` removes an account from the wallet, and keeps its key file as a backup.
 
 use std::fmt;
 
@@ -17,16 +17,16 @@ use crate::wallet::keystore::StoredKey;
 use crate::wallet::names::{Names, Signer};
 use crate::wallet::tokens::{Holdings, Token};
 
-/// Take an account out of this wallet
+/// Remove an account from this wallet
 ///
-/// Warns if the account holds money, and asks for confirmation. The key file moves to the folder `removed`, still under
-/// its password, so a mistake loses nothing.
+/// Warns if the account still holds funds, and asks for confirmation. The encrypted key file is moved to the
+/// wallet's `removed` directory, so you can import it again.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod wallet send --from alice --to savings all\n  synod wallet remove alice"
 )]
 pub(crate) struct Remove {
-    /// The account's name
+    /// Name of the account
     name: String,
     /// Do not ask for confirmation
     #[arg(long, short)]
@@ -38,7 +38,7 @@ struct Removed {
     name: String,
     address: String,
     key_file: String,
-    /// The money that the account holds, or why that is not known.
+    /// A warning that the account still holds funds, or that its balance could not be checked.
     warning: Option<String>,
 }
 
@@ -69,10 +69,10 @@ impl Remove {
     }
 }
 
-/// The key file that `text` names.
+/// Returns the stored key for the account name or address in `text`.
 ///
 /// # Errors
-/// When there is none.
+/// Fails if the wallet has no key file for that account.
 pub(super) fn stored_key(names: &Names, text: &str) -> Outcome<StoredKey> {
     match names.signer(text)? {
         Signer::Stored(key) => Ok(*key),
@@ -84,7 +84,8 @@ pub(super) fn stored_key(names: &Names, text: &str) -> Outcome<StoredKey> {
     }
 }
 
-/// Everything that an account holds or is about to get, as amounts with their units.
+/// Returns the account's holdings as formatted amounts, including tokens, immature rewards and incoming
+/// payments.
 fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
     let session = context.session()?;
     let account = session.node.account(address).settle()?;

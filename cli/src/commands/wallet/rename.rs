@@ -1,4 +1,4 @@
-//! `synod wallet rename`: gives an account or a contact another name.
+//! `synod wallet rename` renames an account or a contact.
 
 use std::fmt;
 
@@ -13,15 +13,15 @@ use crate::failure::Outcome;
 use crate::wallet::contacts;
 use crate::wallet::names::{Account, Names};
 
-/// Give an account or a contact another name
+/// Rename an account or a contact
 ///
-/// Its address, its password and its payments stay the same.
+/// The address, password and payment records do not change.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod wallet rename alice savings")]
 pub(crate) struct Rename {
-    /// The present name
+    /// Current name
     name: String,
-    /// The new name: a to z, 0 to 9 and -, beginning with a letter
+    /// New name: a-z, 0-9 and -, starting with a letter
     new_name: String,
 }
 

@@ -1,8 +1,8 @@
-//! `synod wallet bump` and `synod wallet cancel`: replace a waiting payment by a transaction with the same nonce and
-//! a higher fee.
+//! `synod wallet bump` and `synod wallet cancel` replace a pending payment with a transaction that has the
+//! same nonce and a higher fee.
 //!
-//! The chain can include only one of the two, since they share a nonce. So a replacement never pays twice. If the
-//! original payment was faster than its cancellation, the command says that it was made.
+//! The chain executes only one transaction per nonce, so a replacement never pays twice. If the original
+//! payment executes before its cancellation, the command reports that the payment was made.
 
 use clap::Args;
 use synod_types::address::format_address;
@@ -23,26 +23,26 @@ use crate::wallet::payments::record::{Attempt, Call, Slot, Status};
 use crate::wallet::payments::signing;
 use crate::wallet::payments::store::Store;
 
-/// Raise the fee of a waiting payment
+/// Raise the fee of a pending payment
 ///
-/// Signs the payment again with the same nonce and a fee that is at least an eighth higher. The chain can include
-/// only one of the two.
+/// Signs the payment again with the same nonce and a fee that is at least 12.5% higher. Only one of the two
+/// transactions can be executed.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod wallet bump 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8"
 )]
 pub(crate) struct Bump {
-    /// Send even if the call fails in a trial on the present state
+    /// Send even if the call fails in a simulation
     #[arg(long)]
     force: bool,
     #[command(flatten)]
     replacement: Replacement,
 }
 
-/// Cancel a waiting payment
+/// Cancel a pending payment
 ///
-/// Replaces it by an empty payment to the same account, with the same nonce and a higher fee. If the original payment
-/// was faster, the command says so.
+/// Replaces the payment with an empty transfer that has the same nonce and a higher fee. If the original
+/// payment is executed first, the command reports that it was made.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod wallet cancel 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8"
@@ -52,10 +52,10 @@ pub(crate) struct Cancel {
     replacement: Replacement,
 }
 
-/// The arguments of both commands.
+/// The arguments shared by `wallet bump` and `wallet cancel`.
 #[derive(Debug, Args)]
 struct Replacement {
-    /// The payment's id
+    /// Transaction id of the pending payment
     #[arg(value_parser = parse_id)]
     id: TransactionId,
     #[command(flatten)]
@@ -66,7 +66,7 @@ struct Replacement {
     password: PasswordSource,
 }
 
-/// What a replacement does.
+/// The purpose of a replacement transaction: raising the fee or cancelling the payment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Change {
     Bump { force: bool },
@@ -104,7 +104,8 @@ impl Replacement {
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
         let current = self.current_transaction(&session, &payer, content, change)?;
         let mut fees = Fees { valid_until: offer.valid_until.or(current.valid_until), ..current.fees() };
-        // Without a salt in `valid_until`, two homes could raise equal payments to the same bytes.
+        // If `valid_until` carries no random salt, salt the fee. Otherwise two wallets with the same key
+        // could bump equal payments into identical transactions.
         let needs_salt = fees.valid_until == fees.expiry() && offer.max_fee > 0;
         let lowest = if needs_salt { offer.salted(random_salt()?, false, seen.next_base_fee) } else { offer };
         fees = fees.raised(&lowest);
@@ -115,7 +116,7 @@ impl Replacement {
                 if fees.max_fee == 0 && bumped == current {
                     let message = "the replacement would be the same transaction: without fees, there is no fee to raise";
                     return Err(Failure::new(Exit::Refused, "no_fees", message)
-                        .hint("`synod wallet history ACCOUNT` says why it waits"));
+                        .hint("`synod wallet history ACCOUNT` shows why the transaction is pending"));
                 }
                 Unsigned { max_fee: fees.max_fee, max_tip: fees.max_tip, ..bumped }
             }
@@ -132,13 +133,16 @@ impl Replacement {
             ..Settings::default()
         };
         let submitted = payment.submit(&mut payer, replacement, Some(original), settings, Some(&key));
+        // Submission may have failed because the original has just executed. Continue, so that its receipt is
+        // shown.
         let Some(key) = payer.engine().payment(0) else { return submitted.map(drop) };
         let mut sent = Sent { payer, key };
         let finished = submitted.and_then(|_| payment.finish(&mut sent));
         finished.or_else(|failure| self.explain_loss(&payment, sent, failure))
     }
 
-    /// The transaction to outbid: the given one, or a later fee bump or cancellation of it.
+    /// Returns the transaction that the replacement must outbid: `given`, or a later fee bump or cancellation
+    /// of it.
     fn current_transaction(
         &self,
         session: &Session,
@@ -163,7 +167,7 @@ impl Replacement {
             .hint("wait for that payment; once it is final, this one can no longer execute"))
     }
 
-    /// Shows what became of the original payment when its cancellation has ended with `failure`.
+    /// Reports the outcome of the original payment after its cancellation has ended with `failure`.
     fn explain_loss(&self, payment: &Payment<'_>, mut sent: Sent<'_>, failure: Failure) -> Outcome<()> {
         let journal = sent.payer.journal();
         let Some(original) = journal.find(self.id).filter(|original| *original != sent.key) else {
@@ -181,7 +185,7 @@ impl Replacement {
     }
 }
 
-/// Finds the transaction with this id in the wallet's journals, or else at a node.
+/// Looks up the transaction `id` in the wallet's payment journals, and then on the nodes.
 fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Signed, Unsigned)> {
     if let Some((sender, store)) =
         Store::find(&context.wallet()?, &session.network, |journal| journal.find(id).is_some())?
@@ -203,7 +207,8 @@ fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Sig
     Err(failure)
 }
 
-/// A transaction in the journal. The journal has no bytes for a row, and the engine needs none for a transaction that it knows.
+/// Reconstructs a transaction from the payment journal. The journal stores no signed bytes for the rows of a
+/// payment list, so `raw` may be empty; the engine does not need them for a transaction that it knows.
 fn stored(session: &Session, sender: Address, slot: &Slot, attempt: &Attempt) -> Outcome<(Signed, Unsigned)> {
     if let Some(raw) = &attempt.raw {
         return signing::verify(raw, &session.network);

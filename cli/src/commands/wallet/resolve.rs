@@ -1,4 +1,5 @@
-//! `synod wallet resolve`: records the user's decision about a payment whose outcome the wallet cannot determine.
+//! `synod wallet resolve` records the user's decision about a payment whose outcome the wallet cannot
+//! determine.
 
 use std::fmt;
 
@@ -14,24 +15,24 @@ use crate::wallet::payments::payer::Payer;
 use crate::wallet::payments::store::Store;
 use crate::wallet::payments::unresolved::not_found;
 
-/// Decide whether an ambiguous payment was made
+/// Record whether an ambiguous payment was made
 ///
-/// If an equal transaction from another machine or tool has used a payment's nonce, the wallet cannot tell a fee bump from a
-/// separate payment. It also cannot tell the outcome if all nodes have pruned the block. This command records your decision, and
-/// sends nothing.
+/// If an equal transaction from another machine or tool has used a payment's nonce, the wallet cannot tell
+/// whether it was a fee bump or a separate payment. The outcome is also unknown if all nodes have pruned the
+/// block. This command records your decision and sends nothing.
 #[derive(Debug, Args)]
 #[command(
     group = ArgGroup::new("decision").required(true),
     after_help = "Example:\n  synod wallet resolve 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8 --paid"
 )]
 pub(crate) struct Resolve {
-    /// The payment's id, as `synod wallet payments` shows it
+    /// Transaction id of the payment, as shown by `synod wallet payments`
     #[arg(value_parser = parse_id)]
     id: TransactionId,
-    /// The other transaction made this payment, for example as a fee bump
+    /// Mark the payment as made, for example because the other transaction was a fee bump
     #[arg(long, group = "decision")]
     paid: bool,
-    /// The other transaction was a separate payment, so this one is still owed
+    /// Mark the payment as still owed, because the other transaction was a separate payment
     #[arg(long, group = "decision")]
     not_paid: bool,
 }
@@ -40,7 +41,7 @@ pub(crate) struct Resolve {
 struct Resolved {
     id: String,
     paid: bool,
-    /// The transaction that used the nonce, if a node shows it.
+    /// The id of the transaction that used the payment's nonce, if a node has it.
     other: Option<String>,
 }
 
@@ -53,7 +54,7 @@ impl Resolve {
         let sender = match Store::find(&wallet, &session.network, |journal| journal.find(self.id).is_some())?
         {
             Some((sender, _)) => Some(sender),
-            // The user may have given the other transaction.
+            // The user may have passed the id of the competing transaction instead.
             None => session.node.checked_transaction(self.id)?.value.transaction.map(|other| other.sender),
         };
         let accounts = Store::accounts(&wallet, &session.network)?;

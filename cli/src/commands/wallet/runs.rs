@@ -1,4 +1,4 @@
-//! `synod wallet runs`: lists the runs of `synod wallet pay`, or shows one with its rows.
+//! `synod wallet runs` lists the named runs of `synod wallet pay`, or shows the rows of one run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -20,23 +20,23 @@ use crate::wallet::payments::record::{Inclusion, is_same_name};
 use crate::wallet::payments::store::{Key, RunSummary, Store};
 use crate::wallet::tokens::Token;
 
-/// List the runs of `wallet pay`, or show one with its rows
+/// List the runs of `wallet pay`, or show the rows of one run
 ///
-/// A run holds the rows that were signed in it. After an interruption, its file may have more. A payment with
-/// --reference is a run with one row.
+/// A run is a named batch of payments. Only rows that were signed are shown, so the file of an interrupted
+/// run may have more. A payment made with --reference appears as a run with one row.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod wallet runs\n  synod wallet runs 2026-04 --from alice")]
 pub(crate) struct Runs {
-    /// The run to show
+    /// Name of the run to show [default: list all runs]
     name: Option<String>,
-    /// Only the runs of this account
+    /// Show only the runs paid from this account
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
 }
 
 #[derive(Serialize)]
 struct Listing {
-    /// Oldest first.
+    /// The payment runs, oldest first.
     runs: Vec<Run>,
 }
 
@@ -45,9 +45,9 @@ struct Run {
     name: String,
     from: String,
     began: Option<UnixMillis>,
-    /// How many rows have each result.
+    /// The number of the run's rows with each result, such as `paid` or `pending`.
     results: BTreeMap<String, usize>,
-    /// The sums of the paid rows.
+    /// The total of the run's paid rows, for each asset.
     totals: Vec<Total>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     rows: Vec<Row>,
@@ -85,7 +85,7 @@ impl Runs {
                 "unknown_run",
                 format!("there is no run called {} here", in_quotes(&name)),
             )
-            .hint("`synod wallet runs` lists them"));
+            .hint("`synod wallet runs` lists all runs"));
         }
         runs.sort_by_key(|run| run.began);
         context.output.result(&Listing { runs });
@@ -136,7 +136,7 @@ impl Runs {
     }
 }
 
-/// The account that `--from` names, or else all accounts that have payments.
+/// Returns the account given with `--from`, or by default every account that has a payment journal.
 pub(super) fn senders(
     context: &Context,
     session: &Session,
@@ -175,7 +175,7 @@ impl Row {
     }
 }
 
-/// An account's name, or else its address.
+/// Returns the wallet's name for an account, or its address if it has no name.
 pub(super) fn title(session: &Session, address: Address) -> Outcome<String> {
     Ok(Account { name: session.names.title(address)?, address }.short())
 }
@@ -184,7 +184,7 @@ impl fmt::Display for Listing {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.runs.is_empty() {
             return formatter
-                .write_str("no runs yet; begin one: synod wallet pay FILE --from ACCOUNT --run NAME");
+                .write_str("no runs yet; start one: synod wallet pay FILE --from ACCOUNT --run NAME");
         }
         for run in &self.runs {
             writeln!(formatter, "{}", run.line)?;

@@ -1,4 +1,4 @@
-//! `synod wallet send`: makes a payment.
+//! `synod wallet send` makes a single payment in SYN or in an ERC-20 token.
 
 use std::fmt;
 
@@ -24,32 +24,34 @@ use crate::wallet::payments::store::Store;
 use crate::wallet::recipients::Recipients;
 use crate::wallet::tokens::Token;
 
-/// Send money
+/// Send SYN or tokens to an account
 ///
-/// Signs the payment on this machine, writes it to disk, submits it and waits. If an earlier command for the same
-/// payment timed out or was interrupted, this one resumes it instead of paying twice; --again makes a second payment.
-/// While that command still runs, this one sends nothing, and fails. Scripts should pass --reference.
+/// Signs the payment locally, records it on disk, submits it and waits for the result.
 ///
-/// A payment to a contract runs the contract's code. So it is tried out first, and if it would fail, the command
-/// stops with the contract's reason.
+/// If the command times out or is interrupted, repeat it to resume the payment without paying twice. To make
+/// a second, identical payment instead, pass --again. While the first command is still running, an identical
+/// command fails and sends nothing. Scripts should pass --reference.
+///
+/// A payment to a contract runs the contract's code, so it is simulated first. If it would fail, the command
+/// prints the revert reason and sends nothing.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod wallet send --from dev0 --to alice 12.5\n  synod wallet send --from alice --to landlord 800 --reference rent-2027-03\n  synod wallet send --from alice --to 0x305498f8e08BC65DBacb4514475E01AFbE03f575 3gwei --wait final\n  synod wallet send --from alice --to bob --token gold 12.5\n  synod wallet send --from alice --to savings all"
 )]
 pub(crate) struct Send {
-    /// The account that pays: the name or the address of a key in this wallet
+    /// Account to pay from (name or address of a key in this wallet)
     #[arg(long, value_name = "ACCOUNT")]
     from: String,
-    /// The recipient: a name or an address
+    /// Recipient (name or address)
     #[arg(long, value_name = "ACCOUNT")]
     to: String,
-    /// The amount: 12.5, 12.5syn, 3gwei, 100wei; or all, for everything that the account can spend
+    /// Amount to send, such as 12.5, 12.5syn, 3gwei or 100wei; `all` sends the whole spendable balance
     #[arg(allow_negative_numbers = true)]
     amount: String,
-    /// Send this ERC-20 token, in its own unit: a contract's name or address
+    /// Send this ERC-20 token (contract name or address); the amount is in tokens, such as 12.5
     #[arg(long, value_name = "TOKEN")]
     token: Option<String>,
-    /// Send even if the contract refuses the money in a trial on the present state
+    /// Send even if the contract rejects the payment in a simulation
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -58,7 +60,7 @@ pub(crate) struct Send {
     options: SendOptions,
 }
 
-/// A payment with its accounts.
+/// A running `wallet send` command, with its sender and recipient resolved.
 struct Sending<'a> {
     command: &'a Send,
     payment: Payment<'a>,
@@ -67,14 +69,14 @@ struct Sending<'a> {
     to: Account,
 }
 
-/// The outcome of sending all.
+/// The output of `wallet send` when the amount is `all`.
 #[derive(Serialize)]
 struct Emptied {
     #[serde(flatten)]
     paid: Paid,
-    /// The money that stays in the account, once a block holds the payment.
+    /// The balance that remains in the account after the payment has been executed.
     left: Option<Wei>,
-    /// Why it stays.
+    /// Explanations of the remaining balance, such as unused gas or immature rewards.
     #[serde(skip)]
     reasons: Vec<String>,
 }
@@ -111,6 +113,7 @@ impl Sending<'_> {
     }
 
     fn all_coins(&self) -> Outcome<()> {
+        // The amount changes with the balance, so a repeated command is recognised by its request instead.
         let request = format!("all to {}", self.to.address);
         let mut sent = match self.payment.resume(&request)? {
             Some(sent) => sent,
@@ -130,8 +133,10 @@ impl Sending<'_> {
         verdict(&view)
     }
 
-    /// Sends the balance, less the fee. The fee is known beforehand if the tip may take the whole price of gas: then
-    /// nothing of that price comes back, whatever the base fee is.
+    /// Sends the whole spendable balance minus the fee.
+    ///
+    /// By default the tip is set to the maximum fee. The gas price then does not depend on the base fee, so
+    /// the exact fee is known in advance and no refund is left behind.
     fn empty_the_account(&self, request: &str) -> Outcome<Sent<'_>> {
         let node = &self.payment.session.node;
         let flags = &self.command.options.fees;
@@ -155,6 +160,8 @@ impl Sending<'_> {
                 lack_of_funds(message, &check)
             })
         };
+        // The amount and the gas limit depend on each other. Simulate with the largest possible amount, then
+        // subtract the real fee.
         let gas = self.gas(after_fee(TRANSFER_GAS)?)?;
         let amount = after_fee(gas)?;
         let question = format!("Pay all, {}, to {}?", both(amount), self.to.short());
@@ -166,7 +173,7 @@ impl Sending<'_> {
         self.payment.make(&intent, || Ok(gas))
     }
 
-    /// Sends `amount` of a token, or all of it.
+    /// Sends `amount` of a token, or the account's whole token balance if `amount` is `None`.
     fn tokens(&self, token: &Token, amount: Option<U256>) -> Outcome<()> {
         let request = format!("all of {} to {}", token.contract.address, self.to.address);
         let earlier = if amount.is_none() { self.payment.resume(&request)? } else { None };
@@ -239,7 +246,7 @@ impl Sending<'_> {
     }
 }
 
-/// Why an account still has money after it sent all.
+/// Explains why an account still has a balance after sending `all`.
 fn reasons(account: &AccountView, view: &TransactionStatusView) -> Vec<String> {
     let offered = view
         .transaction

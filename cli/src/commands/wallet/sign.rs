@@ -1,4 +1,4 @@
-//! `synod wallet sign`: signs a payment without a node.
+//! `synod wallet sign` signs a payment offline, for later submission with `synod wallet submit`.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -25,31 +25,32 @@ use crate::wallet::payments::record::Call;
 use crate::wallet::payments::signing;
 use crate::wallet::recipients::Recipients;
 
-/// Sign a payment without a node
+/// Sign a payment offline
 ///
-/// Prints the signed transaction, or writes it to a file. `synod wallet submit` sends it, from any machine. The
-/// payment is for the network of this wallet, or for that of a genesis file.
+/// Prints the signed transaction, or writes it to a file. You can then send it from any machine with `synod
+/// wallet submit`. The signature is valid only on this wallet's network, or on the network given with
+/// --genesis.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example, on a machine without a network:\n  synod wallet sign --from cold --to 0x305498f8e08BC65DBacb4514475E01AFbE03f575 12.5 \\\n    --nonce 0 --max-fee 3gwei --tip 1gwei --genesis genesis.json --out payment.tx"
 )]
 pub(crate) struct Sign {
-    /// The account that pays: the name or the address of a key in this wallet
+    /// Account to pay from (name or address of a key in this wallet)
     #[arg(long, value_name = "ACCOUNT")]
     from: String,
-    /// The recipient: a name or an address
+    /// Recipient (name or address)
     #[arg(long, value_name = "ACCOUNT")]
     to: String,
-    /// The amount: 12.5, 12.5syn, 3gwei, 100wei
+    /// Amount to send, such as 12.5, 12.5syn, 3gwei or 100wei
     #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
     amount: U256,
-    /// The account's next nonce; `synod wallet balance --json` shows it as pending_nonce
+    /// Next nonce of the account, shown as pending_nonce by `synod wallet balance --json`
     #[arg(long)]
     nonce: u64,
-    /// The network's genesis document
+    /// Genesis file of the network to sign for [default: this wallet's network]
     #[arg(long, value_name = "FILE")]
     genesis: Option<PathBuf>,
-    /// Write to this new file instead of standard output
+    /// Write the transaction to this new file instead of standard output
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten)]
@@ -80,7 +81,7 @@ impl Sign {
         let from = signer.account();
         let fees = self.fees.decide(None, TRANSFER_GAS)?;
         demand_gas_offline(context, &network, &to, &self.fees)?;
-        // Checked before the question for a password.
+        // Fail early, before prompting for the password.
         if let Some(path) = self.out.as_deref().filter(|path| path.exists()) {
             return Err(taken(path));
         }
@@ -127,7 +128,10 @@ impl Sign {
                     "no_network",
                     "a signature is valid for one network only, and this wallet does not know any yet",
                 )
-                .hint("give the network's genesis document with --genesis FILE, or run `synod wallet balance` once with a node")
+                .hint(
+                    "pass the network's genesis file with --genesis FILE, or run `synod wallet balance` \
+                     once with a node",
+                )
             };
             return Pin::new(&context.wallet()?).read()?.ok_or_else(none);
         };
@@ -136,7 +140,8 @@ impl Sign {
     }
 }
 
-/// The refusal to overwrite a file: it may hold another signed payment.
+/// Builds the error for an existing output file. The file is never overwritten, because it may hold another
+/// signed payment.
 fn taken(path: &Path) -> Failure {
     Failure::failed("file", format!("{} exists already", path.display()))
         .hint("choose another file with --out, or delete this one if you no longer need it")

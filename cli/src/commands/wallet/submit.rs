@@ -1,4 +1,4 @@
-//! `synod wallet submit`: sends a transaction that was signed elsewhere.
+//! `synod wallet submit` sends a transaction that is already signed, and waits for its result.
 
 use std::path::Path;
 
@@ -16,21 +16,21 @@ use crate::wallet::draft::{Draft, Unsigned};
 use crate::wallet::payments::engine::{Settings, Signed};
 use crate::wallet::payments::signing;
 
-/// The longest input that is read. A transaction has at most 128 KiB, which is twice as much in hex, and four times
-/// in UTF-16.
+/// The maximum input size, in bytes. A transaction has at most 128 KiB, which doubles in hex and doubles
+/// again in UTF-16.
 const LENGTH_LIMIT: usize = 1024 * 1024;
 
-/// Send a signed transaction, and wait for it
+/// Submit a signed transaction and wait for the result
 ///
-/// It is safe to submit the same transaction again: this only shows where it stands.
+/// Submitting the same transaction again is safe, and only shows its current status.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod wallet submit payment.tx\n  synod wallet sign … | synod wallet submit -"
 )]
 pub(crate) struct Submit {
-    /// A file with the transaction in hex, the hex digits themselves, or - for standard input
+    /// Signed transaction in hex, a file that contains it, or - for standard input
     transaction: String,
-    /// Send even if the transaction fails in a trial on the present state
+    /// Send even if the transaction fails in a simulation
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -68,21 +68,21 @@ pub(super) fn show(context: &Context, session: &Session, transaction: &Unsigned)
 }
 
 fn read(argument: &str) -> Outcome<String> {
-    // Every transaction is longer than this, and hardly any file's name.
+    // Bare hex of this length is almost certainly a transaction rather than a file name.
     let is_hex = argument.starts_with("0x") || argument.len() > 160 && files::hex(argument).is_ok();
     if is_hex && !Path::new(argument).exists() {
         return Ok(argument.to_owned());
     }
     files::read_input(Path::new(argument), LENGTH_LIMIT).map_err(|error| {
         Failure::from(error)
-            .hint("give a file made by `synod wallet sign --out`, 0x hex, or - for standard input")
+            .hint("pass a file from `synod wallet sign --out`, 0x hex, or - for standard input")
     })
 }
 
 fn decode(text: &str) -> Outcome<Transaction> {
     let malformed = |problem: String| {
         Failure::usage("malformed", format!("this is not a signed transaction: {problem}"))
-            .hint("make one with `synod wallet sign`")
+            .hint("create a signed transaction with `synod wallet sign`")
     };
     // The output of `sign --json` is accepted, too.
     let json = serde_json::from_str::<serde_json::Value>(&files::json(text)).ok();

@@ -1,6 +1,8 @@
-//! Tries a transaction out before it is signed, since a transaction that fails in its block still costs its fee.
+//! Simulates a transaction before it is signed, because a transaction that fails on the chain still pays its
+//! fee.
 //!
-//! A payment to a plain account uses a fixed amount of gas. A contract runs its code, and may refuse the money.
+//! A payment to a plain account uses a fixed amount of gas. A payment to a contract runs its code, which
+//! needs a gas estimate and may revert.
 
 use alloy_json_abi::JsonAbi;
 use synod_api::types::{BlockReference, CallRequest, CallView, TransactionStatus};
@@ -25,25 +27,25 @@ use crate::wallet::names::directory::Directory;
 use crate::wallet::network::Network;
 use crate::wallet::tokens::Token;
 
-/// The context for trying out a transaction.
+/// The node session and options used to simulate a transaction.
 pub(crate) struct Trial<'a> {
     pub(crate) context: &'a Context,
     pub(crate) session: &'a Session,
     pub(crate) book: &'a Book,
-    /// The contract's interface, if known.
+    /// The called contract's ABI, if known, for decoding revert reasons.
     pub(crate) abi: Option<&'a JsonAbi>,
-    /// Whether to send the transaction even if it fails in the trial.
+    /// True if the transaction should be sent even when the simulation fails.
     pub(crate) force: bool,
 }
 
 impl Trial<'_> {
-    /// The transaction's gas limit: the one in `fees`, or what the transaction needs on the present state and a fifth
-    /// more, since the state may change.
+    /// Simulates the transaction, and returns its gas limit. Unless `fees` sets a limit, the result is the
+    /// estimate plus 20%, because the state may change before execution.
     ///
     /// # Errors
-    /// When it would fail, unless `force` is set.
+    /// Fails if the transaction would fail, unless `force` is set.
     pub(crate) fn gas(&self, mut request: CallRequest, fees: &FeeOptions) -> Outcome<u64> {
-        // `FeeOptions::decide` refuses a limit that is too low for any transaction.
+        // Ignore a limit that is too low for any transaction, because `FeeOptions::decide` rejects it later.
         request.gas_limit = fees.gas_limit.filter(|limit| *limit >= TRANSFER_GAS);
         let Some(view) = self.call(&request)? else { return Ok(request.gas_limit.unwrap_or(TRANSFER_GAS)) };
         match request.gas_limit {
@@ -57,13 +59,13 @@ impl Trial<'_> {
         }
     }
 
-    /// Tries the transaction out. `None` if the node's limits do not allow a trial, but `force` and a gas limit are
-    /// set.
+    /// Simulates the transaction. Returns `None` if the simulation exceeds the node's limits but both `force`
+    /// and a gas limit are set.
     ///
     /// # Errors
-    /// When it would fail, unless `force` is set.
+    /// Fails if the transaction would fail, unless `force` is set.
     fn call(&self, request: &CallRequest) -> Outcome<Option<CallView>> {
-        let progress = self.context.output.progress("trying the transaction out");
+        let progress = self.context.output.progress("simulating the transaction");
         let tried = self.session.node.call_contract(request).settle();
         drop(progress);
         let view = match tried {
@@ -83,24 +85,26 @@ impl Trial<'_> {
         if !self.force {
             return Err(would_fail(&reason, request.gas_limit.is_some() && view.output.is_empty()));
         }
-        self.context.output.warning(format_args!("the transaction fails in a trial: {reason}"));
+        self.context.output.warning(format_args!("the transaction fails in a simulation: {reason}"));
         Ok(Some(view))
     }
 
-    /// A transaction that no trial can judge is sent only if the user wants that, and knows how much gas it needs.
+    /// Handles a transaction that the node cannot simulate. Sending it requires both `--force` and
+    /// `--gas-limit`.
     fn untried(&self, failure: Failure, has_gas_limit: bool) -> Outcome<()> {
         if self.force && has_gas_limit {
-            self.context.output.warning(format_args!("the transaction was not tried out: {failure}"));
+            self.context.output.warning(format_args!("the transaction was not simulated: {failure}"));
             return Ok(());
         }
         let hint = failure.next_step().unwrap_or("nothing was sent").to_owned();
-        Err(failure.hint(format!("{hint}; --force with --gas-limit sends it without a trial")))
+        Err(failure.hint(format!("{hint}; --force with --gas-limit sends it without a simulation")))
     }
 
-    /// Refuses an address without code: the call would do nothing, and the money would stay there.
+    /// Checks that `to` has code. A call to an address without code does nothing, and any value sent stays
+    /// there.
     ///
     /// # Errors
-    /// When there is no contract, unless `force` is set.
+    /// Fails if there is no contract at the address, unless `force` is set.
     pub(crate) fn demand_code(&self, to: &Account) -> Outcome<()> {
         if runs_code(self.session, to.address)? {
             return Ok(());
@@ -112,7 +116,7 @@ impl Trial<'_> {
         Ok(())
     }
 
-    /// Adds a fifth to the gas, up to the most that a transaction may have.
+    /// Adds a 20% margin to a gas estimate, capped at the network's gas limit for a transaction.
     fn with_room(&self, gas: u64) -> Outcome<u64> {
         let head = self.session.node.block(BlockReference::Latest, false).settle()?;
         let cap = self.session.node.fees().settle()?.transaction_gas;
@@ -121,10 +125,10 @@ impl Trial<'_> {
     }
 }
 
-/// The gas limit of a payment. A contract runs its code on receipt, so it needs more than a plain account.
+/// Returns the gas limit for a SYN payment. A payment to a contract runs its code, so it is simulated.
 ///
 /// # Errors
-/// When it would fail, or a contract's address has no code, unless `force` is set.
+/// Unless `force` is set, fails if the payment would fail, or if a saved contract's address has no code.
 pub(super) fn payment_gas(
     payment: &Payment<'_>,
     from: Address,
@@ -142,7 +146,8 @@ pub(super) fn payment_gas(
         return Trial { context, session, book, abi, force }.gas(request, fees);
     }
     if book.at(to.address).is_some() {
-        // Nobody can get the money back. Only test money may go there, once it is certain that no code will come.
+        // Funds sent to a contract address without code are lost. Allow that only on a test network, and only
+        // once the deployment has executed, so that no code can still appear.
         let is_created = creation(session, to, book).is_some_and(|(_, is_included)| is_included);
         match force || is_created && session.network.testnet {
             true => context.output.warning(no_code(session, to, book)),
@@ -152,10 +157,10 @@ pub(super) fn payment_gas(
     Ok(TRANSFER_GAS)
 }
 
-/// The gas limit of a token's transfer.
+/// Simulates a token transfer, and returns its gas limit.
 ///
 /// # Errors
-/// When it would fail, unless `force` is set.
+/// Fails if the transfer would fail, unless `force` is set.
 pub(super) fn token_gas(
     payment: &Payment<'_>,
     request: CallRequest,
@@ -169,16 +174,16 @@ pub(super) fn token_gas(
     Trial { context, session, book, abi, force }.gas(request, fees)
 }
 
-/// The call that makes a payment of `from`.
+/// Builds the simulation request for a `transfer` from the account `from`.
 pub(super) fn request_for(from: Address, transfer: &Transfer) -> CallRequest {
     let (to, value, data) = asset::call(transfer.token, transfer.to, transfer.amount);
     CallRequest { from: Some(from), to: Some(to), value, data, ..CallRequest::default() }
 }
 
-/// The warning for a transfer that succeeds in its `trial`, but does not bring the recipient its amount.
+/// Returns a warning if a token transfer succeeds in simulation but does not deliver the exact amount.
 ///
 /// # Errors
-/// When it would move nothing, unless `force` is set.
+/// Fails if the transfer would move no tokens, unless `force` is set.
 pub(super) fn token_warning(
     token: &Token,
     transfer: &Transfer,
@@ -189,21 +194,21 @@ pub(super) fn token_warning(
         _ if !trial.succeeded => None,
         Effect::Arrived(amount) if amount == transfer.amount => None,
         Effect::Arrived(amount) => {
-            Some(format!("in a trial, {} arrive of {}", token.told(amount), token.told(transfer.amount)))
+            Some(format!("in a simulation, {} arrive of {}", token.told(amount), token.told(transfer.amount)))
         }
         Effect::Nothing if !force => {
-            return Err(would_fail(&Reason::halted("the token refuses the transfer, or ignores it"), false));
+            return Err(would_fail(&Reason::halted("the token rejects or ignores the transfer"), false));
         }
         Effect::Nothing | Effect::Unclear => {
-            Some(format!("in a trial, {} reports no transfer to the recipient", token.contract.short()))
+            Some(format!("in a simulation, {} reports no transfer to the recipient", token.contract.short()))
         }
     })
 }
 
-/// Tries out a transaction that was signed elsewhere, unless the node already knows it.
+/// Simulates a contract transaction that was signed elsewhere, unless the node already knows it.
 ///
 /// # Errors
-/// When it would fail, unless that is wanted.
+/// Fails if the transaction would fail, unless `force` is set.
 pub(crate) fn demand_success(
     context: &Context,
     session: &Session,
@@ -224,10 +229,10 @@ pub(crate) fn demand_success(
     in_order(request, |request| trial.call(&request)).map(drop)
 }
 
-/// Raises the gas limit of a replacement, if the transaction needs more gas by now.
+/// Raises the gas limit of a replacement transaction if it needs more gas on the current state.
 ///
 /// # Errors
-/// When it would fail, unless that is wanted.
+/// Fails if the transaction would fail, unless `force` is set.
 pub(crate) fn renew_gas(
     context: &Context,
     session: &Session,
@@ -247,13 +252,13 @@ pub(crate) fn renew_gas(
     Ok(())
 }
 
-/// Whether the transaction runs code: it calls a contract or creates one.
+/// Returns true if the transaction calls or creates a contract.
 fn is_call(session: &Session, transaction: &Unsigned) -> Outcome<bool> {
     transaction.to.map_or(Ok(true), |to| runs_code(session, to))
 }
 
-/// The call that a signed transaction makes. Its nonce is fixed, so the node runs only the sender's earlier
-/// transactions before it.
+/// Builds the simulation request for a signed transaction. The request includes the nonce, so the node first
+/// applies only those of the sender's pending transactions that precede it.
 fn request_of(transaction: &Unsigned) -> CallRequest {
     CallRequest {
         from: Some(transaction.sender),
@@ -265,7 +270,8 @@ fn request_of(transaction: &Unsigned) -> CallRequest {
     }
 }
 
-/// Asks with the nonce, and then without it if the node is of an earlier version, which does not know this field.
+/// Sends the simulation request with its nonce, and retries without the nonce if an older node rejects that
+/// field.
 fn in_order<T>(call: CallRequest, ask: impl Fn(CallRequest) -> Outcome<T>) -> Outcome<T> {
     match ask(call.clone()) {
         Err(failure) if failure.code() == "malformed" => ask(CallRequest { nonce: None, ..call }),
@@ -273,11 +279,11 @@ fn in_order<T>(call: CallRequest, ask: impl Fn(CallRequest) -> Outcome<T>) -> Ou
     }
 }
 
-/// Refuses a payment to a known contract without a gas limit, since only a node can tell how much gas its code needs.
-/// For other addresses, a note says that the default limit fits plain accounts only.
+/// Requires an explicit gas limit for an offline payment to a known contract, because only a node can
+/// estimate its gas. For other addresses, prints a note that the default limit covers only plain accounts.
 ///
 /// # Errors
-/// When a limit must be given.
+/// Fails if the recipient is a known contract and no gas limit was given.
 pub(crate) fn demand_gas_offline(
     context: &Context,
     network: &Network,
@@ -301,17 +307,18 @@ pub(crate) fn demand_gas_offline(
     ))
 }
 
-/// Whether a call of `address` runs code: a contract's, a precompiled one, or the code to which the account delegates.
+/// Returns true if calling `address` runs code: a contract, a precompile, or code that the account delegates
+/// to.
 ///
 /// # Errors
-/// When the node does not answer.
+/// Fails if the node does not respond.
 pub(crate) fn runs_code(session: &Session, address: Address) -> Outcome<bool> {
     let is_in = |fork| Fork::named(fork).precompile(&address).is_some();
     let is_built_in = is_in(ForkName::NEWEST) && is_in(session.node.fees().settle()?.fork);
     Ok(is_built_in || session.node.account(address).settle()?.code_hash.is_some())
 }
 
-/// The failure for an address without code.
+/// Builds the error for an address that should hold a contract but has no code.
 pub(crate) fn no_code(session: &Session, to: &Account, book: &Book) -> Failure {
     let (message, hint) = match creation(session, to, book) {
         Some((id, true)) => (
@@ -319,8 +326,11 @@ pub(crate) fn no_code(session: &Session, to: &Account, book: &Book) -> Failure {
             format!("`synod contract trace {id}` shows what the creation did"),
         ),
         Some((id, false)) => (
-            format!("there is no contract at {} yet: its creation is in no block", to.short()),
-            format!("`synod chain tx {id}` shows where the creation stands"),
+            format!(
+                "there is no contract at {} yet: its creation has not been included in a block",
+                to.short()
+            ),
+            format!("`synod chain tx {id}` shows the status of the creation"),
         ),
         None => (
             format!("there is no contract at {}", to.short()),
@@ -330,13 +340,14 @@ pub(crate) fn no_code(session: &Session, to: &Account, book: &Book) -> Failure {
     Failure::failed("no_code", message).hint(hint)
 }
 
-/// The transaction with which this wallet created a contract, and whether a block holds it.
+/// Returns the id of the transaction with which this wallet deployed `contract`, and whether it is in a
+/// block.
 pub(crate) fn creation(session: &Session, contract: &Account, book: &Book) -> Option<(TransactionId, bool)> {
     let id = book.at(contract.address)?.transaction.as_ref()?.parse().ok()?;
     Some((id, session.node.transaction(id).is_ok_and(|view| view.status == TransactionStatus::Included)))
 }
 
-/// The same refusal from a command that has --force.
+/// Extends the error's hint to say that nothing was sent and that `--force` overrides the check.
 pub(crate) fn unless_forced(failure: Failure) -> Failure {
     let hint = failure.next_step().unwrap_or_default();
     let hint = format!("{hint}; nothing was sent; --force sends it anyway");

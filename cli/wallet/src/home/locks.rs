@@ -1,5 +1,7 @@
-//! Locks an account, so that only one process at a time chooses its nonces: one lock file for each account and
-//! network. A [`Claim`] tells a command that still runs from one that has ended.
+//! File locks that coordinate concurrent wallet processes.
+//!
+//! Each account has one lock file per network, so that only one process at a time assigns its nonces. A
+//! [`Claim`] shows whether the command that started a payment is still running.
 
 use std::fs::{File, TryLockError};
 use std::os::unix::fs::MetadataExt;
@@ -15,17 +17,17 @@ use synod_types::address::format_address;
 use crate::home::network::Network;
 use crate::home::private_folder;
 
-/// How often to try a lock that another process holds.
+/// The interval between attempts to acquire a lock that another process holds.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// The right to choose the account's next nonce, until it is dropped or the process ends.
+/// An exclusive lock on assigning an account's nonces. It is released when dropped or when the process exits.
 #[derive(Debug)]
 pub struct NonceLock(#[allow(dead_code, reason = "held, not read")] File);
 
-/// Waits for the right to choose `address`'s next nonce on `network`.
+/// Acquires the nonce lock for `address` on `network`, waiting while another process holds it.
 ///
 /// # Errors
-/// When the lock file cannot be created, and at Ctrl-C.
+/// Fails if the lock file cannot be created, or if the user presses Ctrl-C.
 pub fn lock(
     wallet: &Path,
     network: &Network,
@@ -49,7 +51,8 @@ pub fn lock(
     }
 }
 
-/// The right to report a payment or a list. The system releases it when the process is killed.
+/// A lock that marks a payment or payment list as owned by a running command, which will report its result.
+/// The operating system releases the lock if the process is killed.
 #[derive(Debug)]
 pub struct Claim {
     _locked: File,
@@ -57,16 +60,17 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// `None` while another command holds the claim of this name.
+    /// Takes the claim called `name`. Returns `None` if another command holds it.
     ///
     /// # Errors
-    /// When its file cannot be created.
+    /// Fails if the lock file cannot be created.
     pub fn take(wallet: &Path, name: &str) -> Outcome<Option<Self>> {
         let (file, path) = lock_file(wallet, name)?;
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => Ok(None),
             Err(TryLockError::Error(error)) => Err(Failure::file(&path, &error)),
-            // Its holder was still running when the file was opened, and has removed it since.
+            // The previous holder deleted the file after we opened it, so that command was running
+            // concurrently.
             Ok(()) if file.metadata().is_ok_and(|file| file.nlink() == 0) => Ok(None),
             Ok(()) => Ok(Some(Self { _locked: file, path })),
         }
@@ -75,12 +79,13 @@ impl Claim {
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        // A file that stays does no harm.
+        // A leftover lock file is harmless.
         let _ = std::fs::remove_file(&self.path);
     }
 }
 
-/// The failure of a command while an equal one is making `what`.
+/// Builds the error for a command that duplicates one still running. `what` describes the payment in
+/// progress.
 pub fn in_progress(what: &str) -> Failure {
     Failure::failed(
         "payment_in_progress",
@@ -88,10 +93,10 @@ pub fn in_progress(what: &str) -> Failure {
     )
 }
 
-/// Opens one of the wallet's lock files, and returns it with its path.
+/// Opens or creates the wallet's lock file `name`, and returns it with its path.
 ///
 /// # Errors
-/// When it cannot be created.
+/// Fails if the file cannot be created.
 pub(crate) fn lock_file(wallet: &Path, name: &str) -> Outcome<(File, PathBuf)> {
     let folder = wallet.join("locks");
     private_folder(&folder)?;
@@ -100,7 +105,7 @@ pub(crate) fn lock_file(wallet: &Path, name: &str) -> Outcome<(File, PathBuf)> {
     Ok((opened.map_err(|error| Failure::file(&path, &error))?, path))
 }
 
-/// An account lock for a test that has its home directory to itself.
+/// Returns a placeholder nonce lock for a test that does not share its home directory.
 #[cfg(test)]
 pub(crate) fn unshared_lock(wallet: &Path) -> NonceLock {
     NonceLock(lock_file(wallet, "unshared").expect("the directory is writable").0)

@@ -1,4 +1,4 @@
-//! Where the command keeps its files: `$SYNOD_HOME`, else `~/.synod`.
+//! Locates the home directory, in which the CLI keeps its files: `$SYNOD_HOME`, or `~/.synod` by default.
 
 pub mod locks;
 pub mod network;
@@ -9,15 +9,15 @@ use synod_client::failure::{Failure, Outcome};
 
 use crate::text::shell_word;
 
-/// The home folder.
+/// The CLI's home directory, which holds the wallet and the local test network.
 #[derive(Debug, Clone)]
 pub struct Home(PathBuf);
 
 impl Home {
-    /// Finds the home folder; it need not exist.
+    /// Determines the home directory from the environment. The directory need not exist yet.
     ///
     /// # Errors
-    /// When neither `SYNOD_HOME` nor `HOME` is set.
+    /// Fails if neither `SYNOD_HOME` nor `HOME` is set.
     pub fn locate() -> Outcome<Self> {
         let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
         let in_home = |rest: &Path| set("HOME").map(|home| Path::new(&home).join(rest));
@@ -25,12 +25,12 @@ impl Home {
             return in_home(Path::new(".synod")).map(Self).ok_or_else(|| {
                 Failure::failed(
                     "no_home",
-                    "neither SYNOD_HOME nor HOME is set, so there is no place for keys",
+                    "neither SYNOD_HOME nor HOME is set, so there is nowhere to store keys",
                 )
-                .hint("set SYNOD_HOME to a folder of your own")
+                .hint("set SYNOD_HOME to a directory that you own")
             });
         };
-        // No shell expands a ~ in quotes, or in a file of variables.
+        // Expand `~` here, because shells do not expand it inside quotes or in environment files.
         let named = Self(named);
         if !named.has_tilde()
             || [named.wallet(), named.contracts(), named.testnet()].iter().any(|part| part.exists())
@@ -39,7 +39,7 @@ impl Home {
         }
         named.0.strip_prefix("~").ok().and_then(in_home).map(Self).ok_or_else(|| {
             Failure::failed("no_home", "the ~ in SYNOD_HOME cannot be expanded")
-                .hint("set SYNOD_HOME to the folder's whole path")
+                .hint("set SYNOD_HOME to an absolute path")
         })
     }
 
@@ -47,46 +47,47 @@ impl Home {
         self.0.as_os_str().as_encoded_bytes().starts_with(b"~")
     }
 
-    /// The warning for a home that an earlier release made in a folder named `~`.
+    /// Returns a warning if an earlier release created the home directory under a literal `~` directory.
     pub fn warning() -> Option<String> {
         let folder = std::path::absolute(Self::locate().ok().filter(Self::has_tilde)?.0).ok()?;
         Some(format!(
-            "the ~ in SYNOD_HOME is not expanded, because {} holds a home already; it is found from this folder only, so \
-             move it, or set SYNOD_HOME to that whole path",
+            "the ~ in SYNOD_HOME is not expanded, because {} is already a home directory; it can be \
+             found only from the current directory, so move it, or set SYNOD_HOME to that absolute \
+             path",
             shell_word(folder.display().to_string())
         ))
     }
 
-    /// The home in `folder`.
+    /// Uses `folder` as the home directory.
     pub fn at(folder: &Path) -> Self {
         Self(folder.to_owned())
     }
 
-    /// The folder for keys, labels, the pinned network and signed transactions.
+    /// Returns the wallet directory, which holds keys, labels, the pinned network and signed transactions.
     pub fn wallet(&self) -> PathBuf {
         self.0.join("wallet")
     }
 
-    /// The folder for contracts that have a name.
+    /// Returns the directory that holds the address books of contracts.
     pub fn contracts(&self) -> PathBuf {
         self.0.join("contracts")
     }
 
-    /// The folder for the nodes that `synod join` makes.
+    /// Returns the parent of the data directories that `synod join` creates.
     pub fn networks(&self) -> PathBuf {
         self.0.join("networks")
     }
 
-    /// The folder for the local test network.
+    /// Returns the directory of the local test network.
     pub fn testnet(&self) -> PathBuf {
         self.0.join("testnet")
     }
 }
 
-/// Makes a folder that only its owner can enter. It survives a power cut, and so do the folders made above it.
+/// Creates a directory and any missing parents with owner-only permissions, and syncs them to disk.
 ///
 /// # Errors
-/// When it cannot be made.
+/// Fails if a directory cannot be created or synced.
 pub fn private_folder(path: &Path) -> Outcome<()> {
     let missing: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
     let mut builder = std::fs::DirBuilder::new();
@@ -101,7 +102,7 @@ pub fn private_folder(path: &Path) -> Outcome<()> {
     Ok(())
 }
 
-/// The paths in a directory; none if the directory does not exist.
+/// Returns the paths of a directory's entries, or an empty list if the directory does not exist.
 pub(crate) fn directory_entries(directory: &Path) -> Outcome<Vec<PathBuf>> {
     let paths = match std::fs::read_dir(directory) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),

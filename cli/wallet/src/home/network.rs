@@ -1,9 +1,9 @@
-//! The network that this wallet signs for.
+//! Pins the wallet to one network.
 //!
-//! The wallet pins the first network that it meets, by its genesis hash, in `wallet/network.json`. From then on it
-//! refuses nodes of other networks: their balances would mislead, and a payment signed for them would not reach its
-//! recipient. There is one exception: after a reset of the local test network, which makes a new chain, the wallet
-//! follows.
+//! The wallet records the genesis hash of the first network that it connects to in `wallet/network.json`.
+//! From then on it rejects nodes of other networks, because their balances would be misleading and a payment
+//! signed for them would not reach its recipient. The one exception is the local test network: a reset
+//! creates a new chain, and the wallet switches to it automatically.
 
 use std::path::{Path, PathBuf};
 
@@ -16,14 +16,14 @@ use synod_types::B256;
 
 use crate::home::{Home, private_folder};
 
-/// A network, as a signature binds it.
+/// The identity of a network, to which transaction signatures are bound.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Network {
-    /// The chain's id.
+    /// The network's chain id.
     pub chain_id: u64,
-    /// The genesis hash.
+    /// The hash of the network's genesis.
     pub genesis_hash: B256,
-    /// Whether the genesis says that it is a test network.
+    /// True if the genesis marks the network as a test network.
     pub testnet: bool,
 }
 
@@ -34,54 +34,55 @@ impl From<&StatusView> for Network {
 }
 
 impl Network {
-    /// The first digits of the genesis hash, for names of folders and for messages.
+    /// Returns the first eight hex digits of the genesis hash, for directory names and messages.
     pub fn short(&self) -> String {
         self.genesis_hash.to_string()[2..10].to_owned()
     }
 
-    /// `test network 1234 (genesis 0a1b2c3d)`.
+    /// Describes the network for messages, such as `test network 1234 (genesis 0a1b2c3d)`.
     pub fn title(&self) -> String {
         let kind = if self.testnet { "test network" } else { "network" };
         format!("{kind} {} (genesis {})", self.chain_id, self.short())
     }
 }
 
-/// Where the checks of a home start from, on the network with this genesis hash.
+/// Returns the light client's root of trust for a network: the genesis hash, local genesis files, and the
+/// directory of earlier verification results.
 pub fn trust(home: &Home, genesis_hash: B256) -> Trust {
     let genesis_files = [home.wallet(), home.testnet()].map(|folder| folder.join("genesis.json")).into();
     Trust { genesis_hash, folder: Some(proven_folder(home, genesis_hash)), genesis_files }
 }
 
-/// The folder for what the wallet has proven on a network, and for the decimals of its tokens.
+/// Returns the directory that caches a network's verified chain data and token decimals.
 pub fn proven_folder(home: &Home, genesis_hash: B256) -> PathBuf {
     home.wallet().join("proven").join(genesis_hash.to_string())
 }
 
-/// The pinned network's file.
+/// The file that records which network the wallet is pinned to.
 #[derive(Debug, Clone)]
 pub struct Pin(PathBuf);
 
-/// The result of comparing a node's network with the pin.
+/// The result of comparing a node's network with the wallet's pinned network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pinned {
-    /// The node's network is the pinned one.
+    /// The node is on the wallet's pinned network.
     Same,
-    /// There was no pin, so this network is pinned now.
+    /// The wallet had no pinned network, and is now pinned to the node's network.
     First,
-    /// The local test network was reset, and the pin follows it.
+    /// The local test network was reset, and the wallet is now pinned to its new chain.
     Renewed,
 }
 
 impl Pin {
-    /// The pin below the wallet's folder.
+    /// Returns the pin file in the directory `wallet`.
     pub fn new(wallet: &Path) -> Self {
         Self(wallet.join("network.json"))
     }
 
-    /// The pinned network, if there is one.
+    /// Returns the pinned network, if there is one.
     ///
     /// # Errors
-    /// When the file cannot be read.
+    /// Fails if the pin file is unreadable or damaged.
     pub fn read(&self) -> Outcome<Option<Network>> {
         let text = match std::fs::read_to_string(&self.0) {
             Ok(text) => text,
@@ -94,10 +95,10 @@ impl Pin {
         })
     }
 
-    /// Pins `network`.
+    /// Pins the wallet to `network`.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the pin file cannot be written.
     pub fn write(&self, network: &Network) -> Outcome<()> {
         if let Some(folder) = self.0.parent() {
             private_folder(folder)?;
@@ -107,10 +108,11 @@ impl Pin {
             .map_err(|error| Failure::file(&self.0, &error))
     }
 
-    /// Compares a node's network with the pin. `local` is the genesis hash of this home's own test network.
+    /// Compares a node's network with the pinned network, and updates the pin on first use or after a reset.
+    /// `local` is the genesis hash of the local test network.
     ///
     /// # Errors
-    /// When the node is of another network.
+    /// Fails if the node is on a different network.
     pub fn check(&self, network: &Network, local: Option<&str>) -> Outcome<Pinned> {
         let pinned = match self.read()? {
             None => Pinned::First,

@@ -1,6 +1,7 @@
-//! BIP-32 for secp256k1: derives the keys that MetaMask and Ledger show for the same words.
+//! Implements BIP-32 key derivation for secp256k1, which yields the same accounts as MetaMask and Ledger for
+//! a recovery phrase.
 //!
-//! The path of Ethereum's accounts is `m/44'/60'/0'/0/i`.
+//! Ethereum accounts use the derivation path `m/44'/60'/0'/0/i`.
 
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha512;
@@ -9,10 +10,10 @@ use zeroize::Zeroizing;
 
 const HARDENED: u32 = 1 << 31;
 
-/// The key of account number `index`, derived from the master key of `seed`.
+/// Derives the key of Ethereum account `index` from a BIP-39 `seed`.
 ///
 /// # Panics
-/// When a derived number is not a valid key, which happens to one seed in 2^127.
+/// Panics if a derived scalar is not a valid key, which has a probability of about 2^-127.
 pub(crate) fn account_key(seed: &[u8], index: u32) -> EthereumKey {
     derive(seed, &[44 | HARDENED, 60 | HARDENED, HARDENED, 0, index])
 }
@@ -33,7 +34,7 @@ fn derive(seed: &[u8], path: &[u32]) -> EthereumKey {
 
 const A_KEY: &str = "all numbers but one in 2^127 are keys";
 
-/// The two halves of a MAC: a number to add to the key, and the next chain code.
+/// Computes HMAC-SHA512 over `parts`, and splits the result into the key tweak and the next chain code.
 fn split(mac_key: &[u8], parts: &[&[u8]]) -> (Zeroizing<[u8; 32]>, Zeroizing<[u8; 32]>) {
     let mut mac = Hmac::<Sha512>::new_from_slice(mac_key).expect("HMAC takes keys of any length");
     parts.iter().for_each(|part| mac.update(part));
@@ -51,7 +52,8 @@ mod tests {
     use super::*;
     use alloy_primitives::hex;
 
-    /// The first and the second chain of BIP-32's test vector 1: a hardened step, then a plain one.
+    /// Checks the start of BIP-32's test vector 1: the master key, a hardened child, and a non-hardened
+    /// grandchild.
     #[test]
     fn the_published_vector() {
         let seed = hex!("000102030405060708090a0b0c0d0e0f");

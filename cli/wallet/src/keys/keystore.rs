@@ -1,4 +1,4 @@
-//! The keys of this home, one file each: `wallet/keys/NAME.json`.
+//! Stores the wallet's encrypted keys, with one file per account at `wallet/keys/NAME.json`.
 
 use std::path::{Path, PathBuf};
 
@@ -15,49 +15,50 @@ use crate::home::private_folder;
 use crate::text::name::Name;
 use crate::text::shell_word;
 
-/// The longest key file that is read; one has some 500 bytes.
+/// The maximum size of a key file, in bytes. A real key file has about 500 bytes.
 const LENGTH_LIMIT: usize = 16 * 1024;
 
-/// The folder of key files.
+/// The wallet's directory of encrypted key files.
 #[derive(Debug, Clone)]
 pub struct Keystore(PathBuf);
 
-/// A key that this home holds.
+/// An encrypted key in the wallet, with its account name.
 #[derive(Debug, Clone)]
 pub struct StoredKey {
-    /// Its account's name.
+    /// The name of the key's account.
     pub name: Name,
-    /// Its file.
+    /// The contents of the encrypted key file.
     pub file: KeyFile,
 }
 
-/// The folder's contents.
+/// The keystore's contents, split into readable and damaged key files.
 #[derive(Debug, Default)]
 pub struct Sorted {
-    /// Keys, by name.
+    /// The readable keys, sorted by name.
     pub keys: Vec<StoredKey>,
-    /// Files that are named like keys but cannot be read, with the reason.
+    /// The names of the key files that cannot be read, each with its error.
     pub damaged: Vec<(Name, Failure)>,
 }
 
 impl Keystore {
-    /// The keys below the wallet's folder.
+    /// Returns the keystore in the directory `wallet`.
     pub fn new(wallet: &Path) -> Self {
         Self(wallet.join("keys"))
     }
 
-    /// All keys that can be read, by name. Files with other names are ignored.
+    /// Returns all readable keys, sorted by name. Files that are not named `NAME.json` are ignored.
     ///
     /// # Errors
-    /// When the folder cannot be read.
+    /// Fails if the key directory cannot be read.
     pub fn all(&self) -> Outcome<Vec<StoredKey>> {
         Ok(self.sorted()?.keys)
     }
 
-    /// All keys that can be read, and why the others cannot: a damaged file must not make the other keys unusable.
+    /// Returns all readable keys, and an error for each damaged file, so that one damaged file does not block
+    /// the other keys.
     ///
     /// # Errors
-    /// As [`Keystore::all`].
+    /// Fails in the same cases as [`Keystore::all`].
     pub fn sorted(&self) -> Outcome<Sorted> {
         let mut names = self.names()?;
         names.sort();
@@ -71,10 +72,10 @@ impl Keystore {
         Ok(sorted)
     }
 
-    /// The names of all keys, in no order.
+    /// Returns the names of all stored keys, in arbitrary order.
     ///
     /// # Errors
-    /// When the folder cannot be read.
+    /// Fails if the key directory cannot be read.
     pub fn names(&self) -> Outcome<Vec<Name>> {
         let entries = match std::fs::read_dir(&self.0) {
             Ok(entries) => entries,
@@ -90,10 +91,10 @@ impl Keystore {
         Ok(names)
     }
 
-    /// The key called `name`, if there is one.
+    /// Returns the key called `name`, if there is one.
     ///
     /// # Errors
-    /// When its file cannot be read.
+    /// Fails if the key file is unreadable or damaged.
     pub fn read(&self, name: &Name) -> Outcome<Option<StoredKey>> {
         let path = self.path(name);
         let text = match files::read_text(&path, LENGTH_LIMIT) {
@@ -107,19 +108,19 @@ impl Keystore {
         Ok(Some(StoredKey { name: name.clone(), file }))
     }
 
-    /// Seals a new key under `password` and writes it.
+    /// Encrypts a new key with `password`, and stores it under `name`.
     ///
     /// # Errors
-    /// When the name is taken, the key exists already, or the disk fails.
+    /// Fails if the name is taken, the key is already stored, or the file cannot be written.
     pub fn create(&self, name: &Name, key: &AccountKey, password: &Password) -> Outcome<StoredKey> {
         self.demand_free(name)?;
         self.insert(name, seal_key(key, password)?)
     }
 
-    /// Stores a key file that was made elsewhere.
+    /// Stores an already encrypted key file under `name`.
     ///
     /// # Errors
-    /// As [`Keystore::create`].
+    /// Fails in the same cases as [`Keystore::create`].
     pub fn insert(&self, name: &Name, file: KeyFile) -> Outcome<StoredKey> {
         self.demand_free(name)?;
         let address = file.address();
@@ -130,19 +131,19 @@ impl Keystore {
         Ok(StoredKey { name: name.clone(), file })
     }
 
-    /// Gives a key another name. A crash may leave it under both names, but never under none.
+    /// Renames a key. A crash may leave the key under both names, but never loses it.
     ///
     /// # Errors
-    /// When the name is taken, or the disk fails.
+    /// Fails if the new name is taken, or on an I/O error.
     pub fn rename(&self, key: &StoredKey, name: &Name) -> Outcome<()> {
         self.write_new(name, &key.file)?;
         self.delete(&key.name)
     }
 
-    /// Replaces the file of the key called `name` by one under another password, in one step.
+    /// Re-encrypts the key called `name` with a new password, and replaces its file atomically.
     ///
     /// # Errors
-    /// When the disk fails; then the file is as it was.
+    /// Fails on an I/O error, in which case the file is unchanged.
     pub fn reseal(&self, name: &Name, key: &AccountKey, password: &Password) -> Outcome<()> {
         let text = seal_key(key, password)?.to_json();
         let path = self.path(name);
@@ -151,10 +152,10 @@ impl Keystore {
         written.map_err(|error| Failure::file(&path, &error))
     }
 
-    /// Moves a key to `wallet/removed`, and returns its file there.
+    /// Moves a key file to `wallet/removed`, and returns its new path.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails on an I/O error.
     pub fn set_aside(&self, key: &StoredKey) -> Outcome<PathBuf> {
         let folder = self.0.with_file_name("removed");
         private_folder(&folder)?;
@@ -179,15 +180,15 @@ impl Keystore {
         deleted.map_err(|error| Failure::file(&path, &error))
     }
 
-    /// Refuses a name that is taken. Call this before any question to the user.
+    /// Checks that no key is called `name`. Call this before prompting the user for anything.
     ///
     /// # Errors
-    /// When the name is taken.
+    /// Fails if the name is taken.
     pub fn demand_free(&self, name: &Name) -> Outcome<()> {
         if self.path(name).exists() { Err(taken(name)) } else { Ok(()) }
     }
 
-    /// A warning if other users may read the file of the key called `name`.
+    /// Returns a warning if other users can read the key file of the account `name`.
     pub fn exposure(&self, name: &Name) -> Option<String> {
         let path = self.path(name);
         let mode = mode_of(&path)?;
@@ -200,22 +201,22 @@ impl Keystore {
         })
     }
 
-    /// The file of the key called `name`.
+    /// Returns the path of the key file for the account `name`.
     pub fn path(&self, name: &Name) -> PathBuf {
         self.0.join(format!("{name}.json"))
     }
 }
 
 impl StoredKey {
-    /// The address of the key's account.
+    /// Returns the address of the key's account.
     pub fn address(&self) -> Address {
         self.file.address()
     }
 
-    /// Opens the key.
+    /// Decrypts the key with `password`.
     ///
     /// # Errors
-    /// For a wrong password.
+    /// Fails if the password is wrong.
     pub fn open(&self, password: &Password) -> Outcome<AccountKey> {
         self.file.open_key(password).map_err(|error| {
             let code = if error == KeyFileError::Password { "wrong_password" } else { "key_file" };
@@ -224,10 +225,10 @@ impl StoredKey {
     }
 }
 
-/// Seals the seed of a native key under `password`, with fresh randomness.
+/// Encrypts a native key's seed with `password`, using a fresh salt and nonce.
 ///
 /// # Errors
-/// When the system has no memory or no randomness left.
+/// Fails if key derivation runs out of memory, or if the system's random number generator is unavailable.
 pub fn seal(seed: &[u8; 32], password: &Password) -> Outcome<KeyFile> {
     seal_key(&AccountKey::Native(SecretKey::from_seed(seed)), password)
 }
@@ -240,7 +241,7 @@ fn seal_key(key: &AccountKey, password: &Password) -> Outcome<KeyFile> {
         .map_err(|error| Failure::failed("key_file", error.to_string()))
 }
 
-/// A file's permission bits; `None` if there is no such file, or the system has no such bits.
+/// Returns a file's Unix permission bits, or `None` if the file does not exist or the platform is not Unix.
 #[cfg(unix)]
 fn mode_of(path: &Path) -> Option<u32> {
     use std::os::unix::fs::PermissionsExt;
@@ -255,17 +256,20 @@ fn mode_of(_: &Path) -> Option<u32> {
 /// Fills `bytes` with random bytes from the operating system.
 ///
 /// # Errors
-/// When the system has none.
+/// Fails if the system's random number generator is unavailable.
 pub fn random(bytes: &mut [u8]) -> Outcome<()> {
     getrandom::fill(bytes).map_err(|error| {
-        Failure::failed("no_randomness", format!("the operating system gives no random bytes: {error}"))
+        Failure::failed(
+            "no_randomness",
+            format!("cannot get random bytes from the operating system: {error}"),
+        )
     })
 }
 
-/// A fresh random secret.
+/// Generates a random 32-byte secret.
 ///
 /// # Errors
-/// As [`random`].
+/// Fails if [`random`] fails.
 pub fn random_secret() -> Outcome<Zeroizing<[u8; 32]>> {
     let mut secret = Zeroizing::new([0; 32]);
     random(secret.as_mut())?;
@@ -274,7 +278,7 @@ pub fn random_secret() -> Outcome<Zeroizing<[u8; 32]>> {
 
 fn failure(error: &KeyFileError, path: &Path) -> Failure {
     Failure::failed("key_file", format!("{}: {error}", path.display()))
-        .hint("restore the file from a backup, or import the key's mnemonic again under another name")
+        .hint("restore the file from a backup, or import the account's recovery phrase under another name")
 }
 
 fn taken(name: &Name) -> Failure {

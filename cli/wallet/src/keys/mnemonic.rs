@@ -1,5 +1,5 @@
-//! The mnemonic: 24 words to write on paper, and the account keys that are derived from them (BIP-39, then
-//! SLIP-0010).
+//! Generates and parses recovery phrases (BIP-39 mnemonics), and derives account keys from them. Native keys
+//! use SLIP-0010, and Ethereum keys use BIP-32.
 
 use bip39::{Language, Mnemonic};
 use synod_files::keyfile::AccountKey;
@@ -11,18 +11,18 @@ use crate::keys::bip32;
 use crate::keys::slip10;
 use crate::text::suggest;
 
-/// The kinds of accounts.
+/// The kind of an account, which determines its signature scheme and derivation path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Kind {
-    /// Synod's own, with ed25519 keys: m/44'/501'/INDEX'
+    /// A native Synod account, with an ed25519 key derived at `m/44'/501'/INDEX'`.
     #[default]
     Native,
-    /// As in MetaMask, with secp256k1 keys: m/44'/60'/0'/0/INDEX
+    /// An Ethereum account, with a secp256k1 key derived at `m/44'/60'/0'/0/INDEX` as in MetaMask.
     Ethereum,
 }
 
 impl Kind {
-    /// The path of account number `index`.
+    /// Returns the derivation path of account `index`.
     #[doc(hidden)]
     pub fn path(self, index: u32) -> String {
         match self {
@@ -32,50 +32,50 @@ impl Kind {
     }
 }
 
-/// A mnemonic, wiped when dropped.
+/// A valid BIP-39 recovery phrase, which is wiped from memory when dropped.
 #[derive(Debug, Clone)]
 pub struct Words(Zeroizing<String>);
 
-/// Why words are not a valid mnemonic.
+/// The reason why a text is not a valid recovery phrase.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WordsError {
-    /// A wrong number of words.
-    #[error("{0} word{s} given; a mnemonic has 12, 15, 18, 21 or 24 words", s = if *.0 == 1 { "" } else { "s" })]
+    /// The phrase has an invalid number of words.
+    #[error("{0} word{s} given; a recovery phrase has 12, 15, 18, 21 or 24 words", s = if *.0 == 1 { "" } else { "s" })]
     Count(usize),
-    /// A word that is not on the BIP-39 list. The message does not repeat the word: it may be a mistyped part of a
-    /// secret, and the message may end up in a log.
+    /// A word is not on the BIP-39 list. The message omits the word, because it may be a mistyped part of a
+    /// secret and could end up in a log.
     #[error("word {number} is not on the English BIP-39 list{}", .nearest.map(|word| format!("; did you mean {word:?}?")).unwrap_or_default())]
     Unknown {
-        /// Counted from 1.
+        /// The position of the unknown word in the phrase, starting at 1.
         number: usize,
-        /// The most similar word on the list.
+        /// The BIP-39 word that is most similar to the unknown word.
         nearest: Option<&'static str>,
     },
-    /// Words from the list of another language.
+    /// Most words are not on the English list, so the phrase is probably in another language.
     #[error("these are not English BIP-39 words; only English ones are supported")]
     Language,
-    /// Numbers beside the words that do not form a sequence.
+    /// The words are numbered, but the numbers have gaps or duplicates.
     #[error(
         "there are {0} words, but the numbers beside them are not 1 to {0}: some words are missing or copied twice"
     )]
     Numbers(usize),
-    /// All words are known, but not in this order.
-    #[error("the checksum of the words is wrong: a word is wrong, or two are swapped")]
+    /// All words are on the BIP-39 list, but the phrase's checksum does not match.
+    #[error("the recovery phrase has an invalid checksum: a word is wrong, or two are swapped")]
     Checksum,
 }
 
-/// How many words a mnemonic has.
+/// The valid lengths of a recovery phrase, in words.
 const COUNTS: [usize; 5] = [12, 15, 18, 21, 24];
 
 impl Words {
-    /// The 24 words of 256 random bits.
+    /// Encodes 256 bits of entropy as a 24-word recovery phrase.
     pub fn from_entropy(entropy: &[u8; 32]) -> Self {
         let mnemonic = Mnemonic::from_entropy(entropy).expect("256 bits are 24 words");
         Self(Zeroizing::new(mnemonic.to_string()))
     }
 
-    /// Reads words in any case, with any spaces or punctuation between them, on any number of lines. Also reads
-    /// the numbered table of [`Words::columns`], even with other text copied around it.
+    /// Parses a recovery phrase, ignoring case, punctuation, spacing and line breaks. Also accepts the
+    /// numbered table from [`Words::columns`], even with other text around it.
     pub fn parse(text: &str) -> Result<Self, WordsError> {
         let seen = Zeroizing::new(plain(text).into_owned());
         let lower = Zeroizing::new(seen.to_lowercase());
@@ -97,7 +97,7 @@ impl Words {
         Ok(Self(joined))
     }
 
-    /// How many words a text has, valid or not.
+    /// Counts the words in a possibly invalid or incomplete recovery phrase.
     pub fn count(text: &str) -> usize {
         match in_order(text) {
             Ok(words) => words.len(),
@@ -106,14 +106,15 @@ impl Words {
         }
     }
 
-    /// The words, separated by single spaces.
+    /// Returns the recovery phrase, with single spaces between the words.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The key of account number `index` of a kind.
+    /// Derives the key of account `index` for the given account kind.
     pub fn account_key(&self, kind: Kind, index: u32) -> AccountKey {
-        let mnemonic = Mnemonic::parse_in_normalized(Language::English, &self.0).expect("checked when made");
+        let mnemonic = Mnemonic::parse_in_normalized(Language::English, &self.0)
+            .expect("the phrase was validated on construction");
         let seed = Zeroizing::new(mnemonic.to_seed_normalized(""));
         match kind {
             Kind::Native => {
@@ -124,7 +125,7 @@ impl Words {
         }
     }
 
-    /// The words in numbered columns, to copy them to paper.
+    /// Formats the recovery phrase in numbered columns, for copying to paper.
     pub fn columns(&self) -> String {
         let words: Vec<&str> = self.0.split(' ').collect();
         let rows = words.len().div_ceil(4);
@@ -137,8 +138,8 @@ impl Words {
     }
 }
 
-/// The words of a text, in the order of the numbers beside them if there are any. Then all lines without numbers are
-/// ignored.
+/// Extracts the words of a recovery phrase. If the words are numbered, sorts them by number and ignores
+/// unnumbered lines.
 fn in_order(text: &str) -> Result<Vec<&str>, WordsError> {
     let mut numbered: Vec<(usize, &str)> =
         text.lines().filter_map(|line| row(&parts(line))).flatten().collect();
@@ -152,12 +153,12 @@ fn in_order(text: &str) -> Result<Vec<&str>, WordsError> {
     Ok(numbered.into_iter().map(|(_, word)| word).collect())
 }
 
-/// Words and numbers, without the punctuation between them.
+/// Splits `text` into words and numbers, dropping whitespace and punctuation.
 fn parts(text: &str) -> Vec<&str> {
     text.split(|character: char| !character.is_alphanumeric()).filter(|part| !part.is_empty()).collect()
 }
 
-/// A line in which each word has its number before it.
+/// Parses a line that consists only of numbered words, such as `1. soap 7. swift`.
 fn row<'a>(parts: &[&'a str]) -> Option<Vec<(usize, &'a str)>> {
     let (pairs, rest) = parts.as_chunks::<2>();
     let pair = |[number, word]: &[&'a str; 2]| Some((number.parse().ok()?, *word));
@@ -170,7 +171,7 @@ mod tests {
     use super::*;
     use alloy_primitives::hex;
 
-    /// The reference implementation's vectors: entropy, words, and the seed under the passphrase "TREZOR".
+    /// Checks the BIP-39 reference vectors: entropy, phrase, and the seed for the passphrase "TREZOR".
     #[test]
     #[ignore = "needs SYNOD_VECTORS"]
     fn the_official_vectors() {
@@ -249,7 +250,7 @@ mod tests {
         }
     }
 
-    /// The accounts that Hardhat, anvil and MetaMask show for the words of every Ethereum tutorial.
+    /// The standard "test … junk" phrase must yield the accounts that Hardhat, anvil and MetaMask show.
     #[test]
     fn ethereum_accounts_are_those_that_other_wallets_show() {
         let words = Words::parse("test test test test test test test test test test test junk").unwrap();

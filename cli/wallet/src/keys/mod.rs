@@ -1,5 +1,5 @@
-//! Private keys: their derivation from a recovery phrase ([`mnemonic`]), the encrypted key files of a home directory ([`keystore`]),
-//! and Ethereum's keystore format ([`v3`]).
+//! Manages private keys. [`mnemonic`] derives them from a recovery phrase, [`keystore`] stores them in
+//! encrypted files, and [`v3`] reads Ethereum keystores.
 
 mod bip32;
 pub mod keystore;

@@ -1,6 +1,6 @@
-//! SLIP-0010 for ed25519: derives keys from a seed, with hardened steps only.
+//! Implements SLIP-0010 key derivation for ed25519, which has only hardened steps.
 //!
-//! The path of this wallet's accounts is `m/44'/501'/i'`.
+//! Native accounts use the derivation path `m/44'/501'/i'`.
 
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha512;
@@ -8,16 +8,16 @@ use zeroize::Zeroizing;
 
 const HARDENED: u32 = 1 << 31;
 
-/// The path of account number `index`: `m/44'/501'/index'`. The numbers do not contain the hardened bit, since every
-/// step is hardened.
+/// Returns the derivation path `m/44'/501'/index'`. The numbers omit the hardened bit, because every step is
+/// hardened.
 pub(crate) fn account_path(index: u32) -> [u32; 3] {
     [44, 501, index]
 }
 
-/// The private key at `path` (hardened at every step) below the master key of `seed`.
+/// Derives the private key at `path` from `seed`, hardening every step.
 ///
 /// # Panics
-/// When a step is 2^31 or more, which no caller passes.
+/// Panics if a step is 2^31 or greater.
 pub(crate) fn derive(seed: &[u8], path: &[u32]) -> Zeroizing<[u8; 32]> {
     let mut node = Node::master(seed);
     for step in path {
@@ -26,7 +26,7 @@ pub(crate) fn derive(seed: &[u8], path: &[u32]) -> Zeroizing<[u8; 32]> {
     node.key
 }
 
-/// A private key and its chain code.
+/// An extended private key in the derivation tree: a key and its chain code.
 struct Node {
     key: Zeroizing<[u8; 32]>,
     chain_code: Zeroizing<[u8; 32]>,
@@ -63,7 +63,7 @@ mod tests {
     use alloy_primitives::hex;
     use synod_types::SecretKey;
 
-    /// Every ed25519 vector of the specification: the path in its heading, the private and public keys below.
+    /// Checks the private and public keys of every ed25519 test vector in the SLIP-0010 specification.
     #[test]
     #[ignore = "needs SYNOD_VECTORS"]
     fn the_official_vectors() {

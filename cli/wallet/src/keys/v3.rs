@@ -1,5 +1,5 @@
-//! Ethereum's keystores, version 3, as geth and other tools write them. Synod only reads them, and keeps the
-//! key in a key file of its own format.
+//! Decrypts Ethereum version 3 keystores, as written by geth and other tools. Synod only reads this format,
+//! and stores an imported key in its own key file format.
 
 use aes::Aes128;
 use alloy_primitives::{Bytes, hex, keccak256};
@@ -10,14 +10,14 @@ use synod_files::password::Password;
 use synod_types::ethereum::EthereumKey;
 use zeroize::Zeroizing;
 
-/// The most memory that scrypt may use. Otherwise a file could use up the machine's memory.
+/// The maximum memory for scrypt, in bytes, so that a malicious keystore cannot exhaust the machine's memory.
 const MEMORY: u64 = 1 << 30;
-/// The highest parallelism of scrypt.
+/// The maximum accepted value of scrypt's parallelism parameter `p`.
 const LANES: u32 = 16;
-/// The most rounds of PBKDF2.
+/// The maximum accepted number of PBKDF2 iterations.
 const ROUNDS: u32 = 10_000_000;
 
-/// A keystore's contents.
+/// A parsed but still encrypted Ethereum version 3 keystore.
 #[derive(Debug, Deserialize)]
 pub struct Keystore {
     version: u32,
@@ -60,22 +60,22 @@ enum Kdf {
     },
 }
 
-/// Why a keystore cannot be opened.
+/// The reason why an Ethereum keystore cannot be parsed or decrypted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeystoreError {
-    /// Not a keystore of version 3.
+    /// The file is not a valid version 3 keystore, or uses unsupported parameters.
     #[error("this Ethereum keystore cannot be read: {0}")]
     Form(String),
-    /// Decryption failed.
+    /// The MAC does not match, because the password is wrong or the file was modified.
     #[error("wrong password, or the Ethereum keystore was changed")]
     Password,
 }
 
 impl Keystore {
-    /// Reads the JSON form.
+    /// Parses a keystore from JSON.
     ///
     /// # Errors
-    /// [`KeystoreError::Form`].
+    /// Returns [`KeystoreError::Form`] if the keystore is malformed or unsupported.
     pub fn from_json(text: &str) -> Result<Self, KeystoreError> {
         let store: Self =
             serde_json::from_str(text).map_err(|error| KeystoreError::Form(error.to_string()))?;
@@ -89,7 +89,8 @@ impl Keystore {
         }
     }
 
-    /// The key, if any form of `password` is the keystore's: other tools use the exact bytes that they are given.
+    /// Decrypts the key, trying each Unicode form of `password`, because other tools do not normalise
+    /// passwords.
     pub fn open_with(&self, password: &Password) -> Result<EthereumKey, KeystoreError> {
         for form in password.forms() {
             match self.open(form.as_bytes()) {
@@ -121,7 +122,7 @@ impl Kdf {
         let mut derived = Zeroizing::new([0; 32]);
         match self {
             Self::Scrypt { n, r, p, salt } => {
-                // Each lane has a block of its own, beside the `n` blocks that all of them use in turn.
+                // scrypt allocates one block per lane, in addition to the `n` blocks that the lanes share.
                 let blocks = n.saturating_add(u64::from(*p));
                 let memory = blocks.checked_mul(u64::from(*r) * 128).ok_or_else(costly)?;
                 if !n.is_power_of_two() || memory > MEMORY || *p > LANES {
@@ -142,7 +143,7 @@ impl Kdf {
     }
 }
 
-/// Hex, with 0x or without.
+/// Deserialises a hex string, with or without a `0x` prefix.
 fn bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
     let text = String::deserialize(deserializer)?;
     hex::decode(text).map(Bytes::from).map_err(serde::de::Error::custom)
@@ -153,7 +154,8 @@ fn bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> 
 mod tests {
     use super::*;
 
-    /// Keystores whose password has its "ä" as an a and two dots, as a Mac may type it, or a byte order mark.
+    /// A keystore must open even if its password had a decomposed "ä", as macOS may produce, or a byte order
+    /// mark.
     #[test]
     fn a_keystore_opens_with_the_password_in_any_form() {
         let salt = [5; 32];
@@ -179,7 +181,8 @@ mod tests {
         }
     }
 
-    /// A few hundred bytes of JSON must not take the machine's memory: these ask for 8 GiB and more.
+    /// A small keystore file must not be able to exhaust memory. Some of these parameters would need 8 GiB or
+    /// more.
     #[test]
     fn a_costly_derivation_is_refused_before_it_begins() {
         let salt = Bytes::from_static(&[1; 32]);

@@ -1,11 +1,12 @@
-//! The address book of contracts: names, addresses and interfaces.
+//! The address book of contracts stores each contract's name, address and ABI in its own file:
 //!
 //! ```text
 //! contracts/<genesis>/<name>.json
 //! ```
 //!
-//! A name has the same form as an account's, and case does not matter: `TOKEN` finds `token`. If an account has the
-//! same name, the name is refused as an address, since money could go to either.
+//! Contract names follow the same rules as account names, but lookups ignore case: `TOKEN` finds `token`. A
+//! name shared by an account and a contract is rejected as ambiguous, because funds could go to the wrong
+//! address.
 
 use std::path::PathBuf;
 
@@ -21,19 +22,19 @@ use crate::home::network::Network;
 use crate::home::{Home, private_folder};
 use crate::text::name::{Name, as_meant};
 
-/// The longest entry that is read; an interface is far shorter.
+/// The maximum size of an address book entry's file, in bytes. Real ABIs are far smaller.
 const LENGTH_LIMIT: u64 = 64 << 20;
 
-/// A contract with a name.
+/// A named contract in the wallet's address book.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Entry {
-    /// Its name.
+    /// The contract's name in this wallet.
     pub name: Name,
-    /// Its address.
+    /// The contract's address.
     pub address: Address,
-    /// Its interface, if it is known.
+    /// The contract's ABI, if known.
     pub abi: Option<JsonAbi>,
-    /// The transaction that created it, if this wallet sent it.
+    /// The id of the transaction that deployed the contract, if this wallet sent it.
     pub transaction: Option<String>,
 }
 
@@ -47,7 +48,7 @@ struct EntryFile {
     abi: Option<JsonAbi>,
 }
 
-/// The contracts of one network.
+/// The wallet's address book of contracts on one network.
 #[derive(Debug, Clone, Default)]
 pub struct Book {
     folder: PathBuf,
@@ -55,15 +56,15 @@ pub struct Book {
 }
 
 impl Book {
-    /// The folder with the contracts that `home` has for `network`.
+    /// Returns the directory that holds the address book for `network`.
     pub fn folder(home: &Home, network: &Network) -> PathBuf {
         home.contracts().join(network.short())
     }
 
-    /// Reads the contracts that `home` has for `network`.
+    /// Loads the address book for `network` from the home directory.
     ///
     /// # Errors
-    /// When a file cannot be read.
+    /// Fails if any entry is unreadable or damaged.
     pub fn open(home: &Home, network: &Network) -> Outcome<Self> {
         let folder = Self::folder(home, network);
         let failed = |error: &std::io::Error| Failure::file(&folder, error);
@@ -84,41 +85,42 @@ impl Book {
         Ok(Self { folder, entries })
     }
 
-    /// Reads only the contract called `text`, if there is one.
+    /// Reads the contract called `text`, if there is one, without loading the whole address book.
     ///
     /// # Errors
-    /// When its file cannot be read.
+    /// Fails if the contract's file is unreadable or damaged.
     pub fn find(home: &Home, network: &Network, text: &str) -> Outcome<Option<Entry>> {
         let Ok(name) = text.to_ascii_lowercase().parse::<Name>() else { return Ok(None) };
         let path = Self::folder(home, network).join(format!("{name}.json"));
         path.exists().then(|| read(&path)).transpose()
     }
 
-    /// All of them, by name.
+    /// Returns all contracts in the address book, which are sorted by name when it is loaded.
     pub fn entries(&self) -> &[Entry] {
         &self.entries
     }
 
-    /// The contract called `text`, if there is one.
+    /// Returns the contract called `text`, ignoring case.
     pub fn named(&self, text: &str) -> Option<&Entry> {
         let name: Name = as_meant(text).to_ascii_lowercase().parse().ok()?;
         self.entries.iter().find(|entry| entry.name == name)
     }
 
-    /// Puts the contract called `text` first. If its address has several names, output then shows the one that the
-    /// user typed.
+    /// Moves the contract called `text` to the front. If its address has several names, output then shows the
+    /// name that the user typed.
     pub fn prefer(&mut self, text: &str) {
         let named = self.named(text).map(|entry| entry.name.clone());
         let rank = |entry: &Entry| Some(&entry.name) != named.as_ref();
         self.entries.sort_by(|a, b| (rank(a), &a.name).cmp(&(rank(b), &b.name)));
     }
 
-    /// The contract at `address`, if known. With several names: the preferred one, else the first.
+    /// Returns the contract at `address`, if known. If the address has several names, returns the preferred
+    /// entry, or otherwise the first.
     pub fn at(&self, address: Address) -> Option<&Entry> {
         self.entries.iter().find(|entry| entry.address == address)
     }
 
-    /// The interfaces of all contracts, the one at `first` before the others.
+    /// Returns the ABIs of all contracts, starting with the contract at the address `first`.
     pub fn interfaces(&self, first: Option<Address>) -> impl Iterator<Item = &JsonAbi> {
         let is_first = move |entry: &&Entry| Some(entry.address) == first;
         let own = self.entries.iter().filter(is_first);
@@ -126,10 +128,10 @@ impl Book {
         own.chain(others).filter_map(|entry| entry.abi.as_ref())
     }
 
-    /// Stores a contract; it is durable when this returns.
+    /// Adds a contract to the address book, and syncs it to disk.
     ///
     /// # Errors
-    /// When the disk fails, or another process took the name.
+    /// Fails on an I/O error, or if another process has taken the name.
     pub fn remember(&mut self, entry: Entry) -> Outcome<()> {
         private_folder(&self.folder)?;
         let file = EntryFile {
@@ -149,10 +151,10 @@ impl Book {
 }
 
 impl Book {
-    /// Removes a contract that was never created.
+    /// Removes a contract from the address book.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the contract's file cannot be deleted.
     pub fn forget(&mut self, name: &Name) -> Outcome<()> {
         let path = self.folder.join(format!("{name}.json"));
         self.entries.retain(|entry| entry.name != *name);
@@ -185,7 +187,8 @@ fn read(path: &std::path::Path) -> Outcome<Entry> {
     Ok(Entry { name, address, abi: file.abi, transaction: file.transaction })
 }
 
-/// Earlier releases stored types of any depth. Such a contract keeps its name, without an interface.
+/// Deserialises an ABI, dropping it if its types are nested too deeply. Earlier releases stored such ABIs,
+/// and those contracts must keep their names.
 fn bounded<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<JsonAbi>, D::Error> {
     let abi = serde_json::Value::deserialize(deserializer)?;
     if nesting::of_json(&abi) > nesting::DEEPEST {

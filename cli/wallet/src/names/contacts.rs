@@ -1,6 +1,6 @@
-//! Contacts: names for other people's addresses, in `wallet/contacts.json` beside the labels.
+//! Stores contacts, which are names for other people's addresses, in `wallet/contacts.json`.
 //!
-//! They have a file of their own, because earlier releases take every entry of `labels.json` for a label.
+//! Contacts need their own file, because earlier releases treat every entry of `labels.json` as a label.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,16 +15,16 @@ use crate::home::locks::lock_file;
 use crate::text::in_quotes;
 use crate::text::name::Name;
 
-/// The longest file that is read; enough for a million contacts.
+/// The maximum size of the contacts file, in bytes. This is enough for a million contacts.
 const FILE_LIMIT: usize = 128 * 1024 * 1024;
 
-/// The contacts of this home, by name.
+/// The wallet's contacts, as a map from name to address.
 pub type Contacts = BTreeMap<Name, Address>;
 
-/// Reads the contacts below the wallet's folder.
+/// Reads the contacts from the directory `wallet`.
 ///
 /// # Errors
-/// When the file cannot be read.
+/// Fails if the contacts file is unreadable or damaged.
 pub fn read(wallet: &Path) -> Outcome<Contacts> {
     let path = path(wallet);
     let damaged = |problem: String| {
@@ -40,16 +40,22 @@ pub fn read(wallet: &Path) -> Outcome<Contacts> {
         Err(error) => return Err(damaged(error.to_string())),
     };
     let contact = |(name, address): (&String, &String)| {
-        let wrong = || damaged(format!("{}: {} is no name with an address", path.display(), in_quotes(name)));
+        let wrong = || {
+            damaged(format!(
+                "{}: the entry {} has an invalid name or address",
+                path.display(),
+                in_quotes(name)
+            ))
+        };
         name.parse().ok().zip(parse_address(address).ok()).ok_or_else(wrong)
     };
     texts.iter().map(contact).collect()
 }
 
-/// Changes the contacts; they are durable when this returns. Other commands that change them wait meanwhile.
+/// Applies `edit` to the contacts under a file lock, and syncs the result to disk.
 ///
 /// # Errors
-/// The error of `edit`, and when the disk fails.
+/// Fails if `edit` fails, or on an I/O error.
 pub fn change<T>(wallet: &Path, edit: impl FnOnce(&mut Contacts) -> Outcome<T>) -> Outcome<T> {
     let (lock, lock_path) = lock_file(wallet, "contacts")?;
     lock.lock().map_err(|error| Failure::file(&lock_path, &error))?;
@@ -63,7 +69,7 @@ pub fn change<T>(wallet: &Path, edit: impl FnOnce(&mut Contacts) -> Outcome<T>) 
     Ok(result)
 }
 
-/// The refusal of a name that a contact has.
+/// Builds the error for a name that already belongs to a contact.
 pub fn taken(name: &Name, address: Address) -> Failure {
     Failure::usage(
         "name_taken",

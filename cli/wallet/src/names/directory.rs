@@ -1,4 +1,4 @@
-//! Lookups that need both the account names and the address book of contracts.
+//! Implements the lookups that need both the account names and the address book of contracts.
 
 use alloy_json_abi::JsonAbi;
 use synod_client::failure::{Failure, Outcome};
@@ -12,12 +12,12 @@ use crate::contracts::reason::Reason;
 use crate::contracts::show::Titles;
 use crate::text::{in_quotes, suggest};
 
-/// All names in this home: of accounts and of contracts.
+/// A combined view of the wallet's account names and contract names.
 #[derive(Debug, Clone, Copy)]
 pub struct Directory<'a> {
-    /// Accounts.
+    /// The resolver for account and contact names.
     pub names: &'a Names,
-    /// Contracts.
+    /// The address book of contracts.
     pub book: &'a Book,
 }
 
@@ -42,8 +42,8 @@ impl Titles for Directory<'_> {
 }
 
 impl<'a> Directory<'a> {
-    /// Why a call of the contract at `address` was reverted. `stopped` is the virtual machine's reason, for a call
-    /// that gave none itself.
+    /// Decodes the reason why a call to the contract at `address` failed. If there is no revert data, uses
+    /// the VM's halt reason `stopped`.
     pub fn reason(
         &self,
         output: &[u8],
@@ -58,10 +58,10 @@ impl<'a> Directory<'a> {
         Reason::read(output, interfaces, self)
     }
 
-    /// The contract that `text` names, or the one at that address, which need not be in the book.
+    /// Resolves a contract's name or address. An address does not need to be in the address book.
     ///
     /// # Errors
-    /// When there is none.
+    /// Fails if `text` is neither a known name nor a valid address.
     pub fn contract(&self, text: &str) -> Outcome<(Address, Option<&'a Entry>)> {
         if let Some(address) = address_in(text)? {
             return Ok((address, self.book.at(address)));
@@ -74,10 +74,10 @@ impl<'a> Directory<'a> {
         }
         let failure = Failure::failed(
             "unknown_contract",
-            format!("no contract called {} is known here", in_quotes(text)),
+            format!("this wallet has no contract called {}", in_quotes(text)),
         );
         if let Some(label) = self.names.label_like(text) {
-            return Err(failure.hint(format!("{label}; a label is only a note, so give the address")));
+            return Err(failure.hint(format!("{label}; a label is only a note, so use the address")));
         }
         let known = self.book.entries().iter().map(|entry| entry.name.as_ref());
         Err(match suggest::nearest(&text.to_ascii_lowercase(), known) {
@@ -90,7 +90,8 @@ impl<'a> Directory<'a> {
 }
 
 impl Book {
-    /// A free name for a contract whose name in the source is `source`: `Token` becomes `token`, or `token-2`.
+    /// Derives an unused wallet name from a contract's name in its source code. `Token` becomes `token`, or
+    /// `token-2` if that is taken.
     pub fn free_name(&self, source: Option<&str>, names: &Names) -> Name {
         let letters = source.unwrap_or_default().chars();
         let plain: String = letters
@@ -106,10 +107,10 @@ impl Book {
         free.into_iter().find(is_free).expect("some number is free")
     }
 
-    /// Refuses a name that is taken.
+    /// Checks that `name` is available for a new contract.
     ///
     /// # Errors
-    /// When a contract, a contact or an account already has it.
+    /// Fails if a contract, a contact or an account already has that name.
     pub fn demand_free(&self, name: &Name, names: &Names) -> Outcome<()> {
         if let Some(taken) = self.named(name.as_ref()) {
             let message =

@@ -1,4 +1,4 @@
-//! Labels: short notes about accounts and other addresses, in `wallet/labels.json`.
+//! Stores labels, which are short notes about accounts and other addresses, in `wallet/labels.json`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -11,12 +11,12 @@ use synod_types::address::format_address;
 
 use crate::home::private_folder;
 
-/// The longest label, in characters.
+/// The maximum length of a label, in characters.
 const LENGTH_LIMIT: usize = 80;
-/// The longest file that is read; enough for the labels of a million addresses.
+/// The maximum size of the labels file, in bytes. This is enough for a million labels.
 const FILE_LIMIT: usize = 256 * 1024 * 1024;
 
-/// The labels of this home.
+/// The wallet's free-text labels, by address.
 #[derive(Debug, Clone)]
 pub struct Labels {
     path: PathBuf,
@@ -24,10 +24,10 @@ pub struct Labels {
 }
 
 impl Labels {
-    /// Reads the labels below the wallet's folder.
+    /// Reads the labels from the directory `wallet`.
     ///
     /// # Errors
-    /// When the file cannot be read.
+    /// Fails if the labels file is unreadable or damaged.
     pub fn read(wallet: &Path) -> Outcome<Self> {
         let path = wallet.join("labels.json");
         let by_address = match files::read_json(&path, FILE_LIMIT) {
@@ -44,20 +44,20 @@ impl Labels {
         Ok(Self { path, by_address })
     }
 
-    /// The label of `address`.
+    /// Returns the label of `address`, if it has one.
     pub fn of(&self, address: Address) -> Option<&str> {
         self.by_address.get(&format_address(&address)).map(String::as_str)
     }
 
-    /// Every labelled address with its label, in order.
+    /// Iterates over the addresses and their labels, sorted by address.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.by_address.iter().map(|(address, label)| (address.as_str(), label.as_str()))
     }
 
-    /// Checks a label.
+    /// Validates the text of a label.
     ///
     /// # Errors
-    /// When it is too long or not a single line.
+    /// Fails if the label is too long or is not a single line.
     pub fn check(label: &str) -> Outcome<()> {
         if label.chars().count() > LENGTH_LIMIT || label.chars().any(char::is_control) {
             let message = format!("a label must be one line of at most {LENGTH_LIMIT} characters");
@@ -66,10 +66,10 @@ impl Labels {
         Ok(())
     }
 
-    /// Sets the label of `address`; an empty one removes it.
+    /// Sets and saves the label of `address`. An empty label removes the existing one.
     ///
     /// # Errors
-    /// As [`Labels::check`], and when the disk fails.
+    /// Fails if [`Labels::check`] rejects the label, or on an I/O error.
     pub fn set(&mut self, address: Address, label: &str) -> Outcome<()> {
         Self::check(label)?;
         match label.trim() {

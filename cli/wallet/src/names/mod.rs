@@ -1,10 +1,11 @@
-//! Turns what a user types for an account into an address. Every command does that here.
+//! Resolves the account names that users type into addresses. All commands use this module.
 //!
-//! A name is that of a key in this home, of a contact, of a contract in its address book, or one of `dev0` to `dev9`.
-//! The keys of the latter are public, so they work only on a network whose genesis says that it is a test network.
-//! Everywhere else they are refused, as senders and as recipients.
+//! A name refers to a key in the wallet, a contact, a contract in the address book, or one of the test
+//! accounts `dev0` to `dev9`. The test accounts' keys are public, so their names work only on a network whose
+//! genesis marks it as a test network. On other networks they are rejected as both senders and recipients.
 //!
-//! A label is no name: it is a note, and several addresses may have the same one. The error for it gives its address.
+//! A label cannot be used as a name, because several addresses may share it. If the user types a label, the
+//! error shows its address.
 
 pub mod book;
 pub mod contacts;
@@ -30,15 +31,15 @@ pub use crate::text::name::{Name, NameError, as_meant};
 use crate::text::suggest;
 use crate::text::{in_quotes, shown};
 
-/// How many addresses with the same label a hint names.
+/// The maximum number of addresses that a hint lists for one label.
 const LISTED: usize = 3;
 
-/// An account: its address, and its name.
+/// An account's address, with its name in the wallet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
-    /// Its name, if it has one here.
+    /// The wallet's name for the account, if it has one.
     pub name: Option<Name>,
-    /// Its address.
+    /// The account's address.
     pub address: Address,
 }
 
@@ -52,34 +53,34 @@ impl fmt::Display for Account {
 }
 
 impl Account {
-    /// Its name, or its address if it has none.
+    /// Returns the account's name, or its address if it has no name.
     pub fn short(&self) -> String {
         self.name.as_ref().map_or_else(|| format_address(&self.address), ToString::to_string)
     }
 
-    /// Its name with its address, for use in a sentence: `alice (0x…)`.
+    /// Formats the account's name and address for use in a sentence, such as `alice (0x…)`.
     pub fn with_address(&self) -> String {
         let address = format_address(&self.address);
         self.name.as_ref().map_or_else(|| address.clone(), |name| format!("{name} ({address})"))
     }
 }
 
-/// An account that this home can sign for.
+/// An account for which the wallet can sign transactions.
 #[derive(Debug, Clone)]
 pub enum Signer {
-    /// A key under a password.
+    /// A password-protected key in the keystore.
     Stored(Box<StoredKey>),
-    /// `devN` of a test network.
+    /// One of a test network's prefunded accounts, `dev0` to `dev9`, whose keys are public.
     Dev(Name, Box<SecretKey>),
 }
 
 impl Signer {
-    /// Whether it signs Ethereum's transactions.
+    /// Returns true if the signer is an Ethereum account, which signs Ethereum transactions.
     pub fn signs_as_ethereum(&self) -> bool {
         matches!(self, Self::Stored(key) if key.file.is_ethereum())
     }
 
-    /// The account that it signs for.
+    /// Returns the name and address of the signer's account.
     pub fn account(&self) -> Account {
         match self {
             Self::Stored(key) => Account { name: Some(key.name.clone()), address: key.address() },
@@ -88,29 +89,31 @@ impl Signer {
     }
 }
 
-/// How many unknown names get a suggestion. Each is compared with all known names, and a list may have thousands.
+/// The maximum number of unknown names that get a spelling suggestion. Each suggestion scans all known names,
+/// and a payment list may have thousands of unknown ones.
 const SUGGESTED: usize = 20;
 
-/// Resolves names to accounts.
+/// Resolves the names of keys, contacts and contracts to accounts, and addresses back to names.
 #[derive(Debug, Clone)]
 pub struct Names {
     home: Home,
     keystore: Keystore,
     testnet: bool,
-    /// The network whose contracts have names here.
+    /// The network whose address book is used to resolve contract names.
     network: Option<Network>,
-    /// Its address book, once it was needed for more than one name.
+    /// The network's address book of contracts, loaded on first use.
     book: OnceLock<Book>,
-    /// The contacts, once they were needed.
+    /// The wallet's contacts, loaded on first use.
     contacts: OnceLock<Outcome<Contacts>>,
-    /// The name to show for each address, once one was needed.
+    /// The display name of each known address, built on first use.
     titles: OnceLock<Outcome<BTreeMap<Address, Name>>>,
-    /// How many names were unknown so far.
+    /// The number of failed name lookups so far, which limits the work spent on spelling suggestions.
     unknown: Arc<AtomicUsize>,
 }
 
 impl Names {
-    /// Knows the names of this home's keys and contacts and, with `testnet`, the `devN` accounts. Knows no contracts.
+    /// Creates a resolver for the wallet's keys and contacts, but not its contracts. With `testnet`, it also
+    /// resolves the `devN` accounts.
     pub fn new(home: Home, testnet: bool) -> Self {
         let book = OnceLock::new();
         let contacts = OnceLock::new();
@@ -127,20 +130,21 @@ impl Names {
         }
     }
 
-    /// Knows all names on `network`.
+    /// Creates a resolver for all names on `network`, including contracts.
     pub fn on(home: Home, network: &Network) -> Self {
         Self { network: Some(network.clone()), ..Self::new(home, network.testnet) }
     }
 
-    /// For a command that asks no node and pays nothing: knows `devN`, and the contracts of the wallet's network.
+    /// Creates a resolver for commands that neither contact a node nor pay. It also resolves the `devN`
+    /// accounts and the contracts of the pinned network.
     pub fn offline(home: Home) -> Self {
         Self { network: Pin::new(&home.wallet()).read().ok().flatten(), ..Self::new(home, true) }
     }
 
-    /// The account, contact or contract that `text` names, by its name or its address.
+    /// Resolves an address, or the name of an account, contact or contract.
     ///
     /// # Errors
-    /// When it is neither; the hint names the most similar one. Also when a name is ambiguous.
+    /// Fails if the name is ambiguous or unknown. For an unknown name, the hint suggests the closest match.
     pub fn account(&self, text: &str) -> Outcome<Account> {
         let text = &as_meant(text);
         if let Some(address) = address_in(text)? {
@@ -148,7 +152,7 @@ impl Names {
         }
         let contract = self.contract(text)?;
         let key = self.signer(text).map(|signer| signer.account());
-        // A damaged file of contacts must not stop the use of the other names.
+        // A damaged contacts file must not block the names of keys and contracts.
         let contact = self.contact(text).or_else(|failure| match key.is_ok() || contract.is_some() {
             true => Ok(None),
             false => Err(failure),
@@ -166,13 +170,13 @@ impl Names {
             "ambiguous_name",
             format!("{text} names both {article} {kind} and a {other_kind}"),
         )
-        .hint(format!("give the address: the {kind} is {address}, the {other_kind} {other}")))
+        .hint(format!("use the address instead: the {kind} is {address}, the {other_kind} {other}")))
     }
 
-    /// The account called `text`, with the key to sign for it.
+    /// Returns the signer for the account name or address in `text`.
     ///
     /// # Errors
-    /// When there is none.
+    /// Fails if the wallet has no key for that account.
     pub fn signer(&self, text: &str) -> Outcome<Signer> {
         let text = &as_meant(text);
         if let Some(address) = address_in(text)? {
@@ -197,35 +201,35 @@ impl Names {
         }
     }
 
-    /// The name of the account, contract or contact at `address`, if it has one.
+    /// Returns the name of the account, contract or contact at `address`, if it has one.
     ///
     /// # Errors
-    /// When the keys cannot be read.
+    /// Fails if the keystore cannot be read.
     pub fn title(&self, address: Address) -> Outcome<Option<Name>> {
         let titles = self.titles.get_or_init(|| self.all_titles()).as_ref().map_err(Clone::clone)?;
         Ok(titles.get(&address).cloned())
     }
 
-    /// The contact called `text`, if there is one.
+    /// Returns the contact called `text`, if there is one.
     ///
     /// # Errors
-    /// When the file of contacts is damaged.
+    /// Fails if the contacts file is damaged.
     pub fn contact(&self, text: &str) -> Outcome<Option<Account>> {
         let Ok(name) = as_meant(text).parse::<Name>() else { return Ok(None) };
         Ok(self.contacts()?.get(&name).map(|address| Account { name: Some(name), address: *address }))
     }
 
-    /// The contract called `text`, if there is one.
+    /// Returns the contract called `text`, if there is one.
     ///
     /// # Errors
-    /// When its file is damaged.
+    /// Fails if the contract's file is damaged.
     pub fn contract(&self, text: &str) -> Outcome<Option<Account>> {
         let Some(network) = &self.network else { return Ok(None) };
         let entry = Book::find(&self.home, network, text)?;
         Ok(entry.map(|entry| Account { name: Some(entry.name), address: entry.address }))
     }
 
-    /// A sentence that says which addresses have `text`, or nearly that, as their label.
+    /// Returns a hint that lists the addresses whose label equals or resembles `text`.
     pub fn label_like(&self, text: &str) -> Option<String> {
         let labels = Labels::read(&self.home.wallet()).ok()?;
         let lower: Vec<String> = labels.iter().map(|(_, label)| label.to_lowercase()).collect();
@@ -236,10 +240,10 @@ impl Names {
         Some(format!("{} is the label of {}", in_quotes(found.first()?.1), shown(&addresses.join(" and "))))
     }
 
-    /// The name of the key for `address`, if this home has one.
+    /// Returns the name of the wallet's key for `address`, if there is one.
     ///
     /// # Errors
-    /// When the keys cannot be read.
+    /// Fails if the keystore cannot be read.
     pub fn name_of(&self, address: Address) -> Outcome<Option<Name>> {
         let stored = self.keystore.all()?.into_iter().find(|key| key.address() == address);
         if let Some(stored) = stored {
@@ -277,7 +281,8 @@ impl Names {
         }
     }
 
-    /// The address book of contracts. A damaged file in it must not stop payments, or commands that only show a name.
+    /// Returns the address book of contracts. A damaged address book is treated as empty, so that it does not
+    /// block payments or commands that only display names.
     pub fn book(&self) -> &Book {
         let open = |network| Book::open(&self.home, network).ok();
         self.book.get_or_init(|| self.network.as_ref().and_then(open).unwrap_or_default())
@@ -310,22 +315,26 @@ impl Names {
         let near = suggest::nearest(&text.to_lowercase(), known.iter().map(String::as_str));
         failure.hint(match (self.label_like(text), near) {
             (Some(label), _) => format!(
-                "{label}; a label is only a note, so give the address, or name it: synod wallet contact add NAME ADDRESS"
+                "{label}; a label is only a note, so use the address, or save it as a contact: synod \
+                 wallet contact add NAME ADDRESS"
             ),
             (None, Some(meant)) => format!("did you mean {meant}?"),
-            (None, None) if text.parse::<Name>().is_err() => format!("{NameError}; an address is 0x and 40 hex digits"),
+            (None, None) if text.parse::<Name>().is_err() => {
+                format!("{NameError}; an address is 0x and 40 hex digits")
+            }
             (None, None) => format!(
-                "`synod wallet list` shows the accounts; for somebody else's, give its address, or name it with \
-                 `synod wallet contact add {text} ADDRESS`; `synod wallet new {text}` makes a new one of your own"
+                "`synod wallet list` shows your accounts; for someone else's account, use its \
+                 address, or save it with `synod wallet contact add {text} ADDRESS`; `synod wallet \
+                 new {text}` creates a new account of your own"
             ),
         })
     }
 }
 
-/// The address that `text` is; `None` if it is meant as a name.
+/// Parses `text` as an address. Returns `None` if it does not start with `0x` and must be a name.
 ///
 /// # Errors
-/// When it begins like an address, and is none.
+/// Fails if `text` starts with `0x` but is not a valid address.
 pub fn address_in(text: &str) -> Outcome<Option<Address>> {
     let text = as_meant(text);
     text.starts_with("0x")
@@ -334,14 +343,15 @@ pub fn address_in(text: &str) -> Outcome<Option<Address>> {
 }
 
 fn no_key(address: &str) -> Failure {
-    Failure::failed("unknown_key", format!("this home has no key for {address}"))
+    Failure::failed("unknown_key", format!("this wallet has no key for {address}"))
         .hint("`synod wallet list` shows its keys")
 }
 
 fn bad_address(text: &str, error: &AddressError) -> Failure {
     match error {
         AddressError::Form => Failure::usage("bad_address", format!("{text}: {error}")),
-        // The message does not give the right checksum: with a mistyped digit, it would confirm a stranger's address.
+        // Do not suggest the corrected checksum. If a digit is mistyped, that would make a wrong address look
+        // valid.
         AddressError::Checksum { .. } => Failure::usage(
             "bad_checksum",
             format!("{text}: the checksum is wrong, so at least one character is mistyped"),

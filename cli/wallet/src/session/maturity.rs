@@ -1,4 +1,5 @@
-//! When an account's mining rewards can be spent. The reward of block h is credited in block h + `settled_depth`.
+//! Determines when an account's mining rewards become spendable. The reward of block `h` is credited in block
+//! `h + settled_depth`.
 
 use std::fmt;
 
@@ -10,15 +11,15 @@ use synod_types::Height;
 
 use crate::session::Session;
 
-/// How many blocks are read from each end of the immature ones, at most.
+/// The maximum number of blocks scanned from each end of the range of unsettled blocks.
 const SEARCHED: usize = 128;
 
-/// The blocks from which an account's immature rewards can be spent.
+/// The heights at which an account's immature mining rewards become spendable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Maturity {
-    /// The block that credits the first of them, if it was found.
+    /// The height at which the oldest immature reward is credited, if its block was found.
     first_height: Option<u64>,
-    /// All are credited by this block.
+    /// The height by which all currently immature rewards are credited.
     last_height: u64,
     #[serde(skip)]
     tip: u64,
@@ -27,10 +28,11 @@ pub struct Maturity {
 }
 
 impl Maturity {
-    /// Asks the node for the blocks that the account mined; `None` if it has no immature rewards.
+    /// Queries the node for the account's recently mined blocks, to find when their rewards mature. Returns
+    /// `None` if the account has no immature rewards.
     ///
     /// # Errors
-    /// When the genesis cannot be read.
+    /// Fails if the genesis cannot be read.
     pub fn ask(session: &Session, account: &AccountView) -> Outcome<Option<Self>> {
         if account.immature.is_zero() {
             return Ok(None);
@@ -43,7 +45,8 @@ impl Maturity {
         Ok(Some(Self::find(account.height.0, pow.settled_depth, pow.spacing_seconds.into(), has_mined)))
     }
 
-    /// `has_mined` is `None` for a block that the node does not give; the search ends there.
+    /// Searches the unsettled blocks for the first and last that the account mined. The search stops where
+    /// `has_mined` returns `None`, which means that the block is unavailable.
     fn find(tip: u64, depth: u64, spacing_seconds: u64, has_mined: impl Fn(u64) -> Option<bool>) -> Self {
         let immature = tip.saturating_sub(depth) + 1..=tip;
         let search = |heights: &mut dyn Iterator<Item = u64>| {

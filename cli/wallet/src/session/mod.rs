@@ -1,4 +1,5 @@
-//! A wallet's connection to its network.
+//! Defines the session, which connects the wallet to a node of its pinned network and detects when that node
+//! lags.
 
 pub mod maturity;
 pub mod pages;
@@ -17,38 +18,40 @@ use crate::names::Names;
 use crate::session::questions::Questions;
 use crate::text::shown;
 
-/// A node whose newest block is older than this may be behind.
+/// The age of a node's latest block above which the wallet checks whether the node lags behind the committee.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// A node of the network that the wallet is pinned to.
+/// A connection to a node of the wallet's pinned network, with the context that commands need on that
+/// network.
 #[derive(Debug)]
 pub struct Session {
-    /// The node.
+    /// The RPC client for the connected node.
     pub node: Node,
-    /// Its answer to `synod_status`.
+    /// The node's `synod_status` response from the start of the session.
     pub status: StatusView,
-    /// Its network.
+    /// The network that the node belongs to.
     pub network: Network,
     /// Resolves account names on this network.
     pub names: Names,
-    /// The budget for questions to strangers' tokens.
+    /// The time budget for read-only calls to untrusted token contracts.
     pub questions: Questions,
-    /// The folder with the decimals that tokens had at their first use; `None` if the node is believed.
+    /// The directory that records each token's decimals at first use. `None` if the node is trusted without
+    /// checks.
     pub decimals: Option<PathBuf>,
 }
 
-/// Whether a committee orders the transactions of the node's network.
+/// Returns true if the node's network uses a committee rather than proof of work.
 pub fn has_committee(status: &StatusView) -> bool {
     status.ordering != "pow"
 }
 
 impl Session {
-    /// Whether a committee orders the transactions, so that settled blocks are final.
+    /// Returns true if the network uses a committee, in which case settled blocks are final.
     pub fn network_has_committee(&self) -> bool {
         has_committee(&self.status)
     }
 
-    /// Warns if a mined network's node is isolated now, because a receipt from it may be undone.
+    /// Warns if a proof-of-work node currently has no peers, because a reorganisation may undo its receipts.
     pub fn warn_if_isolated(&self) {
         if !self.network_has_committee()
             && self.node.status().is_ok_and(|status| status.isolation().is_some())
@@ -57,12 +60,12 @@ impl Session {
         }
     }
 
-    /// A warning if the node is behind or cut off, so that its answers may lack payments.
+    /// Returns a warning if the node is lagging or isolated, so that its responses may omit recent payments.
     pub fn lag(&self) -> Option<String> {
         let status = &self.status;
         let ahead = status.syncing.as_ref().map(|sync| sync.target_height).or_else(|| self.members_ahead());
         let why = match ahead {
-            Some(height) => format!("others have block {height}"),
+            Some(height) => format!("other nodes have block {height}"),
             None if status.isolation().is_some() => "it reaches no other node".to_owned(),
             None => format!("the node reports: {}", shown(status.reason.as_ref()?)),
         };
@@ -72,7 +75,11 @@ impl Session {
         ))
     }
 
-    /// A higher block that more members announce than may lie. While blocks arrive, some member is always ahead.
+    /// Returns a height above the node's tip that more than `f` members report, so at least one honest member
+    /// has it.
+    ///
+    /// The check runs only if the node's tip is old, because some member is always ahead while blocks are
+    /// arriving.
     fn members_ahead(&self) -> Option<Height> {
         let age = Duration::from_millis(self.status.clock.0.saturating_sub(self.status.head.time.0));
         let view =
@@ -82,16 +89,16 @@ impl Session {
         heights.into_iter().nth_back(view.faults as usize).filter(|height| *height > self.status.head.height)
     }
 
-    /// The network's genesis document.
+    /// Fetches the network's genesis from the node.
     ///
     /// # Errors
-    /// When the document cannot be read, or its hash is not the one that the node's status names.
+    /// Fails if the genesis cannot be read, or does not match the genesis hash in the node's status.
     pub fn genesis(&self) -> Outcome<Genesis> {
         genesis_of(&self.node, self.network.genesis_hash)
     }
 }
 
-/// The genesis document with this hash.
+/// Fetches the genesis from `node`, and verifies it against `hash`.
 pub fn genesis_of(node: &Node, hash: B256) -> Outcome<Genesis> {
     let text = node.genesis().settle()?.to_string();
     let genesis = Genesis::from_json(&text).map_err(|error| {

@@ -1,16 +1,16 @@
 //! Reads an account's history page by page, newest first.
 //!
-//! A node of an earlier release lists only transactions, and refuses to be asked for more. Then the pages hold these,
-//! and [`Pages::is_whole`] says so.
+//! A node of an earlier release lists only transactions, and rejects requests for other kinds of entry. The
+//! reader then falls back to transactions, and [`Pages::is_whole`] returns false.
 
 use synod_api::types::{ErrorCode, HistoryKinds, HistoryPage};
 use synod_client::node::{CallError, Node};
 use synod_types::Address;
 
-/// The most items in a page.
+/// The maximum number of entries in one page of an account's history.
 pub const PAGE: u32 = 1_000;
 
-/// A place in an account's history.
+/// A cursor that reads an account's history from a node, one page at a time.
 #[derive(Debug, Clone)]
 pub struct Pages<'a> {
     node: &'a Node,
@@ -22,15 +22,16 @@ pub struct Pages<'a> {
 }
 
 impl<'a> Pages<'a> {
-    /// Begins at `cursor`, or at the newest item.
+    /// Starts reading the history of `address` at `cursor`, or at the newest entry if there is no cursor.
     pub fn new(node: &'a Node, address: Address, kinds: HistoryKinds, cursor: Option<String>) -> Self {
         Self { node, address, kinds, cursor, has_ended: false, is_whole: true }
     }
 
-    /// The next page, with at most `limit` items; `None` after the last one. A page may be empty before the end.
+    /// Fetches the next page, with at most `limit` entries. Returns `None` after the last page. An empty page
+    /// does not mean that the history has ended.
     ///
     /// # Errors
-    /// When the node does not answer, or refuses.
+    /// Fails if the node does not respond or rejects the request.
     pub fn next(&mut self, limit: u32) -> Result<Option<HistoryPage>, CallError> {
         if self.has_ended {
             return Ok(None);
@@ -52,7 +53,8 @@ impl<'a> Pages<'a> {
         Ok(Some(page))
     }
 
-    /// Whether the pages so far hold all kinds of item that were asked for.
+    /// Returns true if the pages so far include all requested kinds of entry, and false if an older node
+    /// listed only transactions.
     pub fn is_whole(&self) -> bool {
         self.is_whole
     }

@@ -1,7 +1,8 @@
-//! Asks the tokens that an account has met, within a budget of time.
+//! Makes read-only calls to the token contracts in an account's history, within a time budget.
 //!
-//! Anybody can send an account any number of tokens that answer slowly. Once those have used their time, tokens without a
-//! name get only the gas that an ordinary one needs, and in the end none. A token with a name is always asked in full.
+//! Anyone can send an account any number of tokens whose contracts are slow to execute. As the budget runs
+//! out, calls to unnamed tokens first get a lower gas limit and are finally skipped. A token that has a name
+//! in the wallet always gets the full gas limit.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -17,30 +18,32 @@ use synod_types::{Address, Bytes};
 use crate::session::Session;
 use crate::text::count;
 
-/// A token behind a proxy needs about half of this.
+/// The reduced gas limit for a read-only call to an unnamed token. A typical token behind a proxy needs about
+/// half of it.
 const ORDINARY_GAS: u64 = 60_000;
-/// After so much time for costly answers, unnamed tokens get the ordinary gas.
+/// The total time spent on expensive token calls after which unnamed tokens are limited to `ORDINARY_GAS`.
 const GENEROUS: Duration = Duration::from_secs(3);
-/// After so much, they are not asked.
+/// The total time spent on expensive token calls after which unnamed tokens are skipped.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// How many tokens the warning names.
+/// The maximum number of skipped tokens that the warning lists by address.
 const LISTED: usize = 5;
 
-/// The budget of one command.
+/// One command's time budget for read-only calls to token contracts.
 #[derive(Debug, Default)]
 pub struct Questions(Mutex<Used>);
 
 #[derive(Debug, Default)]
 struct Used {
     time: Duration,
-    /// The tokens that ran out of gas, or were not asked.
+    /// The tokens whose calls ran out of gas or were skipped.
     left_out: BTreeSet<Address>,
 }
 
-/// The first bytes that each call returns; `None` if it fails, or is left out.
+/// Runs read-only token calls within the session's budget. Returns each call's output, truncated if long, or
+/// `None` if the call failed or was skipped.
 ///
 /// # Errors
-/// When the node does not answer.
+/// Fails if the node does not respond.
 pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcome<Vec<Option<Bytes>>> {
     let mut used = session.questions.used();
     let mut outputs = vec![None; calls.len()];
@@ -58,6 +61,8 @@ pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcom
             asked.push((CallRequest { gas_limit, ..call.clone() }, *at));
             places.push(place);
         }
+        // Only batches with an expensive call count against the budget, so a slow connection alone does not
+        // exhaust it.
         let begun = Instant::now();
         let answers = session.node.answers(&asked).settle()?;
         if answers
@@ -78,18 +83,19 @@ pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcom
     Ok(outputs)
 }
 
-/// A proxy keeps a little gas when the contract behind it runs out.
+/// Returns true if `gas` is at least three quarters of `limit`. A proxy retains some gas when the contract
+/// behind it runs out, so an exact comparison would miss that case.
 fn is_nearly(gas: u64, limit: u64) -> bool {
     gas >= limit - limit / 4
 }
 
 impl Questions {
-    /// How many tokens were left out.
+    /// Returns the number of tokens that were skipped or ran out of gas.
     pub fn left_out(&self) -> usize {
         self.used().left_out.len()
     }
 
-    /// A sentence that names them, if there are any.
+    /// Returns a warning that lists the tokens that were skipped or ran out of gas, if any.
     pub fn warning(&self) -> Option<String> {
         let tokens = &self.used().left_out;
         let listed = Vec::from_iter(tokens.iter().take(LISTED).map(format_address)).join(", ");
@@ -97,8 +103,9 @@ impl Questions {
         let more = if tokens.len() > LISTED { ", …" } else { "" };
         (!tokens.is_empty()).then(|| {
             format!(
-                "{all} did not answer within the limits, so balances and symbols may be left out, and amounts be in the \
-                 smallest unit: {listed}{more}; a token named with `synod contract add NAME ADDRESS` is always asked"
+                "{all} did not respond within the gas and time limits, so balances and symbols may \
+                 be left out, and amounts may be in the smallest unit: {listed}{more}; a token named \
+                 with `synod contract add NAME ADDRESS` is always queried"
             )
         })
     }

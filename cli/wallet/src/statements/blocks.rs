@@ -1,4 +1,4 @@
-//! The times of blocks, and the blocks of a period.
+//! Looks up block timestamps, and maps a statement's time period to a range of block heights.
 
 use std::collections::BTreeMap;
 
@@ -10,13 +10,14 @@ use synod_types::{Height, UnixMillis};
 use crate::session::Session;
 use crate::text::date;
 
-/// A mined block's time may be before its parent's, but not before the median of this many.
+/// The number of blocks in the median-time-past rule. A mined block's timestamp may precede its parent's, but
+/// not the median of this many ancestors.
 const MEDIAN_SPAN: u64 = 11;
 
-/// The blocks of a node.
+/// A node's range of available blocks, with a cache of their timestamps.
 pub(super) struct Blocks<'a> {
     session: &'a Session,
-    /// The last block that it has pruned, or the genesis.
+    /// The height of the last block that the node has pruned, or 0 if it has the whole chain.
     pub(super) base: u64,
     pub(super) tip: u64,
     times: BTreeMap<u64, UnixMillis>,
@@ -27,7 +28,7 @@ impl<'a> Blocks<'a> {
         Self { session, base: base.0, tip: tip.0, times: BTreeMap::new() }
     }
 
-    /// Notes the time of an item's block.
+    /// Caches the timestamp of the block that contains a history entry.
     pub(super) fn learn(&mut self, item: &HistoryItem) {
         self.times.insert(item.height.0, item.time);
     }
@@ -40,8 +41,8 @@ impl<'a> Blocks<'a> {
         Ok(*self.times.entry(height).or_insert(block.time))
     }
 
-    /// The first block above the base whose time has reached `millis`, or the one after the tip. Later blocks do not
-    /// change it, whatever their times are.
+    /// Returns the first height above `base` whose timestamp is at least `millis`, or `tip + 1` if there is
+    /// none. Once such a block exists, later blocks cannot change the result, whatever their timestamps.
     pub(super) fn first_from(&mut self, millis: i64) -> Outcome<u64> {
         let mut low = self.base.saturating_add(1);
         let mut first = self.tip.saturating_add(1);
@@ -54,6 +55,7 @@ impl<'a> Blocks<'a> {
             let middle = low.midpoint(first);
             if self.has_reached(middle, millis)? { first = middle } else { low = middle + 1 }
         }
+        // Mined timestamps are not monotonic, so the binary search may have missed an earlier match nearby.
         let span = if self.session.network_has_committee() { 0 } else { MEDIAN_SPAN };
         let mut height = first - 1;
         while height > self.base && first - height <= span {
@@ -65,8 +67,9 @@ impl<'a> Blocks<'a> {
         Ok(first)
     }
 
-    /// Moves such a `first` block down to the base, if that has reached `millis`, too. A pruned node tells the time of
-    /// its base only at the end of the history.
+    /// Lowers `first`, a result of `first_from`, to the base if the base's timestamp is also at least
+    /// `millis`. This is a separate step because a pruned node reports that timestamp only on the last
+    /// history page.
     pub(super) fn or_base(&mut self, first: u64, millis: i64) -> Outcome<u64> {
         let is_earlier =
             first - 1 == self.base && (millis == i64::MIN || self.has_reached(self.base, millis)?);

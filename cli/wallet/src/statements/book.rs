@@ -1,4 +1,4 @@
-//! The names, labels, notes and tokens with which one account's history is told.
+//! Provides the names, labels, notes and token metadata used to display an account's history.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -14,14 +14,14 @@ use crate::payments::store::Store;
 use crate::session::Session;
 use crate::tokens::Token;
 
-/// Describes items from one account's point of view.
+/// The context needed to describe history entries from one account's point of view.
 pub struct Book<'a> {
     pub session: &'a Session,
     pub of: Account,
     labels: Labels,
     notes: HashMap<TransactionId, String>,
     tokens: BTreeMap<Address, Token>,
-    /// The transactions of others that moved 0 of a token from or to the account.
+    /// The ids of third-party transactions that transferred zero tokens from or to the account.
     pub unasked: BTreeSet<TransactionId>,
 }
 
@@ -47,7 +47,8 @@ impl<'a> Book<'a> {
         })
     }
 
-    /// Asks the tokens in a page of the history for their symbols and decimals, and finds its unasked transfers.
+    /// Queries the symbols and decimals of the tokens in a history page, and records the page's unsolicited
+    /// zero-value transfers.
     pub fn learn_tokens(&mut self, items: &[HistoryItem]) -> Outcome<()> {
         let new = items.iter().filter_map(|item| item.token).filter(|token| !self.tokens.contains_key(token));
         let new = Vec::from_iter(new.collect::<BTreeSet<_>>());
@@ -71,24 +72,25 @@ impl<'a> Book<'a> {
 
     fn look_up(&self, id: TransactionId) -> Outcome<Option<TransactionStatusView>> {
         match self.session.node.transaction(id) {
-            // A stranger's receipt may be too long for an answer.
+            // A third party's receipt may exceed the node's response size limit.
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::LimitExceeded => Ok(None),
             found => found.settle().map(Some),
         }
     }
 
-    /// The mark of a transfer of nothing that a stranger caused, often to plant an address that looks like a known one.
+    /// Returns a warning for a zero-value transfer made by a third party. Such transfers are often address
+    /// poisoning, which plants a lookalike address in the history.
     pub fn mark(&self, item: &HistoryItem) -> Option<&'static str> {
         let is_unasked = is_empty(item) && self.unasked.contains(&item.id?);
         is_unasked.then_some("a stranger caused this transfer of nothing: do not copy its address")
     }
 
-    /// Adds a token that is in no item.
+    /// Registers a token's metadata, even if no history entry mentions the token.
     pub fn add_token(&mut self, token: Token) {
         self.tokens.entry(token.contract.address).or_insert(token);
     }
 
-    /// The token of an item, after [`Book::learn_tokens`].
+    /// Returns the metadata of the token at `address`, as loaded by [`Book::learn_tokens`].
     pub fn token(&self, address: Option<Address>) -> Option<&Token> {
         self.tokens.get(&address?)
     }
@@ -101,17 +103,18 @@ impl<'a> Book<'a> {
         self.labels.of(address)
     }
 
-    /// The note of the list that made this item.
+    /// Returns the wallet's note for the payment behind a history entry, or an empty string.
     pub fn note(&self, item: &HistoryItem) -> &str {
         item.id.and_then(|id| self.notes.get(&id)).map_or("", String::as_str)
     }
 
-    /// Whether the account is the item's sender.
+    /// Returns true if the account is the sender of the history entry.
     pub fn is_out(&self, item: &HistoryItem) -> bool {
         item.sender == Some(self.of.address)
     }
 
-    /// The other side of an item. For a creation, that is the new contract.
+    /// Returns the counterparty of a history entry. For a contract creation, the counterparty is the new
+    /// contract.
     pub fn other(&self, item: &HistoryItem) -> Outcome<Option<Address>> {
         match item.id {
             _ if !self.is_out(item) => Ok(item.sender),
@@ -127,7 +130,7 @@ fn is_empty(item: &HistoryItem) -> bool {
     item.kind == HistoryKind::Token && item.value.is_zero()
 }
 
-/// The notes of an account's payments, by transaction.
+/// Loads the notes of an account's payments from its journal, keyed by transaction id.
 fn notes(mut store: Store) -> Outcome<HashMap<TransactionId, String>> {
     store.load_from(0)?;
     let mut notes = HashMap::new();

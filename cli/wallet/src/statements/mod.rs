@@ -1,7 +1,8 @@
-//! An account's statement: its whole history as a table, oldest first, with the balance after each row.
+//! Builds an account statement: the whole history as CSV, oldest first, with the balance after each row.
 //!
-//! The history comes newest first, so the coins are counted back from the account's present ones. They must then end at
-//! zero, or the statement is refused. The balances of tokens come from their contracts ([`rows`]).
+//! The node returns the history newest first, so SYN balances are calculated backwards from the current
+//! balance. The calculation must end at zero; otherwise the history is incomplete and no statement is
+//! produced. Token balances come from the token contracts (see [`rows`]).
 
 mod blocks;
 pub mod book;
@@ -29,39 +30,41 @@ use crate::text::date::{self, Period};
 use crate::text::{briefly, count};
 use crate::tokens::Token;
 
-/// The warning for a node that lists only transactions.
-pub const OF_AN_EARLIER_RELEASE: &str = "this node is of an earlier release, so the history may lack items: payments by \
-                                     contracts, rewards, the genesis, and tokens";
+/// The warning shown when an older node's history contains only transactions.
+pub const OF_AN_EARLIER_RELEASE: &str = "this node runs an earlier release, so the history may lack items: payments by contracts, rewards, \
+     the genesis, and tokens";
 const HEADER: [&str; 11] =
     ["time", "block", "id", "kind", "address", "name", "asset", "amount", "fee", "balance", "note"];
-/// How often the history is read. A reorganisation meanwhile spoils the sum.
+/// The number of attempts to read a history that adds up to the balance. A reorganisation during a read can
+/// break the sum.
 const ATTEMPTS: usize = 2;
 
-/// A history that was read to its end.
+/// An account's complete history, with running SYN balances.
 struct Counted<'a> {
     blocks: Blocks<'a>,
     span: Span,
-    /// The items of the period, oldest first.
+    /// The rows for the history entries within the statement's period, oldest first.
     rows: Vec<Row>,
-    /// The tokens up to the period's end, each with the block of its first transfer.
+    /// The tokens that the account used up to the end of the period, each with the height of its first
+    /// transfer.
     tokens: BTreeMap<Address, u64>,
-    /// The coins before the whole history, and before the period.
+    /// The calculated SYN balance before the first history entry, which is zero if the history is complete.
     rest: I512,
     opening: I512,
     immature: U256,
     is_whole: bool,
 }
 
-/// A statement, and what it may lack.
+/// An account statement in CSV form, with warnings about data that may be missing.
 pub struct Statement {
     pub csv: String,
     pub warnings: Vec<String>,
 }
 
-/// Makes the statement for `period`.
+/// Builds the account's statement for `period`.
 ///
 /// # Errors
-/// When the node's history does not add up to the balance.
+/// Fails if the node's history does not add up to the account's balance.
 pub fn make(output: &dyn Observer, book: &mut Book<'_>, period: &Period, mark: Mark) -> Outcome<Statement> {
     let mut counted = read(output, book, period)?;
     for _ in 1..ATTEMPTS {
@@ -85,8 +88,8 @@ pub fn make(output: &dyn Observer, book: &mut Book<'_>, period: &Period, mark: M
         && kept > counted.span.heights.start.saturating_sub(1).max(counted.span.base)
     {
         warnings.push(format!(
-            "this node has pruned the state before block {kept}, so tokens' balances and adjustments before it are \
-             missing; ask another one with --rpc"
+            "this node has pruned the state before block {kept}, so earlier token balances and \
+             adjustments are missing; query another node with --rpc"
         ));
     }
     Ok(Statement { csv: file(text), warnings })
@@ -103,6 +106,8 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
     let mut blocks = Blocks::new(session, base, tip);
     let start = blocks.first_from(period.start)?;
     let end = blocks.first_from(period.end)?;
+    // Walk back from the current balance, undoing each entry. Entries outside the period count too, so that
+    // the total can be checked.
     let mut rest = wide(account.balance) + wide(account.immature);
     let mut rows = Vec::new();
     let mut tokens = BTreeMap::new();
@@ -144,7 +149,8 @@ impl Counted<'_> {
         self.rest.is_zero()
     }
 
-    /// The items, the tokens' differences, and each asset's opening and closing balance, in order.
+    /// Returns all rows of the statement in order: history entries, token adjustments, and each asset's
+    /// opening and closing balance.
     fn all_rows(&mut self, book: &mut Book<'_>) -> Outcome<Vec<Row>> {
         let mut items = std::mem::take(&mut self.rows);
         let [first, last] = self.span.ends();
@@ -169,7 +175,8 @@ impl Counted<'_> {
         Ok(rows)
     }
 
-    /// A period opens and closes at its own ends. One without an end, or that is not over yet, closes with the tip.
+    /// Returns the timestamp of a row. Opening and closing rows use the period's bounds, but a period that
+    /// has not ended closes at the time of the chain tip.
     fn time(&mut self, book: &Book<'_>, row: &Row, period: &Period) -> Outcome<UnixMillis> {
         let is_over =
             self.span.heights.end <= self.blocks.tip || period.end <= date::millis(book.session.status.clock);
@@ -189,8 +196,11 @@ impl Counted<'_> {
         let message =
             format!("the node's history does not add up to the balance{gap}, so there is no statement");
         Failure::new(Exit::Verification, "history_incomplete", message).hint(match self.is_whole {
-            true => "ask another node with --rpc",
-            false => "this node is of an earlier release, and lists only transactions: upgrade it, or ask another with --rpc",
+            true => "query another node with --rpc",
+            false => {
+                "this node runs an earlier release, and lists only transactions: upgrade it, or query \
+                 another node with --rpc"
+            }
         })
     }
 
@@ -201,7 +211,7 @@ impl Counted<'_> {
             (base > 0).then(|| {
                 format!("this node has pruned the blocks up to {base}, so the history begins there, with an opening balance")
             }),
-            (!self.immature.is_zero()).then(|| format!("the present balance includes {immature} SYN of immature rewards")),
+            (!self.immature.is_zero()).then(|| format!("the current balance includes {immature} SYN of immature rewards")),
             (!self.is_whole).then(|| format!("{OF_AN_EARLIER_RELEASE}; the rows do add up to the balance")),
         ];
         remarks.into_iter().flatten()
@@ -260,7 +270,8 @@ fn kind(item: &HistoryItem) -> &'static str {
     }
 }
 
-/// `SYN`, `gold (GLD)`, `0x… (GLD)` or `cats #7`. A token's own words never come first.
+/// Formats the asset column, such as `SYN`, `gold (GLD)`, `0x… (GLD)` or `cats #7`. A token's symbol is
+/// untrusted, so it never starts the cell.
 fn asset(token: Option<&Token>, nft: Option<U256>) -> String {
     let Some(Token { contract, symbol, .. }) = token else { return "SYN".to_owned() };
     match nft {

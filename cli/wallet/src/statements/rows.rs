@@ -1,8 +1,9 @@
-//! The rows of a statement, and the balances of its tokens.
+//! Defines the rows of a statement, and computes their token balances.
 //!
-//! A token may change balances without a transfer, as wrapped coins and rebases do. So its contract is asked at the ends
-//! of the period, and before and after each block with a transfer. Each difference gets one row. No later block is
-//! asked, so none changes a closed period.
+//! A token balance can change without a `Transfer` event, as with wrapped coins and rebasing tokens. The
+//! contract is therefore queried at both ends of the period, and before and after each block with a transfer.
+//! Each unexplained difference gets an adjustment row. No block after the period is queried, so a closed
+//! period's statement never changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -16,33 +17,33 @@ use super::book::Book;
 use crate::session::questions;
 use crate::tokens::{balance_of, number};
 
-/// A row of a statement.
+/// One row of an account statement.
 pub(super) struct Row {
     pub(super) cause: Cause,
-    /// `None` before the node's first block.
+    /// The height of the row's block, or `None` if the row precedes the node's oldest block.
     pub(super) height: Option<u64>,
     pub(super) token: Option<Address>,
-    /// Without the fee.
+    /// The signed change in the balance, excluding the fee.
     pub(super) amount: I512,
     pub(super) fee: U256,
-    /// After the row, if it is known.
+    /// The asset's balance after this row, if known.
     pub(super) balance: Option<U256>,
 }
 
-/// The reason for a row.
+/// The kind of event that a statement row records.
 pub(super) enum Cause {
-    /// The period begins.
+    /// The opening balance at the start of the period.
     Opening,
-    /// An item of the history.
+    /// An entry in the account's history.
     Item(Box<HistoryItem>),
-    /// A token's balance differs from the sum of its rows.
+    /// An adjustment for a change in a token balance that no transfer explains.
     Difference,
-    /// The period ends.
+    /// The closing balance at the end of the period.
     Closing,
 }
 
 impl Row {
-    /// The row of an item, without its balance.
+    /// Creates the row for a history entry. The running balance is filled in later.
     pub(super) fn of(item: HistoryItem, holder: Address) -> Self {
         let moved = if item.kind == HistoryKind::Nft { U256::ONE } else { item.value };
         let if_holder = |side| if side == Some(holder) && item.succeeded { wide(moved) } else { I512::ZERO };
@@ -53,7 +54,7 @@ impl Row {
         Self { cause: Cause::Item(Box::new(item)), height, token, amount, fee, balance: None }
     }
 
-    /// A row that only states a balance, and so changes no sum.
+    /// Creates a row that reports a balance, with a zero amount and fee.
     pub(super) fn stating(
         cause: Cause,
         height: Option<u64>,
@@ -63,7 +64,8 @@ impl Row {
         Self { cause, height, token, amount: I512::ZERO, fee: U256::ZERO, balance }
     }
 
-    /// Its place in the statement. Items of one block keep their order.
+    /// Returns the row's sort key. History entries in one block have equal keys, so a stable sort keeps their
+    /// order.
     pub(super) fn place(&self) -> (Option<u64>, u8) {
         let rank = match self.cause {
             Cause::Opening => 0,
@@ -75,27 +77,29 @@ impl Row {
     }
 }
 
-/// The blocks of a statement.
+/// The range of block heights that a statement covers.
 pub(super) struct Span {
     pub(super) heights: Range<u64>,
-    /// The node's first block.
+    /// The height at which the node's history starts, which is 0 unless the node has pruned blocks.
     pub(super) base: u64,
 }
 
 impl Span {
-    /// The blocks that hold the opening and the closing balance; `None` before the node's first block.
+    /// Returns the heights at which to read the opening and closing balances. A height is `None` if it
+    /// precedes the node's oldest block.
     pub(super) fn ends(&self) -> [Option<u64>; 2] {
         [self.heights.start, self.heights.end].map(|height| (height > self.base).then(|| height - 1))
     }
 
-    /// Any balance before the node's first block.
+    /// Returns the balance before the node's oldest block: zero before the genesis, and unknown on a pruned
+    /// node.
     pub(super) fn before_base(&self) -> Option<U256> {
         (self.base == 0).then_some(U256::ZERO)
     }
 }
 
-/// Gives the `transfers` of one token their balances, and returns its other rows. `first` is the block of the account's
-/// first transfer in it.
+/// Fills in the running balances of one token's `transfers`, and returns its opening, closing and adjustment
+/// rows. `first` is the height of the account's first transfer of that token.
 pub(super) fn of_token(
     book: &Book<'_>,
     span: &Span,
@@ -117,7 +121,8 @@ pub(super) fn of_token(
     let mut rows = vec![stating(Cause::Opening, opening), stating(Cause::Closing, closing)];
     let mut sum = if opening.is_some() { at(opening).map(wide) } else { Some(I512::ZERO) };
     let mut transfers = transfers.into_iter().peekable();
-    // Without the state of a pruned node's first block, the first difference is the opening balance.
+    // If a pruned node lacks the state of its oldest block, treat the first difference as the opening
+    // balance.
     let mut unopened = Some(span.base).filter(|base| opening.is_none() && *base > 0);
     for (height, balance) in &balances {
         let mut block = Vec::new();
@@ -129,7 +134,8 @@ pub(super) fn of_token(
         let place = unopened.take().unwrap_or(*height);
         match sum.replace(balance).map(|sum| balance - sum) {
             Some(I512::ZERO) => block.into_iter().for_each(|(row, sum)| row.balance = sum.and_then(narrow)),
-            // Nobody knows where in the block it arose, so the block's transfers get no balances.
+            // The difference could have arisen anywhere in the block, so the block's transfers get no running
+            // balances.
             Some(amount) => rows.push(Row { amount, ..stating(Cause::Difference, Some(place)) }),
             None => {}
         }
@@ -137,7 +143,8 @@ pub(super) fn of_token(
     Ok(rows)
 }
 
-/// The balance that a token tells at each height. Before its first transfer, a call without output means that it does not exist yet.
+/// Queries the account's token balance at each height. Before the `first` transfer, empty output means that
+/// the contract was not deployed yet, and counts as zero.
 fn balances(
     book: &Book<'_>,
     token: Address,
@@ -159,12 +166,12 @@ fn balances(
     Ok(balances)
 }
 
-/// An amount with room for a sign, and for any sum.
+/// Converts an amount to a signed 512-bit integer, so that sums cannot overflow.
 pub(super) fn wide(amount: U256) -> I512 {
     I512::from_raw(U512::from(amount))
 }
 
-/// `None` if no account can hold the amount.
+/// Converts a signed sum back to a balance. Returns `None` if it is negative or exceeds 256 bits.
 pub(super) fn narrow(amount: I512) -> Option<U256> {
     U256::checked_from_limbs_slice(amount.into_raw().as_limbs())
 }

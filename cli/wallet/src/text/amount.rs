@@ -1,4 +1,5 @@
-//! Amounts as people write them: in the units of the coin or of a token, and with points that may separate thousands.
+//! Parses amounts that users type in SYN or token units, and detects decimal points that may have been meant
+//! as thousands separators.
 
 use synod_types::U256;
 pub use synod_types::amount::format_decimal as decimal;
@@ -6,39 +7,40 @@ use synod_types::amount::{GWEI_DECIMALS, SYN_DECIMALS};
 
 use crate::text::in_quotes;
 
-/// The words that are taken for units, in any case.
+/// The unit names of the native coin, which are matched case-insensitively.
 const UNITS: [&str; 3] = ["syn", "gwei", "wei"];
-/// The units of the coin or of a token, each with its decimal places. A bare number is in the first one.
+/// The accepted units of SYN or of a token, each with its number of decimals. The first unit is the default.
 #[derive(Debug, Clone)]
 pub struct Units(Vec<(String, usize)>);
 
 impl Units {
-    /// SYN, gwei and wei.
+    /// Returns the units of the native coin: SYN, gwei and wei.
     pub fn of_coin() -> Self {
         let units = [("SYN", SYN_DECIMALS), ("gwei", GWEI_DECIMALS), ("wei", 0)];
         Self(units.map(|(unit, places)| (unit.to_owned(), places)).into())
     }
 
-    /// Several names for one unit with this number of decimal places.
+    /// Creates a single unit with `decimals` decimal places and several alternative names.
     pub fn named(names: impl Iterator<Item = String>, decimals: usize) -> Self {
         Self(names.map(|name| (name, decimals)).collect())
     }
 
-    /// The unit of a bare number.
+    /// Returns the name of the default unit, which applies to a number without a unit.
     pub fn main(&self) -> &str {
         &self.0[0].0
     }
 
-    /// The decimal places of a unit, in any letter case; `None` for a foreign one. No unit means the main one.
+    /// Returns the number of decimals of `unit`, ignoring case, or `None` for an unknown unit. An empty
+    /// string selects the default unit.
     pub fn places(&self, unit: &str) -> Option<usize> {
         let found = self.0.iter().find(|(own, _)| unit.is_empty() || own.eq_ignore_ascii_case(unit));
         found.map(|(_, places)| *places)
     }
 
-    /// Reads `12.5` or `12.5 GLD`, and returns it in the smallest unit.
+    /// Parses an amount such as `12.5` or `12.5 GLD` into the asset's smallest unit.
     ///
     /// # Errors
-    /// The problem, as a sentence.
+    /// Returns a message for the user if the amount is malformed, too precise or too large.
     pub fn read(&self, text: &str) -> Result<U256, String> {
         let text = text.trim();
         let is_number = |character: char| character.is_ascii_digit() || character == '.';
@@ -57,30 +59,33 @@ impl Units {
     }
 }
 
-/// Whether a word is a unit of the coin, in any letter case.
+/// Returns true if `word` is SYN, gwei or wei, ignoring case.
 pub fn is_coin_unit(word: &str) -> bool {
     UNITS.iter().any(|unit| word.eq_ignore_ascii_case(unit))
 }
 
-/// The number with these digits before and after its decimal mark, times 10^`places`.
+/// Returns the decimal number `whole.fraction` multiplied by 10^`places`.
 ///
 /// # Errors
-/// The problem, as the end of a sentence about the number.
+/// Fails if the result is not an integer or overflows. The message is worded to follow the number in a
+/// sentence.
 pub fn scaled(whole: &str, fraction: &str, places: usize) -> Result<U256, String> {
     let fraction = fraction.trim_end_matches('0');
     if fraction.len() > places {
-        return Err(format!("has more than {places} decimal places, and amounts are exact"));
+        return Err(format!("has more than {places} decimal places, and amounts are never rounded"));
     }
     let digits = format!("0{whole}{fraction:0<places$}");
     U256::from_str_radix(&digits, 10).map_err(|_| "is more than an account can hold".to_owned())
 }
 
-/// Joins each number with the unit in the next word: `1 SYN`. `is_amount` gets the words up to the number, and may forbid it.
+/// Merges each numeric argument with a coin unit that follows it, so `1` and `SYN` become `1 SYN`.
+/// `is_amount` receives the arguments up to the number, and can veto the merge.
 pub fn join_units(words: &[String], is_amount: impl Fn(&[String]) -> bool) -> Vec<String> {
     join(words, |before, word| is_coin_unit(word) && is_amount(before))
 }
 
-/// The same for a command line with a word too many. Beside `--token`, any word may be a unit: `12.5 GLD`.
+/// Merges numbers with the units that follow them, for a command line that has an extra argument. With
+/// `--token`, any word can be a unit, as in `12.5 GLD`.
 pub fn join_any_units(words: &[String]) -> Vec<String> {
     let has_token = words.iter().any(|word| word.split('=').next() == Some("--token"));
     join(words, |_, word| is_coin_unit(word) || has_token && word.starts_with(char::is_alphabetic))
@@ -98,14 +103,15 @@ fn join(words: &[String], is_unit: impl Fn(&[String], &str) -> bool) -> Vec<Stri
     joined
 }
 
-/// `1.5`, `--value=1.5` or `alice=1.5`.
+/// Returns true if the argument is a number or assigns one, such as `1.5`, `--value=1.5` or `alice=1.5`.
 fn ends_with_number(word: &str) -> bool {
     let number = word.rsplit('=').next().unwrap_or(word);
     number.starts_with(|first: char| first.is_ascii_digit())
         && number.chars().all(|character| character.is_ascii_digit() || "._,".contains(character))
 }
 
-/// A warning if the point in an amount may be a thousands separator: `1.000`, `250.000 SYN`, `1.500e18`.
+/// Returns a warning if the point in an amount may be a thousands separator, as in `1.000`, `250.000 SYN` or
+/// `1.500e18`.
 pub fn doubt(amount: &str) -> Option<String> {
     let amount = amount.trim();
     let (whole, rest) = amount.trim_start_matches('-').split_once('.')?;

@@ -1,4 +1,4 @@
-//! Dates and times, always in UTC.
+//! Parses and formats dates and times. Times are in UTC unless the input gives an offset.
 
 use std::ops::Range;
 
@@ -7,13 +7,13 @@ use jiff::tz::Offset;
 use jiff::{Span, Timestamp, ToSpan};
 use synod_types::UnixMillis;
 
-/// A month, a day or a second, in milliseconds since 1970.
+/// A half-open time range, such as a month or a day, in milliseconds since the Unix epoch.
 pub type Period = Range<i64>;
 
-/// Reads `2026-03`, `2026-03-31`, `2026-03-31 14:30` or `2026-03-31T14:30:00+02:00`.
+/// Parses a period such as `2026-03`, `2026-03-31`, `2026-03-31 14:30` or `2026-03-31T14:30:00+02:00`.
 ///
 /// # Errors
-/// For any other form: `01/02/2026` is one day in London and another in New York.
+/// Fails for any other format, because a date such as `01/02/2026` is ambiguous.
 pub fn period(text: &str) -> Result<Period, String> {
     let text = text.trim().trim_end_matches("UTC").trim_end();
     let lasting = |start: DateTime, length: Span| {
@@ -33,7 +33,8 @@ pub fn period(text: &str) -> Result<Period, String> {
     })
 }
 
-/// The length of the hour, the minute or the second with which a time ends, before its zone.
+/// Returns the precision of a written time in milliseconds: an hour, a minute or a second, depending on its
+/// last component.
 fn millis_of_last_unit(text: &str) -> i64 {
     let clock = text.bytes().skip("2026-03-31T".len()).filter(|byte| *byte != b':');
     match clock.take_while(u8::is_ascii_digit).count() {
@@ -43,22 +44,22 @@ fn millis_of_last_unit(text: &str) -> i64 {
     }
 }
 
-/// This machine's time.
+/// Returns the current time of the local clock.
 pub fn now() -> UnixMillis {
     UnixMillis(std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64)
 }
 
-/// A block's time in milliseconds, as periods count them.
+/// Converts a timestamp to the signed milliseconds that `Period` uses.
 pub fn millis(time: UnixMillis) -> i64 {
     i64::try_from(time.0).unwrap_or(i64::MAX)
 }
 
-/// `2026-03-31T14:30:05Z`.
+/// Formats a time in RFC 3339 form, such as `2026-03-31T14:30:05Z`.
 pub fn exact(time: UnixMillis) -> String {
     written(time, "%Y-%m-%dT%H:%M:%SZ")
 }
 
-/// `2026-03-31 14:30`.
+/// Formats a UTC time to the minute, such as `2026-03-31 14:30`.
 pub fn brief(time: UnixMillis) -> String {
     written(time, "%Y-%m-%d %H:%M")
 }

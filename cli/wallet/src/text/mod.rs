@@ -1,4 +1,4 @@
-//! Pieces of messages.
+//! Helpers for parsing user input and formatting messages: amounts, dates, names, plurals and progress bars.
 
 pub mod amount;
 pub mod date;
@@ -10,13 +10,13 @@ use std::borrow::Cow;
 pub use synod_api::shell::shell_word;
 pub use synod_files::escape::{in_quotes, shown};
 
-/// The characters of a bar.
+/// The width of a progress bar, in characters.
 const BAR: u64 = 24;
 
-/// How many characters of a long name are shown.
+/// The number of characters after which a long name is truncated for display.
 const BRIEF: usize = 50;
 
-/// A number with its noun: `1 node`, `4 nodes`.
+/// Formats a count with its noun in singular or plural, such as `1 node` or `4 nodes`.
 pub fn count(number: impl Into<u64>, thing: &str) -> String {
     match number.into() {
         1 => format!("1 {thing}"),
@@ -24,8 +24,8 @@ pub fn count(number: impl Into<u64>, thing: &str) -> String {
     }
 }
 
-/// A name as [`shown`], cut to a length that fits into one line of a terminal: a name with many spaces could otherwise
-/// fill that line and forge the next one.
+/// Escapes untrusted text like [`shown`], and truncates it to fit on one terminal line. Text padded with
+/// spaces could otherwise wrap and forge the next line of output.
 pub fn briefly(text: &str) -> Cow<'_, str> {
     let shown = shown(text);
     match shown.char_indices().nth(BRIEF) {
@@ -34,7 +34,7 @@ pub fn briefly(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// A message with a bar: `████░░░░ 2 of 4 rows`.
+/// Formats a progress bar, such as `████░░░░ 2 of 4 rows`.
 pub fn bar(done: u64, all: u64, thing: &str) -> String {
     let full = (done.min(all) * BAR / all.max(1)) as usize;
     format!("{}{} {done} of {}", "█".repeat(full), "░".repeat(BAR as usize - full), count(all, thing))

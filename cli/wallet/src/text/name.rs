@@ -1,15 +1,15 @@
-//! The syntax of the names that accounts, contacts and contracts have.
+//! Defines the syntax of account, contact and contract names.
 
 use std::fmt;
 use std::str::FromStr;
 
 use synod_files::read::plain;
 
-/// An account's name: `[a-z][a-z0-9-]{0,31}`.
+/// The name of an account, contact or contract, matching `[a-z][a-z0-9-]{0,31}`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(String);
 
-/// Not a name.
+/// The error for text that is not a valid account, contact or contract name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a name has at most 32 characters, a to z, 0 to 9 and -, and begins with a letter")]
 pub struct NameError;
@@ -38,14 +38,14 @@ impl fmt::Display for Name {
 }
 
 impl Name {
-    /// The number of a `devN` account.
+    /// Returns `N` if this is the name of the test account `devN`.
     pub fn dev_index(&self) -> Option<u8> {
         let digit = self.0.strip_prefix("dev").filter(|digit| digit.len() == 1)?;
         digit.parse().ok()
     }
 }
 
-/// A name, an address or an id without the spaces and invisible characters that copying adds.
+/// Strips the surrounding whitespace and invisible characters that copying can add to a name, address or id.
 pub fn as_meant(text: &str) -> String {
     plain(text).trim().to_owned()
 }

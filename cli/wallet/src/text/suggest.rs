@@ -1,9 +1,9 @@
-//! "Did you mean …?": the nearest known word to a mistyped one.
+//! Finds the known word closest to a mistyped one, for "did you mean …?" hints.
 
-/// Comparing two words takes the product of their lengths.
+/// The maximum length of input that gets a suggestion. Computing an edit distance takes quadratic time.
 const LONGEST: usize = 200;
 
-/// The known word nearest to `typed`, if it is near enough to be what was meant.
+/// Returns the known word with the smallest edit distance to `typed`, if it is close enough to be a typo.
 pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let length = typed.chars().count();
     let limit = (length / 3).clamp(1, 3);

@@ -1,4 +1,5 @@
-//! The thing that a payment moves: the coin, or a token.
+//! Defines the assets that a payment can transfer, which are SYN and ERC-20 tokens, and sums payments by
+//! asset.
 
 use std::collections::BTreeMap;
 
@@ -12,38 +13,39 @@ use crate::session::Session;
 use crate::text::amount::{Units, decimal};
 use crate::tokens::{Token, TokenAmount};
 
-/// A payment, as lists are compared by it. Notes and the order of rows do not count.
+/// The asset, recipient and amount of a payment. Rows of payment lists are compared by these fields alone,
+/// ignoring notes and row order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Transfer {
-    /// The token's contract; `None` for the coin.
+    /// The token's contract address, or `None` for SYN.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<Address>,
-    /// The recipient.
+    /// The address of the payment's recipient.
     pub to: Address,
-    /// The amount, in the smallest unit.
+    /// The amount to pay, in the asset's smallest unit.
     #[serde(with = "text")]
     pub amount: U256,
 }
 
-/// The coin, or a token.
+/// The currency of a payment: the native coin or an ERC-20 token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Asset {
-    /// SYN.
+    /// The native coin, SYN.
     Coin,
     /// An ERC-20 token.
     Token(Token),
 }
 
 impl Asset {
-    /// The token that `--token` names; without the flag, the coin.
+    /// Resolves the value of `--token` to a token, or returns the native coin if there is none.
     ///
     /// # Errors
-    /// As [`Token::named`].
+    /// Fails if [`Token::named`] fails.
     pub fn named(session: &Session, token: Option<&str>) -> Outcome<Self> {
         token.map_or(Ok(Self::Coin), |text| Token::named(session, text).map(Self::Token))
     }
 
-    /// The token, unless it is the coin.
+    /// Returns the token, or `None` for the native coin.
     pub fn token(&self) -> Option<&Token> {
         match self {
             Self::Coin => None,
@@ -51,27 +53,28 @@ impl Asset {
         }
     }
 
-    /// The units in which the user may write its amounts.
+    /// Returns the units in which the user may write amounts of this asset.
     pub fn units(&self) -> Units {
         self.token().map_or_else(Units::of_coin, Token::units)
     }
 
-    /// An amount in the smallest unit as a number of whole ones: `12.5`.
+    /// Formats an amount, given in the smallest unit, as a decimal number such as `12.5`.
     pub fn number(&self, amount: U256) -> String {
         self.token().map_or_else(|| format_syn(amount), |token| decimal(amount, token.decimals))
     }
 
-    /// The same with its unit: `12.5 SYN`, `12.5 GLD (gold)`.
+    /// Formats an amount with its unit, such as `12.5 SYN` or `12.5 GLD (gold)`.
     pub fn told(&self, amount: U256) -> String {
         self.token().map_or_else(|| format!("{} SYN", format_syn(amount)), |token| token.told(amount))
     }
 }
 
-/// The coin and some tokens, by their contracts.
+/// A set of assets, keyed by token contract address. The native coin is always present under `None`.
 #[derive(Debug)]
 pub struct Assets(BTreeMap<Option<Address>, Asset>);
 
-/// A sum for each asset, by its contract. The coin comes first.
+/// A total for each asset, keyed by token contract address. The native coin has the key `None` and sorts
+/// first.
 pub type Sums = BTreeMap<Option<Address>, U256>;
 
 impl Assets {
@@ -80,18 +83,19 @@ impl Assets {
         Self(tokens.chain([(None, Asset::Coin)]).collect())
     }
 
-    /// One of them.
+    /// Returns the asset with the contract address `token`, or the native coin for `None`. The token must be
+    /// in the set.
     pub fn of(&self, token: Option<Address>) -> &Asset {
         &self.0[&token]
     }
 
-    /// `12.5 SYN and 3 GLD (gold)`.
+    /// Formats the totals as text, such as `12.5 SYN and 3 GLD (gold)`.
     pub fn told(&self, sums: &Sums) -> String {
         let each = Vec::from_iter(sums.iter().map(|(token, sum)| self.of(*token).told(*sum)));
         if each.is_empty() { "nothing".to_owned() } else { each.join(" and ") }
     }
 
-    /// The same for programs.
+    /// Converts the totals to their JSON representation.
     pub fn totals(&self, sums: &Sums) -> Vec<Total> {
         let total = |(token, sum): (&Option<Address>, &U256)| Total {
             token: self.of(*token).token().map(|token| token.amount(*sum)),
@@ -101,15 +105,15 @@ impl Assets {
     }
 }
 
-/// The sum in one asset, for `--json`.
+/// The total amount of one asset, as shown in the JSON output.
 #[derive(Debug, serde::Serialize)]
 pub struct Total {
-    /// `None` for the coin.
+    /// The token's details, or `None` if the total is in SYN.
     token: Option<TokenAmount>,
     amount: String,
 }
 
-/// Adds up payments.
+/// Sums the amounts of the transfers for each asset.
 pub fn sums(transfers: impl Iterator<Item = Transfer>) -> Sums {
     let mut sums = Sums::new();
     for Transfer { token, amount, .. } in transfers {
@@ -119,7 +123,8 @@ pub fn sums(transfers: impl Iterator<Item = Transfer>) -> Sums {
     sums
 }
 
-/// The recipient, the value and the data of the transaction that pays `amount` of a token, or of the coin, to `to`.
+/// Returns the destination, value and call data of a transaction that pays `amount` of `token` (or SYN, for
+/// `None`) to `to`.
 pub fn call(token: Option<Address>, to: Address, amount: U256) -> (Address, U256, Bytes) {
     match token {
         Some(token) => (token, U256::ZERO, Token::transfer(to, amount)),

@@ -1,7 +1,8 @@
-//! What a transfer of a token moved, and whether a transaction changed the committee.
+//! Determines how many tokens a transfer actually moved, and whether a transaction changed the committee.
 //!
-//! The result of `transfer` tells nothing: some tokens move the money and return `false`, and others return nothing and
-//! move nothing. So the token's `Transfer` events decide, and without one, the balances before and after the block.
+//! The return value of `transfer` is unreliable: some tokens move the funds and return `false`, and others
+//! return nothing and move nothing. The token's `Transfer` events therefore determine the effect. If there
+//! are none, the balances before and after the block are compared.
 
 use std::collections::HashMap;
 
@@ -15,28 +16,28 @@ use synod_types::{Address, B256, Height, Transaction, U256};
 use crate::tokens::asset::Transfer;
 use crate::tokens::{balance_of, number};
 
-/// The first topic of `Transfer(address,address,uint256)`.
+/// The signature hash (first topic) of the event `Transfer(address,address,uint256)`.
 pub const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
 
-/// The effect of a transfer that is in a block.
+/// The effect of an executed token transfer on its recipient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {
-    /// The recipient got this much. A token may keep a fee.
+    /// The recipient received this amount, which can be less than was sent if the token charges a fee.
     Arrived(#[serde(with = "text")] U256),
-    /// The token reports no transfer, and the recipient's balance stayed as it was.
+    /// The token emitted no `Transfer` event, and the recipient's balance did not change.
     Nothing,
-    /// Neither the events nor the balances tell.
+    /// Neither the events nor the balances show whether the tokens arrived.
     Unclear,
 }
 
-/// A transfer of a token, with its block and its receipt.
+/// An executed token transfer, with its block height and receipt.
 pub type Included<'a> = (Transfer, Height, &'a ReceiptView);
 
-/// The effect of each of `sender`'s transfers.
+/// Determines the effect of each of `sender`'s token transfers, from its events or from balance changes.
 ///
 /// # Errors
-/// When the node does not answer.
+/// Fails if the node does not respond.
 pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Result<Vec<Effect>, CallError> {
     let mut effects: Vec<Option<Effect>> = all.iter().map(by_receipt).collect();
     let silent = Vec::from_iter((0..all.len()).filter(|index| effects[*index].is_none()));
@@ -56,7 +57,8 @@ pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Result<Vec<E
     }
     for (index, answers) in silent.into_iter().zip(answers.as_chunks::<4>().0) {
         let (Transfer { token, to, amount }, height, receipt) = all[index];
-        // The balances are not proven, so they cannot overrule the output, which is.
+        // The receipt's return value is proven and the balances are not, so the balances may not contradict
+        // it.
         let said = number(&receipt.output).filter(|_| node.checks_answers()).map(|word| !word.is_zero());
         let balances = answers.each_ref().map(|output| number(output.as_ref()?));
         let [Some(had), Some(has), Some(held), Some(holds)] = balances else { continue };
@@ -74,18 +76,21 @@ pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Result<Vec<E
     Ok(effects.into_iter().map(|effect| effect.unwrap_or(Effect::Unclear)).collect())
 }
 
-/// The effect that a trial promises, if it succeeded. A trial shows no balances, so a token without events is believed
-/// unless it keeps silent or returns `false`.
+/// Predicts a token transfer's effect from a successful simulation.
+///
+/// A simulation does not report balances. Without events, the effect is therefore `Unclear` if the token
+/// returns `true`, and `Nothing` if it returns `false` or no data.
 pub fn foresee(transfer: &Transfer, trial: &CallView) -> Effect {
     let says_true = number(&trial.output).is_some_and(|word| !word.is_zero());
     by_events(transfer, &trial.logs).unwrap_or(if says_true { Effect::Unclear } else { Effect::Nothing })
 }
 
-/// The change of the committee that took effect with a final transaction.
+/// Returns the committee change that a transaction applied, if the transaction is final and succeeded.
 pub fn change_made_by(view: &TransactionStatusView) -> Option<SignedChange> {
     let transaction = Transaction::from_bytes(&view.transaction.as_ref()?.raw).ok()?;
     let body = transaction.body();
-    // A transaction with authorizations succeeds as a plain call, whatever its data.
+    // A transaction with EIP-7702 authorisations runs as a plain call, so it succeeds without changing the
+    // committee.
     let is_change = body.to == Some(COMMITTEE_ADDRESS) && body.authorizations.is_empty();
     (is_change && view.settled && view.receipt.as_ref()?.succeeded)
         .then(|| SignedChange::from_bytes(body.data).ok())?
@@ -95,7 +100,8 @@ fn by_receipt((transfer, _, receipt): &Included<'_>) -> Option<Effect> {
     if receipt.succeeded { by_events(transfer, &receipt.logs) } else { Some(Effect::Nothing) }
 }
 
-/// `None` if the token reports no transfer at all.
+/// Determines a transfer's effect from the token's `Transfer` events. Returns `None` if the events show no
+/// movement at all.
 pub fn by_events(transfer: &Transfer, logs: &[LogView]) -> Option<Effect> {
     let mut arrived = U256::ZERO;
     let mut has_moved = false;

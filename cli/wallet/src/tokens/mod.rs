@@ -1,7 +1,8 @@
-//! ERC-20 tokens.
+//! Queries the metadata and balances of ERC-20 tokens, and encodes their transfers.
 //!
-//! Anybody can give a token any symbol, so a token is known by its address, and by its name in the address book of
-//! contracts. A symbol never selects a token, and is a unit only if it cannot be mistaken for the coin's.
+//! Any token can claim any symbol, so the wallet identifies a token only by its address or by its name in the
+//! address book. A symbol never selects a token, and is accepted as a unit only if it cannot be confused with
+//! SYN, gwei or wei.
 
 pub mod asset;
 pub mod effect;
@@ -31,40 +32,41 @@ const BALANCE_OF: [u8; 4] = [0x70, 0xa0, 0x82, 0x31];
 const DECIMALS: [u8; 4] = [0x31, 0x3c, 0xe5, 0x67];
 const SYMBOL: [u8; 4] = [0x95, 0xd8, 0x9b, 0x41];
 const TRANSFER: [u8; 4] = [0xa9, 0x05, 0x9c, 0xbb];
-/// The gas for a question to a token. A stranger's contract may otherwise keep the node busy for seconds.
+/// The gas limit of each read-only call to a token. An untrusted contract could otherwise keep the node busy
+/// for seconds.
 const QUESTION_GAS: u64 = 300_000;
-/// With more decimal places, one whole token would not fit into 256 bits.
+/// The largest supported number of token decimals. With more, one whole token would not fit into 256 bits.
 const MOST_DECIMALS: usize = 77;
-/// The longest symbol that serves as a unit.
+/// The maximum length of a token symbol that can be used as a unit.
 const UNIT_LENGTH: usize = 12;
-/// How many pages of an account's transfers are searched for tokens that the wallet does not know.
+/// The maximum number of history pages searched for tokens that have no name in the wallet.
 const SEARCHED_PAGES: usize = 20;
 
-/// A contract that answers as an ERC-20 token.
+/// An ERC-20 token contract and its metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Token {
-    /// Its address, and the name that the user gave it.
+    /// The token contract's address, and its name in the wallet.
     pub contract: Account,
-    /// The symbol that it claims; any text.
+    /// The symbol that the contract reports, which is untrusted and can be any text.
     pub symbol: String,
-    /// Its decimal places; 0 if it does not tell them.
+    /// The token's number of decimals, or 0 if the contract does not report it.
     pub decimals: usize,
-    /// Whether it tells them, which ERC-20 does not demand.
+    /// True if the contract implements `decimals()`, which is optional in ERC-20.
     pub has_decimals: bool,
 }
 
-/// An amount of a token, for `--json`.
+/// A token amount with the token's metadata, as shown in the JSON output.
 #[derive(Debug, Clone, Serialize)]
 pub struct TokenAmount {
     name: Option<String>,
     address: String,
     symbol: String,
     decimals: usize,
-    /// In the token's smallest unit.
+    /// The amount in the token's smallest unit, as a decimal string.
     amount: String,
 }
 
-/// The decimals that a token had when this home first used it on its pinned network.
+/// Returns the decimals that the wallet recorded when it first used `token` on its pinned network.
 pub fn known_decimals(home: &Home, token: Address) -> Option<usize> {
     let network = Pin::new(&home.wallet()).read().ok()??;
     let path = decimals_file(&proven_folder(home, network.genesis_hash), token);
@@ -76,25 +78,26 @@ fn decimals_file(folder: &Path, token: Address) -> PathBuf {
 }
 
 impl Token {
-    /// The token that the user names with `--token`.
+    /// Resolves a token by name or address, and queries its metadata.
     ///
     /// # Errors
-    /// When there is no such contract, or it is no token.
+    /// Fails if there is no such contract, or if it is not an ERC-20 token.
     pub fn named(session: &Session, text: &str) -> Outcome<Self> {
         let contract = session.names.account(text).map_err(|failure| unknown(session, text, failure))?;
         let token = Self::ask(session, &[contract.address])?.pop().flatten().ok_or_else(|| {
             let message =
-                format!("{} is no ERC-20 token: it tells neither decimals nor balances", contract.short());
+                format!("{} is not an ERC-20 token: it reports neither decimals nor balances", contract.short());
             Failure::usage("not_a_token", message)
                 .hint("`synod wallet balance ACCOUNT` shows an account's tokens")
         })?;
         Ok(Self { contract, ..token })
     }
 
-    /// The tokens in the address book of contracts. One whose decimals have changed is left out, with a warning.
+    /// Returns the tokens in the address book. A token whose decimals have changed since first use is
+    /// omitted, with a warning.
     ///
     /// # Errors
-    /// When the node does not answer.
+    /// Fails if the node does not respond.
     pub fn known(session: &Session) -> Outcome<Vec<Self>> {
         let is_unchanged = |token: &Self| {
             token.pin_decimals(session).map_err(|failure| session.node.warn(failure.to_string())).is_ok()
@@ -102,7 +105,8 @@ impl Token {
         Ok(Self::in_book(session)?.into_iter().filter(is_unchanged).collect())
     }
 
-    /// All tokens in the address book, to recognise their names. Their decimals are the node's word.
+    /// Returns all tokens in the address book, for recognising their names. The decimals come from the node
+    /// and are not checked.
     pub fn in_book(session: &Session) -> Outcome<Vec<Self>> {
         let mut seen = BTreeSet::new();
         let addresses = session.names.book().entries().iter().map(|entry| entry.address);
@@ -111,10 +115,11 @@ impl Token {
         Ok(tokens.into_iter().flatten().collect())
     }
 
-    /// Asks contracts for their symbols and decimals; `None` for each that is no token.
+    /// Queries each contract's symbol and decimals. The result has `None` for each contract that is not a
+    /// token.
     ///
     /// # Errors
-    /// When the node does not answer.
+    /// Fails if the node does not respond, or if a token's decimals differ from those recorded at first use.
     pub fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
         let tokens = Self::ask_by(session, addresses, |calls| session.node.outputs(calls).settle())?;
         for (address, token) in addresses.iter().zip(&tokens) {
@@ -125,14 +130,15 @@ impl Token {
                 let url = session.node.url();
                 let message = format!("the node at {url} says that {address} is no longer a token");
                 let hint =
-                    format!("ask another node with --rpc; if several agree, delete {}", file.display());
+                    format!("query another node with --rpc; if several agree, delete {}", file.display());
                 return Err(Failure::new(Exit::Verification, "decimals_changed", message).hint(hint));
             }
         }
         Ok(tokens)
     }
 
-    /// Stores the decimals at the token's first use, and refuses others later. Nothing proves them, and they scale every amount.
+    /// Records the token's decimals on first use, and rejects a different value later. No proof covers the
+    /// decimals, and a false value would scale every amount.
     fn pin_decimals(&self, session: &Session) -> Outcome<()> {
         let Some(folder) = &session.decimals else { return Ok(()) };
         let path = decimals_file(folder, self.contract.address);
@@ -155,11 +161,11 @@ impl Token {
             "the node at {url} says that {name} has {said} decimals, but it had {first} at its first use"
         );
         let hint =
-            format!("ask another node with --rpc; if several agree on {said}, delete {}", path.display());
+            format!("query another node with --rpc; if several agree on {said}, delete {}", path.display());
         Err(Failure::new(Exit::Verification, "decimals_changed", message).hint(hint))
     }
 
-    /// The line that shows its decimals before a payment.
+    /// Returns the output line that shows the token's decimals before a payment.
     pub fn decimals_line(&self) -> String {
         format!("  token    {} has {}", self.contract.short(), count(self.decimals as u64, "decimal"))
     }
@@ -169,7 +175,8 @@ impl Token {
         addresses: &[Address],
         ask: impl FnOnce(&[(CallRequest, BlockReference)]) -> Outcome<Vec<Option<Bytes>>>,
     ) -> Outcome<Vec<Option<Self>>> {
-        // ERC-721 has balances, too, but refuses to tell that of the zero address.
+        // ERC-721 also has `balanceOf`, but reverts for the zero address, which tells the two standards
+        // apart.
         let three = |to: &Address| {
             [question(*to, DECIMALS.into()), question(*to, SYMBOL.into()), balance_of(*to, Address::ZERO)]
         };
@@ -188,10 +195,11 @@ impl Token {
         addresses.iter().zip(answers.as_chunks().0).map(token).collect()
     }
 
-    /// The same for contracts that have moved tokens. The amounts of one that tells nothing are in the smallest unit.
+    /// Queries the metadata of contracts that appear in token transfers, within the session's time budget. A
+    /// contract that reports nothing gets 0 decimals, so its amounts are shown in the smallest unit.
     ///
     /// # Errors
-    /// When the node does not answer.
+    /// Fails if the node does not respond.
     pub fn at(session: &Session, addresses: &[Address]) -> Outcome<Vec<Self>> {
         let or_bare = |(address, token): (&Address, Option<Self>)| {
             let contract = Account { name: session.names.title(*address)?, address: *address };
@@ -201,45 +209,49 @@ impl Token {
         addresses.iter().zip(tokens).map(or_bare).collect()
     }
 
-    /// The units in which amounts may be written: the token's symbol and its name, unless they could mean the coin.
+    /// Returns the units accepted for this token: its symbol and its name, unless they clash with a unit of
+    /// the native coin.
     pub fn units(&self) -> Units {
         let symbol = self.unit().map(str::to_owned);
         let name = Some(self.contract.short()).filter(|name| !is_coin_unit(name));
         Units::named(symbol.into_iter().chain(name).chain(["tokens".to_owned()]), self.decimals)
     }
 
-    /// The call that moves `amount` of a token to `to`.
+    /// Encodes the call data for ERC-20 `transfer(to, amount)`.
     pub fn transfer(to: Address, amount: U256) -> Bytes {
         [&TRANSFER, to.into_word().as_slice(), &amount.to_be_bytes::<32>()].concat().into()
     }
 
-    /// The recipient and the amount, if `data` is such a call.
+    /// Decodes the recipient and amount from the call data of an ERC-20 `transfer`. Returns `None` for any
+    /// other data.
     pub fn transfer_in(data: &[u8]) -> Option<(Address, U256)> {
         let words = data.strip_prefix(&TRANSFER).filter(|words| words.len() == 64)?;
         Some((Address::from_slice(&words[12..32]), U256::from_be_slice(&words[32..])))
     }
 
-    /// A warning if amounts may be meant in another unit.
+    /// Returns a warning if the token does not report its decimals, so that amounts are read in its smallest
+    /// unit.
     pub fn doubt(&self) -> Option<String> {
         let name = self.contract.short();
         (!self.has_decimals)
-            .then(|| format!("{name} does not tell its decimals, so amounts count in its smallest unit"))
+            .then(|| format!("{name} does not report its decimals, so amounts are in its smallest unit"))
     }
 
-    /// The balance of `holder`, in the token's smallest unit.
+    /// Queries the token balance of `holder`, in the smallest unit.
     ///
     /// # Errors
-    /// When the node or the token does not answer.
+    /// Fails if the node does not respond, or if the contract returns no balance.
     pub fn balance(&self, session: &Session, holder: Address, at: BlockReference) -> Outcome<U256> {
         let mut outputs =
             session.node.outputs(&[(balance_of(self.contract.address, holder), at)]).settle()?;
         outputs.pop().flatten().as_ref().and_then(number).ok_or_else(|| {
-            let message = format!("{} is no ERC-20 token: it does not tell balances", self.contract.short());
+            let message = format!("{} is not an ERC-20 token: it does not report balances", self.contract.short());
             Failure::usage("not_a_token", message)
         })
     }
 
-    /// Its symbol, if that is a plain word and not a unit of the coin.
+    /// Returns the token's symbol if it is safe to use as a unit: a short ASCII word other than SYN, gwei or
+    /// wei.
     pub fn unit(&self) -> Option<&str> {
         let symbol = self.symbol.as_str();
         let is_word = symbol.starts_with(|first: char| first.is_ascii_alphabetic())
@@ -248,7 +260,8 @@ impl Token {
         (is_word && !is_coin_unit(symbol)).then_some(symbol)
     }
 
-    /// A number with the token's unit and name: `12.5 GLD (gold)`. A token without a name is given by its address.
+    /// Appends the token's symbol and name to a number, such as `12.5 GLD (gold)`. An unnamed token is
+    /// identified by its address.
     pub fn with_unit(&self, number: &str) -> String {
         match (&self.contract.name, self.unit()) {
             (Some(name), Some(unit)) => format!("{number} {unit} ({name})"),
@@ -260,12 +273,12 @@ impl Token {
         }
     }
 
-    /// An amount in the smallest unit as text: `12.5 GLD (gold)`.
+    /// Formats an amount, given in the smallest unit, as text such as `12.5 GLD (gold)`.
     pub fn told(&self, amount: U256) -> String {
         self.with_unit(&decimal(amount, self.decimals))
     }
 
-    /// The same for programs.
+    /// Returns an amount together with the token's metadata, for the JSON output.
     pub fn amount(&self, amount: U256) -> TokenAmount {
         TokenAmount {
             name: self.contract.name.as_ref().map(Name::to_string),
@@ -277,10 +290,11 @@ impl Token {
     }
 }
 
-/// The balance of `holder` in each token; `None` where a contract does not tell it.
+/// Queries the balance of `holder` in each token. The result has `None` for each contract that returns no
+/// balance.
 ///
 /// # Errors
-/// When the node does not answer.
+/// Fails if the node does not respond.
 pub fn balances(
     session: &Session,
     tokens: &[Address],
@@ -291,32 +305,34 @@ pub fn balances(
     Ok(questions::ask(session, &questions)?.iter().map(|output| number(output.as_ref()?)).collect())
 }
 
-/// The call that asks a token for the balance of `holder`.
+/// Builds the read-only call `balanceOf(holder)` to `token`.
 pub fn balance_of(token: Address, holder: Address) -> CallRequest {
     question(token, [&BALANCE_OF, holder.into_word().as_slice()].concat().into())
 }
 
-/// The number that a call returns. Some proxies return more than its one word.
+/// Decodes the first 32 bytes of a call's output as a number. Extra bytes are ignored, because some proxies
+/// return them.
 pub fn number(output: &Bytes) -> Option<U256> {
     output.get(..32).map(U256::from_be_slice)
 }
 
-/// The tokens that an account holds.
+/// The ERC-20 tokens in which an account has a non-zero balance.
 #[derive(Debug, Default)]
 pub struct Holdings {
-    /// Those that the wallet knows, with their balances.
+    /// The account's balances in the tokens that have a name in the wallet.
     pub known: Vec<(Token, U256)>,
-    /// The addresses of the others in the account's newest transfers; `None` if the node does not list transfers.
+    /// The addresses of unnamed tokens found in the account's recent transfers. `None` if the node does not
+    /// list token transfers.
     pub others: Option<Vec<Address>>,
-    /// Why the search for the others failed.
+    /// The error that interrupted the search for unnamed tokens, if any.
     pub failure: Option<Failure>,
 }
 
 impl Holdings {
-    /// Asks for the tokens of `holder`, of which the wallet knows `known`.
+    /// Queries the balances of `holder` in the `known` tokens, and searches its history for other tokens.
     ///
     /// # Errors
-    /// When the node does not answer.
+    /// Fails if the node does not respond.
     pub fn ask(session: &Session, known: &[Token], holder: Address, at: BlockReference) -> Outcome<Self> {
         let addresses: Vec<Address> = known.iter().map(|token| token.contract.address).collect();
         let held = |amount: Option<U256>| amount.filter(|amount| !amount.is_zero());
@@ -336,7 +352,8 @@ impl Holdings {
     }
 }
 
-/// The tokens in an account's newest transfers; `None` if the node does not list transfers.
+/// Returns the token contracts in an account's recent transfers, or `None` if the node does not list token
+/// transfers.
 fn met(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
     let mut pages = Pages::new(&session.node, holder, HistoryKinds::Tokens, None);
     let mut tokens = BTreeSet::new();
@@ -356,7 +373,7 @@ fn question(to: Address, data: Bytes) -> CallRequest {
     CallRequest { to: Some(to), data, gas_limit: Some(QUESTION_GAS), ..CallRequest::default() }
 }
 
-/// A symbol is a string, or 32 bytes in early tokens.
+/// Decodes the output of `symbol()`, which is a string, or `bytes32` in early tokens.
 fn symbol_in(output: &Bytes) -> String {
     match (output.get(..32), DynSolType::String.abi_decode(output)) {
         (Some(word), _) if word[0] != 0 => String::from_utf8_lossy(word).trim_end_matches('\0').to_owned(),
@@ -365,7 +382,7 @@ fn symbol_in(output: &Bytes) -> String {
     }
 }
 
-/// Explains a name that is none: it may be a symbol.
+/// Improves the error for an unknown token name, in case the user typed a symbol instead.
 fn unknown(session: &Session, text: &str, failure: Failure) -> Failure {
     if failure.code() != "unknown_name" {
         return failure;
@@ -378,10 +395,10 @@ fn unknown(session: &Session, text: &str, failure: Failure) -> Failure {
     let all = names(&|_| true);
     let add = "`synod contract add NAME ADDRESS` gives a token a name";
     let hint = match () {
-        () if is_coin_unit(text) => "leave out --token to pay SYN".to_owned(),
+        () if is_coin_unit(text) => "omit --token to pay in SYN".to_owned(),
         () if !claimants.is_empty() => {
             format!(
-                "any token can take a symbol, so give the name: --token {}",
+                "any token can claim any symbol, so use the token's name: --token {}",
                 claimants.join(" or --token ")
             )
         }

@@ -1,4 +1,4 @@
-//! The key that a program pays with.
+//! Defines the private key with which a program signs payments through the wallet library.
 
 use synod_client::Failure;
 use synod_files::keyfile::AccountKey;
@@ -7,11 +7,12 @@ use synod_types::{Address, SecretKey};
 
 use crate::keys::mnemonic::{Kind as KeyKind, Words};
 
-/// An account's private key, in memory.
+/// An account's decrypted private key, held in memory.
 pub struct Key(pub(super) AccountKey);
 
 impl Key {
-    /// The key with these secret bytes: an ed25519 seed, or the secp256k1 key of an Ethereum account. Nothing is stored.
+    /// Creates a key from its secret bytes: an ed25519 seed, or the secp256k1 key of an Ethereum account.
+    /// Nothing is written to disk.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -28,7 +29,8 @@ impl Key {
         key.map(Self).ok_or_else(|| Failure::usage("bad_key", "the bytes are not a valid secp256k1 key"))
     }
 
-    /// The key of account number `index` of a recovery phrase. The first account has the number 0. Nothing is stored.
+    /// Derives the key of account `index` from a recovery phrase. The first account has index 0. Nothing is
+    /// written to disk.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -39,13 +41,13 @@ impl Key {
     /// ```
     pub fn from_recovery_phrase(kind: KeyKind, phrase: &str, index: u32) -> Result<Self, Failure> {
         if i32::try_from(index).is_err() {
-            return Err(Failure::usage("bad_key", "an account's number must be below 2147483648"));
+            return Err(Failure::usage("bad_key", "the account index must be below 2147483648"));
         }
         let words = Words::parse(phrase).map_err(|error| Failure::usage("bad_words", error.to_string()))?;
         Ok(Self(words.account_key(kind, index)))
     }
 
-    /// The address of the key's account.
+    /// Returns the address of the key's account.
     ///
     /// ```
     /// # use synod_wallet::*;

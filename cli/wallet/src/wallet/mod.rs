@@ -1,4 +1,5 @@
-//! The wallet for programs. A payment is a run with one row, and its reference is the run's name.
+//! The wallet's public API for programs. Each payment is recorded as a payment run with one row, and its
+//! reference (idempotency key) is the run's name.
 
 mod key;
 
@@ -31,7 +32,8 @@ use crate::tokens::asset::Transfer;
 use crate::tokens::effect::{Effect, foresee};
 use crate::tokens::{balance_of, number};
 
-/// The keys, names and payments of a home directory, on one network. Several threads, and the CLI, may use it at the same time.
+/// A wallet on one network, with its keys, names and payment records in a home directory. Several threads and
+/// the CLI can use the same wallet concurrently.
 #[derive(Debug)]
 pub struct Wallet {
     home: Home,
@@ -40,25 +42,25 @@ pub struct Wallet {
     fees: FeeChoice,
 }
 
-/// A payment that succeeded in a final block; under proof of work, in a settled one.
+/// The receipt of a payment that succeeded in a final block, or in a settled block under proof of work.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Receipt {
-    /// The payment's transaction.
+    /// The id of the payment's transaction.
     pub id: TransactionId,
     /// The height of the payment's block.
     pub height: Height,
-    /// The fee, in wei.
+    /// The transaction fee that was paid, in wei.
     pub fee: U256,
-    /// Whether a committee's certificate has proven all this. Proof of work has none.
+    /// True if the receipt was verified against a committee certificate. Always false under proof of work.
     pub checked: bool,
-    /// What the recipient received. It is less than the amount if a token keeps a fee.
+    /// The amount that the recipient received, which is less than was sent if the token charges a fee.
     pub arrived: U256,
 }
 
 impl Wallet {
-    /// Opens the wallet in a home directory such as `~/.synod`, which is created if necessary. Payments go through all `nodes`. The
-    /// call fails if the directory is pinned to another network.
+    /// Opens the wallet in a home directory such as `~/.synod`, creating the directory if necessary. Payments
+    /// are submitted to all `nodes`. Fails if the wallet is pinned to another network.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -80,7 +82,7 @@ impl Wallet {
         Ok(Self { home, session, timeout: Duration::from_secs(60), fees: FeeChoice::default() })
     }
 
-    /// Sets how long a payment waits without progress. The default is 60 s.
+    /// Sets how long a payment may make no progress before it times out. The default is 60 s.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -94,7 +96,8 @@ impl Wallet {
         Self { timeout, ..self }
     }
 
-    /// Sets the most that a payment pays for a unit of gas, in wei, including the tip. The default is twice the base fee plus the tip.
+    /// Sets the maximum fee per unit of gas, in wei, including the tip. The default is twice the base fee
+    /// plus the tip.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -109,7 +112,7 @@ impl Wallet {
         self
     }
 
-    /// Sets the tip for a unit of gas, in wei. The default is the node's suggestion.
+    /// Sets the tip per unit of gas, in wei. The default is the node's suggestion.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -124,7 +127,7 @@ impl Wallet {
         self
     }
 
-    /// Sets the gas limit of each payment. The default is what the payment needs in a simulation, and a fifth more.
+    /// Sets the gas limit of each payment. The default is the estimate from a simulation plus 20%.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -139,7 +142,7 @@ impl Wallet {
         self
     }
 
-    /// Opens a key that is stored in the home directory. `dev0` to `dev9` of a test network take any password.
+    /// Decrypts the stored key called `name`. On a test network, `dev0` to `dev9` accept any password.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -156,7 +159,7 @@ impl Wallet {
         key.map(Key).map_err(Failure::for_program)
     }
 
-    /// Reads an address, or the name of an account, a contact or a contract.
+    /// Parses an address, or resolves the name of an account, a contact or a contract.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -169,7 +172,7 @@ impl Wallet {
         Ok(self.session.names.account(name).map_err(Failure::for_program)?.address)
     }
 
-    /// The spendable balance of an account in wei, and whether it is proven.
+    /// Returns an account's spendable balance in wei, and whether a proof verified it.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -185,7 +188,8 @@ impl Wallet {
         Ok(Checked { value: value.balance, check })
     }
 
-    /// An account's balance of an ERC-20 token, in the token's smallest unit. No proof covers it.
+    /// Returns an account's ERC-20 token balance, in the token's smallest unit. The result is not verified by
+    /// a proof.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -203,11 +207,13 @@ impl Wallet {
         output.as_ref().and_then(number).ok_or_else(no_token)
     }
 
-    /// Pays `amount` wei, once for each `reference` of this account, and waits until the payment is final. A reference begins with a
-    /// letter or a digit and has at most 64 characters, whose case does not count.
+    /// Pays `amount` wei to `to`, and waits until the payment is final.
     ///
-    /// After any error or crash the payment may still be made. Call again with the same reference, which continues the same payment
-    /// or returns its receipt. If its fee has become too low, that call raises it.
+    /// `reference` is an idempotency key: the account pays at most once under each reference. A reference
+    /// starts with a letter or a digit, has at most 64 characters, and is case-insensitive.
+    ///
+    /// After any error or crash, the payment may still execute. Call again with the same reference to resume
+    /// the payment or get its receipt. If the payment's fee has become too low, that call raises it.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -230,7 +236,8 @@ impl Wallet {
         self.call(|session| self.pay(session, key, reference, Transfer { token: None, to, amount }))
     }
 
-    /// As [`Self::pay_once`], for an `amount` of an ERC-20 token in its smallest unit.
+    /// Pays `amount` of an ERC-20 token, in its smallest unit, with the same guarantees as
+    /// [`Self::pay_once`].
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -251,7 +258,7 @@ impl Wallet {
         self.call(|session| self.pay(session, key, reference, Transfer { token: Some(token), to, amount }))
     }
 
-    /// The unresolved payments of an account, by nonce.
+    /// Returns the account's unresolved payments, ordered by nonce.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -269,8 +276,10 @@ impl Wallet {
         })
     }
 
-    /// Records a person's decision about an ambiguous or unknown payment. Afterwards, a call with the payment's reference returns
-    /// the receipt or makes the payment. The receipt of an unknown payment still needs a node that has its block.
+    /// Records the operator's decision on whether an ambiguous or unknown payment was made.
+    ///
+    /// Paying again with the same reference then either returns the receipt or makes the payment. Getting the
+    /// receipt of an unknown payment still requires a node that has its block.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -286,7 +295,8 @@ impl Wallet {
         })
     }
 
-    /// The warnings since the last call, such as about nodes that gave false responses, are behind, or suggest too high a fee.
+    /// Returns and clears the accumulated warnings, such as those about nodes that sent false responses, are
+    /// lagging, or suggest excessive fees.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -301,7 +311,8 @@ impl Wallet {
         self.session.node.take_warnings()
     }
 
-    /// Makes a call in a session of its own, so that threads do not change each other's node.
+    /// Runs `call` in a separate session, so that one thread's failover to another node does not affect other
+    /// threads.
     fn call<T>(&self, call: impl FnOnce(&Session) -> Result<T, Failure>) -> Result<T, Failure> {
         let Session { node, status, network, names, decimals, .. } = &self.session;
         let mut node = node.fork();
@@ -345,7 +356,8 @@ impl Wallet {
             wait: Wait::Final,
             ..Settings::default()
         };
-        // Unlike a reference of the CLI, this payment counts for an equal row of a list without a run name.
+        // Unlike a CLI payment with `--reference`, this payment makes a list without `--run` skip an equal
+        // row.
         let origin = Some(Origin { list: reference.clone(), ..runs::origin_of_reference(&reference) });
         let payment = Payment {
             call: transfer.into(),
@@ -358,7 +370,7 @@ impl Wallet {
 
         let mut payer = Payer::open(session, &self.home.wallet(), key.address(), &())?;
         payer.timeout = self.timeout;
-        // A payment that was made would fail in a simulation, so the first try signs nothing.
+        // Try without the key first. If the payment has already executed, simulating it again could fail.
         let mut signing_key = None;
         let payment = loop {
             if let Some(payment) =
@@ -379,7 +391,8 @@ impl Wallet {
     }
 }
 
-/// The gas limit of a transfer. A contract gets a fifth more than in a simulation, because the state may change.
+/// Returns the gas limit for a transfer. A transfer that runs contract code gets its estimate plus 20%,
+/// because the state may change.
 fn needed_gas(node: &Node, from: Address, transfer: &Transfer) -> Result<u64, Failure> {
     if transfer.token.is_none() && node.account(transfer.to)?.code_hash.is_none() {
         return Ok(TRANSFER_GAS);
@@ -390,7 +403,7 @@ fn needed_gas(node: &Node, from: Address, transfer: &Transfer) -> Result<u64, Fa
         Failure::new(
             Exit::Refused,
             "would_fail",
-            "the contract refuses or ignores the payment in a simulation",
+            "the contract rejects or ignores the payment in a simulation",
         )
     };
     if transfer.token.is_some() && foresee(transfer, &node.call_contract(&call)?) == Effect::Nothing {

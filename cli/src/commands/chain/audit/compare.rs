@@ -1,8 +1,8 @@
-//! Finds where chains part, and the members that signed two blocks at one place.
+//! Finds the height at which chains diverge, and the members that signed conflicting blocks.
 //!
-//! Blocks name their parents, so chains that part stay apart, and a binary search finds the place. Then the
-//! certificates from there on are compared. Every signature is checked with the committee that follows from the genesis,
-//! so no node can make another member look like a liar.
+//! Each block contains its parent's hash, so chains that diverge never rejoin, and a binary search finds the
+//! fork. The certificates from that height onwards are then compared. Every signature is verified against a
+//! committee that is proven from the genesis, so a node cannot frame an honest member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,19 +14,19 @@ use synod_types::{BlockHash, Epoch, Height, Position};
 use super::source::Source;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// How many certified blocks of each node are compared.
+/// The maximum number of certified blocks that the audit compares for each node.
 const PLACES: usize = 16;
 
-/// Up to where chains agree.
+/// The heights at which the audited chains last agree and first differ.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Extent {
-    /// The highest common block.
+    /// The height of the highest block that the chains have in common.
     pub(super) agreed: Height,
-    /// The first height at which they have different blocks.
+    /// The first height at which the chains have different blocks, if they diverge.
     pub(super) parted: Option<Height>,
 }
 
-/// Finds up to where all chains agree.
+/// Finds the highest block on which all chains agree, and the first height at which they differ.
 pub(super) fn extent(sources: &[Source]) -> Outcome<Extent> {
     // If each chain agrees with the longest one, all agree.
     let Some(longest) = sources.iter().max_by_key(|source| source.tip()) else {
@@ -55,8 +55,8 @@ fn extent_of_two(one: &Source, other: &Source) -> Outcome<Extent> {
     Ok(Extent { agreed: Height(low), parted })
 }
 
-/// The lowest height from `height` on at which both have a block, and whether it is the same one. Damaged folders and
-/// nodes that began with a snapshot lack some.
+/// Returns the lowest height at or above `height` at which both sources have a block, and whether those
+/// blocks are equal. A source may lack blocks if its data directory is damaged or it started from a snapshot.
 fn common_from(one: &Source, other: &Source, mut height: Height) -> Outcome<Option<(Height, bool)>> {
     loop {
         let Some((at, ours)) = one.block_from(height)? else { return Ok(None) };
@@ -68,34 +68,36 @@ fn common_from(one: &Source, other: &Source, mut height: Height) -> Outcome<Opti
     }
 }
 
-/// A block with the signatures that were found for it.
+/// A block that some nodes claim is certified, with the signatures collected from their certificates.
 #[derive(Debug)]
 pub(super) struct Claim {
     pub(super) statement: Attested,
-    /// The members' signatures. [`Findings`] contain only valid ones.
+    /// The members' signatures on the block. Claims in [`Findings`] contain only valid signatures.
     pub(super) signed: Vec<Attestation>,
     /// The names of the nodes that have the certificate.
     pub(super) held_by: BTreeSet<String>,
 }
 
-/// A member that signed two blocks at one place.
+/// A Byzantine member that signed two different blocks for the same consensus slot, with the evidence.
 #[derive(Debug)]
 pub(super) struct Liar {
     pub(super) committee: Committee,
     pub(super) evidence: Evidence,
 }
 
-/// The contradictions between certificates.
+/// The conflicts that the audit found between the nodes' certificates.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    /// Different certified blocks at one place, the lowest such place.
+    /// The conflicting certified blocks of the lowest consensus slot that has a conflict.
     pub(super) fork: Vec<Claim>,
-    /// The members that signed two blocks at one place.
+    /// The members that signed two different blocks for the same consensus slot.
     pub(super) liars: Vec<Liar>,
 }
 
-/// Compares the certificates from the place where the chains part. If they do not part, compares the newest
-/// certificates, since a node may hold one that its chain does not lead to.
+/// Compares the nodes' certificates, starting at the height where the chains diverge.
+///
+/// If the chains do not diverge, the newest certificates are compared, because a node may hold a certificate
+/// for a block that is not on its own chain.
 pub(super) fn contradictions(sources: &[Source], parted: Option<Height>) -> Outcome<Findings> {
     let mut heights = BTreeSet::new();
     for source in sources {
@@ -108,6 +110,8 @@ pub(super) fn contradictions(sources: &[Source], parted: Option<Height>) -> Outc
             next = Height(found.0.saturating_add(1));
         }
     }
+    // Group by consensus position, and merge the signatures: nodes may hold certificates from different
+    // quorums for the same block.
     let mut places = BTreeMap::<Position, Vec<Claim>>::new();
     for height in heights {
         for source in sources {
@@ -147,6 +151,7 @@ fn judge(sources: &[Source], places: BTreeMap<Position, Vec<Claim>>) -> Outcome<
                 found.liars.push(liar);
             }
         }
+        // Two conflicting signatures convict a member, but a fork needs a quorum for each block.
         claims.retain(|claim| claim.signed.len() >= committee.quorum());
         if claims.len() > 1 && found.fork.is_empty() {
             found.fork = claims;
@@ -155,7 +160,7 @@ fn judge(sources: &[Source], places: BTreeMap<Position, Vec<Claim>>) -> Outcome<
     Ok(found)
 }
 
-/// The members that signed more than one of these blocks.
+/// Returns the members that signed more than one of the blocks in `claims`.
 fn liars(claims: &[Claim], committee: &Committee) -> Vec<Liar> {
     let mut first = BTreeMap::<MemberIndex, &Attestation>::new();
     let mut found = BTreeMap::new();
@@ -171,13 +176,13 @@ fn liars(claims: &[Claim], committee: &Committee) -> Vec<Liar> {
 }
 
 impl Liar {
-    /// Its entry in the committee's record.
+    /// Returns the Byzantine member's entry in the committee's member list.
     pub(super) fn member(&self) -> &Member {
         &self.committee.record().members[usize::from(self.evidence.member.0)]
     }
 }
 
-/// The committees that follow from the genesis.
+/// The committee of each epoch, verified through a chain of proofs that starts at the genesis.
 struct Committees {
     newest: Committee,
     earlier: Vec<Committee>,
@@ -189,18 +194,19 @@ impl Committees {
         let genesis = sources.first().map(Source::genesis).transpose()?;
         let first =
             genesis.and_then(|genesis| Committee::new(genesis.hash(), EpochRecord::first(&genesis)?).ok());
-        let newest = first.ok_or_else(|| Failure::failed("bad_genesis", "the genesis names no committee"))?;
+        let newest =
+            first.ok_or_else(|| Failure::failed("bad_genesis", "the genesis does not define a committee"))?;
         Ok(Self { newest, earlier: Vec::new(), ends: sources.iter().flat_map(Source::successions).collect() })
     }
 
-    /// The committee of an epoch.
+    /// Returns the committee of `epoch`, verifying each committee change that leads to it.
     fn of(&mut self, epoch: Epoch) -> Outcome<Committee> {
         while self.newest.epoch() < epoch {
             let next = self.ends.iter().find_map(|end| end.follow(&self.newest).ok());
             let next = next.ok_or_else(|| {
-                let problem = format!("no node proves the committee of epoch {epoch}");
+                let problem = format!("none of the nodes can prove the committee of epoch {epoch}");
                 Failure::new(Exit::Verification, "unknown_committee", problem)
-                    .hint("name the folder of a member that has all blocks, too")
+                    .hint("also pass the data directory of a member that has all blocks")
             })?;
             self.earlier.push(std::mem::replace(&mut self.newest, next));
         }
@@ -209,7 +215,7 @@ impl Committees {
     }
 }
 
-/// The hash of the block at a height, if a node has it.
+/// Returns the hash of the block at `height`, from the first source that has such a block.
 pub(super) fn hash_at(sources: &[Source], height: Height) -> Outcome<Option<BlockHash>> {
     for source in sources {
         if let Some((_, hash)) = source.block_from(height)?.filter(|(found, _)| *found == height) {

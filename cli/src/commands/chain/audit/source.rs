@@ -1,4 +1,4 @@
-//! Where an audit reads blocks and certificates: a running node, or a node's folder.
+//! Reads blocks and certificates for an audit, from either a running node or a data directory.
 
 use std::path::Path;
 
@@ -13,9 +13,9 @@ use crate::client::{CallError, Node, Settle};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
-/// One of the nodes that are compared.
+/// A running node or data directory that takes part in an audit.
 pub(super) struct Source {
-    /// Its name in the result.
+    /// The name that identifies this source in the audit's output.
     pub(super) name: String,
     kind: Kind,
 }
@@ -26,10 +26,11 @@ enum Kind {
 }
 
 impl Source {
-    /// Opens a node's folder, or asks a node. The folder of a local node that does not answer is read instead.
+    /// Opens the data directory or connects to the node that `text` identifies. If a node of the local
+    /// network does not respond, its data directory is read instead.
     ///
     /// # Errors
-    /// `text` names neither, or the node has no committee.
+    /// Fails if `text` is neither a data directory nor a node, or if the network has no committee.
     pub(super) fn open(text: &str, context: &Context) -> Outcome<Self> {
         let is_folder = |path: &Path| path.join(GENESIS_FILE).is_file();
         if is_folder(Path::new(text)) {
@@ -58,7 +59,7 @@ impl Source {
         Ok(Self { name, kind: Kind::Folder(Box::new(chain)) })
     }
 
-    /// The hash of the network's genesis.
+    /// Returns the genesis hash of the source's network.
     pub(super) fn network(&self) -> B256 {
         match &self.kind {
             Kind::Node(_, status) => status.genesis_hash,
@@ -66,7 +67,7 @@ impl Source {
         }
     }
 
-    /// The network's genesis.
+    /// Returns the genesis of the source's network.
     pub(super) fn genesis(&self) -> Outcome<Genesis> {
         match &self.kind {
             Kind::Node(node, _) => Genesis::from_json(&node.genesis().settle()?.to_string())
@@ -75,7 +76,7 @@ impl Source {
         }
     }
 
-    /// The tip's height.
+    /// Returns the height of the source's chain tip.
     pub(super) fn tip(&self) -> Height {
         match &self.kind {
             Kind::Node(_, status) => status.head.height,
@@ -83,7 +84,7 @@ impl Source {
         }
     }
 
-    /// The highest block that is certified here.
+    /// Returns the height of the highest block for which this source has a certificate.
     pub(super) fn certified(&self) -> Height {
         match &self.kind {
             Kind::Node(_, status) => status.settled_height,
@@ -91,7 +92,7 @@ impl Source {
         }
     }
 
-    /// How many damaged records a folder has. They are left out.
+    /// Returns the number of damaged records that were skipped in a data directory, or 0 for a running node.
     pub(super) fn damaged(&self) -> u64 {
         match &self.kind {
             Kind::Node(..) => 0,
@@ -99,7 +100,7 @@ impl Source {
         }
     }
 
-    /// The lowest block from `height` on.
+    /// Returns the height and hash of the source's lowest block at or above `height`.
     pub(super) fn block_from(&self, height: Height) -> Outcome<Option<(Height, BlockHash)>> {
         match &self.kind {
             Kind::Folder(chain) => Ok(chain.block_from(height)),
@@ -115,7 +116,7 @@ impl Source {
         }
     }
 
-    /// The certificates of the lowest certified block from `height` on.
+    /// Returns the certificates of the lowest certified block at or above `height`.
     pub(super) fn certificates_from(&self, height: Height) -> Outcome<Vec<Certificate>> {
         match &self.kind {
             Kind::Folder(chain) => Ok(chain.certificates_from(height)),
@@ -131,11 +132,12 @@ impl Source {
         }
     }
 
-    /// The ends of earlier epochs, as far as they are known here. Each proves the next committee.
+    /// Returns the proofs of committee changes that this source holds. Each proof ends an epoch and
+    /// establishes the next committee.
     pub(super) fn successions(&self) -> Vec<Succession> {
         match &self.kind {
             Kind::Folder(chain) => chain.successions(),
-            // Any account's proof has them.
+            // Every account proof includes the committee changes, so any address will do.
             Kind::Node(node, _) => {
                 let ends = node.proof(Address::ZERO).map(|proof| proof.epochs).unwrap_or_default();
                 ends.iter().filter_map(|end| Succession::from_bytes(end).ok()).collect()
@@ -146,5 +148,5 @@ impl Source {
 
 fn no_committee(name: &str) -> Failure {
     Failure::usage("no_committee", format!("{name} uses proof of work, which has no certificates"))
-        .hint("`synod chain diff` compares two such nodes")
+        .hint("use `synod chain diff` to compare two proof-of-work nodes")
 }

@@ -1,14 +1,14 @@
-//! `synod chain verify`: checks the proof of an account or of a payment without any node.
+//! `synod chain verify` verifies the proof of an account or a payment offline.
 //!
-//! The check goes from the header to the account: the header's hash meets its own target; the header contains the
-//! commitment's hash; the commitment contains the state root; the account is in the tree below that root. A payment
-//! and its receipt are below two other roots. No file can
-//! prove that the header is on the best chain. For that, compare its hash with a trusted one (`--block`), or consider
-//! the work that it shows.
+//! Verification proceeds from the block header to the account. The header's hash must meet its own target.
+//! The header contains the commitment's hash, the commitment contains the state root, and the account must be
+//! in the tree under that root. A transaction and its receipt are proven against two other roots. No file can
+//! prove that a mined header is on the best chain, so the user must compare it with a trusted hash
+//! (`--block`) or rely on the amount of work.
 //!
-//! Under a committee, a certificate signed by a quorum contains the header's hash. The committee itself is in the
-//! genesis document (`--genesis`), or follows from it epoch by epoch. So that document is all that needs to be
-//! trusted.
+//! Under a committee, a quorum signs a certificate that contains the header's hash. The committee is either
+//! defined in the genesis (`--genesis`) or derived from it epoch by epoch. The genesis is therefore the only
+//! input that must be trusted.
 
 mod payment;
 
@@ -35,43 +35,48 @@ use crate::output::count;
 use crate::wallet::draft::{Wei, both};
 use crate::wallet::names::{Names, address_in};
 
-/// The longest proof that is read. A proof has a few kilobytes, 17 at most, and 2 to 20 more for each epoch.
+/// The maximum size of a proof file, in bytes. A proof takes up to 17 kB, plus 2 to 20 kB for each epoch.
 const LENGTH_LIMIT: usize = 32 * 1024 * 1024;
-/// The most values in a proof. It has up to 100,000 headers, and one value for each epoch.
+/// The maximum number of JSON values in a proof file. A valid proof has up to 100,000 headers, plus one value
+/// for each epoch.
 const VALUES_LIMIT: usize = 400_000;
 
-/// Check the proof of a balance or of a payment without any node
+/// Verify the proof of a balance or a payment offline
 ///
-/// Under a committee, --genesis checks the block's certificate. Under proof of work, a payment needs --block; for a balance
-/// without it, the check shows only how much work the block has. A shop should pass --account, --token and --amount.
+/// On a committee network, pass --genesis to verify the block's certificate. Under proof of work, a payment
+/// proof requires --block; a balance proof without --block shows only how much work went into the block. To
+/// accept a payment as a merchant, also pass --account, --token and --amount.
 ///
-/// Exit code 6 means that the proof does not hold, 3 that the payment failed, and 5 that the proof does not show whether tokens moved.
+/// Exit code 6 means that the proof is invalid, 3 that the payment failed, and 5 that the proof does not show
+/// whether tokens were transferred.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod chain proof alice --out alice.proof.json\n  synod chain verify alice.proof.json --block 0x0000…\n  synod chain verify alice.proof.json --genesis genesis.json --account alice\n  synod chain verify receipt.json --genesis genesis.json --account shop --token gold --amount 12.5e18"
 )]
 pub(crate) struct Verify {
-    /// A file made by `synod chain proof`, or - for standard input
+    /// Proof file from `synod chain proof`, or - for standard input
     file: PathBuf,
-    /// The block's hash, from a source that you trust
+    /// Hash of the proof's block, from a source that you trust
     #[arg(long, value_name = "HASH", value_parser = parse_hash)]
     block: Option<BlockHash>,
-    /// The network's genesis document, from a source that you trust
+    /// The network's genesis file, from a source that you trust
     #[arg(long, value_name = "FILE")]
     genesis: Option<PathBuf>,
-    /// The account that the proof must be about, or the payment's recipient: a name or an address
+    /// Require this account as the balance's owner or the payment's recipient (name or address)
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
-    /// The ERC-20 token that the payment must be in, or SYN; any contract can claim to have moved tokens
+    /// Require a payment in this ERC-20 token, or in SYN (any contract can emit transfer events)
     #[arg(long, value_name = "TOKEN")]
     token: Option<String>,
-    /// The exact amount that --account must have received: 12.5; for a token that this wallet has not used, with its decimals: 12.5e18
+    /// Require that --account received exactly this amount, such as 12.5
+    ///
+    /// For a token that this wallet has not used, give the token's decimals as an exponent: 12.5e18.
     #[arg(long, value_name = "AMOUNT", requires = "account")]
     amount: Option<String>,
 }
 
-/// The part of a proof that tells its kind, and the fields of a payment's proof that are not about its block. Reading only known
-/// fields keeps the memory in proportion to the file.
+/// The fields read in a first pass over a proof file. `receipts` marks a payment proof, and the other fields
+/// link its block to a committee. Skipping unknown fields keeps memory use proportional to the file size.
 #[derive(Deserialize)]
 struct Outline {
     receipts: Option<IgnoredAny>,
@@ -81,38 +86,39 @@ struct Outline {
     epochs: Vec<Bytes>,
 }
 
-/// The reason to trust the block.
+/// The basis on which a proof's block is trusted.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "snake_case", tag = "because")]
 enum Ground {
-    /// Its header shows this many hashes of work.
+    /// The block header has a valid proof of work, which takes `work` hashes on average.
     Work { work: String },
-    /// A quorum of the committee, which follows from the genesis, signed that it is final.
+    /// A quorum of the committee, which was verified from the genesis, certified the block as final.
     Certificate {
         signers: usize,
         members: usize,
         quorum: usize,
         epoch: u64,
         genesis: String,
-        /// The assumption about the members that this rests on.
+        /// The assumption about the members' behaviour under which the certificate is safe.
         #[serde(skip_serializing_if = "Option::is_none")]
         assumes: Option<&'static str>,
-        /// The first epoch with that assumption, and what ordered in it. Its committee vouches for all later ones.
+        /// The first epoch whose protocol needs the assumption in `assumes`. That epoch's committee vouches
+        /// for all later committees.
         #[serde(skip_serializing_if = "Option::is_none")]
         weakest: Option<Weakest>,
     },
-    /// Only its hash was compared with the given one.
+    /// The block is trusted only because its hash matches `--block`.
     Hash,
 }
 
-/// The epoch that a proof rests on most.
+/// The first epoch in a proof whose consensus protocol does not tolerate Byzantine members.
 #[derive(Debug, Clone, Serialize)]
 struct Weakest {
     epoch: u64,
     ordering: String,
 }
 
-/// The result of a proof that holds.
+/// The output of `synod chain verify` for a valid proof.
 #[derive(Debug, Serialize)]
 struct Verified {
     #[serde(flatten)]
@@ -124,7 +130,7 @@ struct Verified {
     ground: Ground,
 }
 
-/// What a proof shows.
+/// The account state or payment that a proof establishes.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 enum Subject {
@@ -132,14 +138,14 @@ enum Subject {
     Payment(Box<ProvenPayment>),
 }
 
-/// A proof whose subject matches its header.
+/// A proof whose contents have been verified against its block header. The header itself is not yet trusted.
 struct Claim {
     subject: Subject,
     /// The account whose balance is proven.
     about: Option<Address>,
     header: Header,
     height: Height,
-    /// The headers above it, up to the certified one.
+    /// The headers that link the proof's block to a later, certified block.
     headers: Vec<Bytes>,
     certificate: Option<Bytes>,
     epochs: Vec<Bytes>,
@@ -147,7 +153,9 @@ struct Claim {
 
 fn parse_hash(text: &str) -> Result<BlockHash, String> {
     let digits = text.strip_prefix("0x").filter(|digits| digits.len() == 64);
-    digits.and_then(|_| text.parse().ok()).ok_or_else(|| "a block's hash is 0x and 64 hex digits".to_owned())
+    digits
+        .and_then(|_| text.parse().ok())
+        .ok_or_else(|| "a block hash must be 0x followed by 64 hex digits".to_owned())
 }
 
 impl Verify {
@@ -155,9 +163,10 @@ impl Verify {
         let text = files::read_input(&self.file, LENGTH_LIMIT)?;
         let malformed = |error: serde_json::Error| {
             Failure::usage("malformed", format!("{} is not a proof: {error}", self.file.display()))
-                .hint("make a proof with `synod chain proof ACCOUNT --out FILE`")
+                .hint("create a proof with `synod chain proof ACCOUNT --out FILE`")
         };
         let text = files::json(&text);
+        // Counting commas bounds the number of values before the parser allocates memory for them.
         if text.matches(',').count() > VALUES_LIMIT {
             return Err(malformed(serde::de::Error::custom(format!(
                 "it has more than {VALUES_LIMIT} values"
@@ -180,13 +189,14 @@ impl Verify {
         let Subject::Payment(payment) = &verified.subject else { return Ok(()) };
         if payment.has_token_transfers() && self.token.is_none() {
             context.output.warning(
-                "any contract can report a transfer of tokens; name the token that you accept with --token",
+                "any contract can report a transfer of tokens; specify the token that you accept \
+                 with --token",
             );
         }
         payment.verdict()
     }
 
-    /// Compares what the proof is about with the flags.
+    /// Checks that the proven balance or payment matches `--account`, `--token` and `--amount`.
     fn check_subject(&self, claim: &Claim, context: &Context) -> Outcome<()> {
         let resolve = |text: &str| match address_in(text)? {
             Some(address) => Ok::<_, Failure>(address),
@@ -220,7 +230,7 @@ fn bad_genesis(problem: String) -> Failure {
 }
 
 pub(super) fn refuted(problem: String) -> Failure {
-    Failure::new(Exit::Verification, "proof_refuted", format!("the proof does not hold: {problem}"))
+    Failure::new(Exit::Verification, "proof_refuted", format!("the proof failed verification: {problem}"))
 }
 
 fn account(view: ProofView) -> Result<Claim, String> {
@@ -244,7 +254,7 @@ fn account(view: ProofView) -> Result<Claim, String> {
 fn payment(PaymentProof { inclusion, headers, epochs }: PaymentProof) -> Result<Claim, String> {
     let block = proofs::inclusion(&inclusion)?;
     let [Entry { transaction, receipt, .. }] = &block.entries[..] else {
-        return Err("it is not about one transaction".to_owned());
+        return Err("it does not contain exactly one transaction".to_owned());
     };
     let transaction = TransactionView::new(transaction, receipt.transaction, transaction.sender());
     let subject = Subject::Payment(Box::new(ProvenPayment::new(transaction, receipt.into())));
@@ -275,7 +285,7 @@ fn check(claim: Claim, trusted: Option<BlockHash>, genesis: Option<&Genesis>) ->
     Ok(Verified { subject: claim.subject, height, block_hash: hash.to_string(), trusted, ground })
 }
 
-/// Finds the reason to trust the block.
+/// Establishes trust in the proof's block, through a certificate, a trusted hash or proof of work.
 fn ground(claim: &Claim, is_trusted: bool, genesis: Option<&Genesis>) -> Result<Ground, String> {
     let committee = match genesis.and_then(|genesis| Some((genesis.hash(), EpochRecord::first(genesis)?))) {
         Some((genesis, first)) => Some(committee(claim, genesis, first)?),
@@ -283,29 +293,30 @@ fn ground(claim: &Claim, is_trusted: bool, genesis: Option<&Genesis>) -> Result<
     };
     match (committee, claim.header.bits) {
         (Some((committee, weakest)), _) => certified(claim, &committee, weakest),
-        // A committee's blocks show no work.
+        // A committee's blocks have no proof of work, so their `bits` field is zero.
         (None, 0) if is_trusted => Ok(Ground::Hash),
         (None, 0) if genesis.is_some() => {
-            Err("a committee made the block, but the genesis names no committee".to_owned())
+            Err("the block was produced by a committee, but the genesis does not define one".to_owned())
         }
-        (None, 0) => {
-            Err("a committee made the block, so its certificate must be checked: give --genesis genesis.json, or --block HASH".to_owned())
-        }
-        // Anybody can mine a chain of their own, and pay any address there.
+        (None, 0) => Err("the block was produced by a committee, so its certificate must be checked: pass \
+                 --genesis genesis.json, or --block HASH"
+            .to_owned()),
+        // Work alone is not enough: anyone can mine a private chain and pay any address on it.
         (None, _) if !is_trusted && matches!(claim.subject, Subject::Payment(_)) => Err(format!(
-            "nothing in it shows that its mined block belongs to your network: get the hash from your own node with \
-             `synod chain block {}`, and give it with --block",
+            "nothing shows that the mined block belongs to your network: get its hash from your own \
+             node with `synod chain block {}`, and pass it with --block",
             claim.height
         )),
         (None, _) => {
-            let work = if claim.height.0 == 0 { U256::ZERO } else { work_of(&claim.header, claim.header.hash())? };
+            let work =
+                if claim.height.0 == 0 { U256::ZERO } else { work_of(&claim.header, claim.header.hash())? };
             Ok(Ground::Work { work: work.to_string() })
         }
     }
 }
 
-/// The block's committee, derived from the genesis' committee over the ends of the epochs between, and the first of these
-/// whose members must not lie.
+/// Derives the block's committee by following the proof's committee changes from the genesis. Also returns
+/// the first epoch whose protocol does not tolerate Byzantine members, if there is one.
 fn committee(
     claim: &Claim,
     genesis: B256,
@@ -335,7 +346,7 @@ fn certified(claim: &Claim, committee: &Committee, weakest: Option<EpochRecord>)
     })
 }
 
-/// The expected number of hashes for the header's own target, if its hash meets it.
+/// Verifies the header's proof of work, and returns the expected number of hashes needed to meet its target.
 fn work_of(header: &Header, hash: BlockHash) -> Result<U256, String> {
     let target = Target::from_compact(header.bits).map_err(|error| error.to_string())?;
     if target.is_met_by(hash) {
@@ -367,7 +378,8 @@ impl fmt::Display for Verified {
         match &self.ground {
             Ground::Work { work } => write!(
                 formatter,
-                "  which shows {work} hashes of work; to be sure, give the hash of a block that you trust with --block"
+                "  which shows {work} hashes of work; to confirm that it is on your chain, pass a \
+                 trusted block hash with --block"
             ),
             Ground::Certificate { signers, members, quorum, epoch, genesis, assumes, weakest } => {
                 write!(

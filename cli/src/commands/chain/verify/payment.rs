@@ -1,4 +1,5 @@
-//! What a proven transaction has paid: its value, and the tokens that its `Transfer` events report.
+//! Determines what a proven transaction paid, from its value and its ERC-20 `Transfer` events, and compares
+//! the result with the payment that the user expects.
 
 use std::fmt;
 
@@ -20,7 +21,7 @@ use crate::wallet::tokens::{known_decimals, number};
 /// The selectors of ERC-20's `transfer` and `transferFrom`, with the position of the recipient among their arguments.
 const TRANSFER_FUNCTIONS: [([u8; 4], usize); 2] =
     [([0xa9, 0x05, 0x9c, 0xbb], 0), ([0x23, 0xb8, 0x72, 0xdd], 1)];
-/// The largest power of ten that an amount can have.
+/// The largest supported number of token decimals. 10^77 is the largest power of ten that fits in a `U256`.
 const MOST_DECIMALS: usize = 77;
 
 /// A transaction and its receipt, both proven to be in a block.
@@ -32,7 +33,7 @@ pub(super) struct ProvenPayment {
     token_transfers: Vec<TokenTransfer>,
 }
 
-/// A `Transfer` event of an ERC-20 token that moves more than nothing.
+/// An ERC-20 `Transfer` event with a non-zero amount.
 #[derive(Debug, Serialize)]
 struct TokenTransfer {
     #[serde(with = "text::checksummed")]
@@ -45,10 +46,10 @@ struct TokenTransfer {
     amount: U256,
 }
 
-/// What the user demands of a payment.
+/// The recipient, asset and amount that a payment must have, as given on the command line.
 pub(super) struct Expected {
     pub(super) account: Option<Address>,
-    /// True if the payment must be in `token`, or in SYN if that is `None`.
+    /// True if the user requires a specific asset: `token`, or SYN if `token` is `None`.
     pub(super) names_asset: bool,
     pub(super) token: Option<Address>,
     pub(super) amount: Option<U256>,
@@ -64,8 +65,8 @@ impl ProvenPayment {
         !self.token_transfers.is_empty()
     }
 
-    /// Says how the payment differs from the expected one. A payment that went wrong passes if it was meant for the expected
-    /// account, so that [`Self::verdict`] can say why.
+    /// Checks the payment against `expected`, and describes any mismatch. An unsuccessful payment to the
+    /// expected account passes this check, so that [`Self::verdict`] can report why it failed.
     pub(super) fn check(&self, expected: &Expected) -> Result<(), String> {
         let called = self.transaction.to;
         let is_addressed = expected.account.is_none() || expected.account == called;
@@ -111,11 +112,12 @@ impl ProvenPayment {
         }
     }
 
-    /// The error for a transaction that failed, and for a token transfer without an event.
+    /// Returns an error if the transaction failed, or if a token transfer emitted no matching `Transfer`
+    /// event.
     pub(super) fn verdict(&self) -> Outcome<()> {
         verdict_of(&self.receipt)?;
         let Some(to) = self.intended_recipient() else { return Ok(()) };
-        // An NFT has the same functions, and an event with one more topic.
+        // ERC-721 uses the same selector and event name, but its event has a fourth topic.
         let is_nft_event = |log: &LogView| matches!(log.topics[..], [TRANSFER, _, _, _]);
         let has_event = self
             .token_transfers
@@ -135,7 +137,8 @@ impl ProvenPayment {
             .hint("check the recipient's balance at your own node"))
     }
 
-    /// The recipient that the transaction's call of a token names. Tokens ignore bytes after the arguments.
+    /// Returns the recipient argument if the transaction calls `transfer` or `transferFrom`. Trailing call
+    /// data is ignored, as token contracts also ignore it.
     fn intended_recipient(&self) -> Option<Address> {
         TRANSFER_FUNCTIONS.iter().find_map(|(selector, position)| {
             let arguments = self.transaction.data.strip_prefix(selector)?;
@@ -143,7 +146,8 @@ impl ProvenPayment {
         })
     }
 
-    /// How much of a token, or of SYN, an account has gained. Some tokens take a fee back from the recipient.
+    /// Returns the net amount of `token` (or of SYN, for `None`) that `account` received. Outgoing token
+    /// transfers are subtracted, because some tokens charge the recipient a fee.
     fn received(&self, account: Address, token: Option<Address>) -> U256 {
         let Some(token) = token else {
             return if self.transaction.to == Some(account) { self.transaction.value } else { U256::ZERO };
@@ -167,7 +171,8 @@ impl TokenTransfer {
     }
 }
 
-/// Reads `--amount`. No proof shows a token's decimals, so they come from the amount's exponent, or else from this home.
+/// Parses `--amount`. A proof does not contain a token's decimals, so they come from the amount's exponent
+/// or, failing that, from the wallet's records.
 pub(super) fn parse_expected_amount(context: &Context, text: &str, token: Option<Address>) -> Outcome<U256> {
     let Some(token) = token else {
         return parse_amount(text).map_err(|error| Failure::usage("bad_amount", error.to_string()));

@@ -1,5 +1,8 @@
-//! What amendments would do: refuses those that the ledger would refuse, that a member's release does not know, or after
-//! which nobody could pay for another change. Names the nodes and accounts that they shut out.
+//! Checks the effects of rule amendments before they are signed or submitted.
+//!
+//! An amendment is rejected if the ledger would reject it, if a member's release does not support it, or if
+//! nobody could pay for another change afterwards. Warnings list the nodes and accounts that would lose
+//! access.
 
 use synod_api::types::{FollowerView, MemberAnswer, ReadinessView, ReadyMemberView, RulesView};
 use synod_ledger::execution::amend::Constitution;
@@ -17,14 +20,15 @@ use crate::output::{count, shown};
 use crate::review::{Review, cost_of_change};
 use crate::wallet::names::Signer;
 
-/// The rules before and after a change.
+/// The chain's rules before and after a proposed set of amendments.
 pub(in crate::commands::validator) struct Amended {
     before: RulesView,
     after: Constitution,
     amendments: Vec<Amendment>,
 }
 
-/// The warnings about the rules and lists that any change would leave.
+/// Returns warnings about the rules and allowlists that would be in force after `change`, whether or not it
+/// amends them.
 pub(in crate::commands::validator) fn review(
     standing: &Standing,
     change: &CommitteeChange,
@@ -51,10 +55,10 @@ pub(in crate::commands::validator) fn review(
 }
 
 impl Amended {
-    /// `None` for a change without amendments.
+    /// Computes the rules that `change` would produce. Returns `None` if the change has no amendments.
     ///
     /// # Errors
-    /// The ledger would refuse them.
+    /// Fails if the ledger would reject the amendments.
     pub(in crate::commands::validator) fn by(
         standing: &Standing,
         change: &CommitteeChange,
@@ -85,12 +89,13 @@ impl Amended {
         Ok(Some(Self { before, after, amendments }))
     }
 
-    /// The amendments in words.
+    /// Returns a human-readable description of the amendments.
     pub(in crate::commands::validator) fn words(&self, standing: &Standing) -> String {
         super::words::of(standing, &self.before, &self.amendments)
     }
 
-    /// Refuses the change if a member that stays would stop at it, and warns of all others whom it shuts out.
+    /// Rejects the change if a remaining member's release does not support the amendments. Warns about the
+    /// followers and accounts that would lose access.
     pub(in crate::commands::validator) fn check(
         &self,
         context: &Context,
@@ -106,14 +111,14 @@ impl Amended {
             if !lacking.is_empty() {
                 let message = format!("the release of {} does not know the rule {name}", names(&lacking));
                 return Err(Failure::new(Exit::Refused, "old_release", message)
-                    .hint("update synod there, restart the node, and try again"));
+                    .hint("update synod on each of those nodes, restart it, and try again"));
             }
         }
         if !absent.is_empty() {
             let names = names(&absent);
-            context
-                .output
-                .warning(format_args!("{names} could not be asked: an older release stops at this change"));
+            context.output.warning(format_args!(
+                "{names} could not be queried; a node on an older release will stop at this change"
+            ));
         }
         self.of_nodes(&asked)
             .into_iter()
@@ -146,8 +151,8 @@ impl Amended {
         let open: Vec<_> = members.iter().copied().filter(|member| !member.has_tokens).collect();
         if closes && !open.is_empty() {
             lines.push(format!(
-                "the RPC and the page of {} ask for no token, so anybody who reaches them reads the chain; \
-                 `synod node token --help` says how to change that",
+                "the RPC and the explorer of {} require no token, so anyone who can reach them can \
+                 read the chain; see `synod node token --help` to restrict access",
                 names(&open)
             ));
         }
@@ -155,7 +160,7 @@ impl Amended {
             |member: &&&ReadyMemberView| self.amendments.contains(&Amendment::DenyNode(member.name.clone()));
         lines.extend(members.iter().find(is_denied).map(|member| {
             format!(
-                "{} may still connect as a member; `synod validator remove` ends that",
+                "{} may still connect as a member; use `synod validator remove` to revoke that",
                 shown(&member.name)
             )
         }));
@@ -174,7 +179,8 @@ impl Amended {
         let listed = self.before.listed_accounts;
         self.amendments.iter().find_map(|amendment| match amendment {
             Amendment::Set(Setting::Senders(Who::Listed)) => Some(format!(
-                "the list has {}, and no other can send afterwards; `synod validator allow account` lists more",
+                "the list has {}, and no other account can send afterwards; add more with `synod \
+                 validator allow account`",
                 count(listed, "account")
             )),
             Amendment::AllowAccount(_, Role::Deploy) if after.deployers == Who::Listed => None,
@@ -192,19 +198,24 @@ impl Amended {
         !after.free && (ends_ethereum || after.least_base_fee() > before.least_base_fee())
     }
 
-    /// Tells the signers what [`Amended::demand_way_back`] will demand.
+    /// Returns a warning that tells the signers what [`Amended::demand_way_back`] will require of the paying
+    /// account.
     fn of_carrier(&self) -> Option<String> {
         let before = &self.before.settings;
         let after = &self.after.settings;
         let account = if after.ethereum_transactions { "an account" } else { "a native account" };
         let needed = format_syn(cost_of_change(before) + cost_of_change(after));
         self.makes_changes_harder().then(|| {
-            format!("only {account} with {needed} SYN may submit this, so that somebody can pay the fee of a change back")
+            format!(
+                "only {account} with {needed} SYN may submit this change, so that the fee to revert it \
+                 can be paid"
+            )
         })
     }
 
-    /// Refuses new fees, and the end of Ethereum's transactions, unless the account that carries this change could carry
-    /// another one. Otherwise perhaps none could.
+    /// Ensures that the change can be reverted. Raising fees or disabling Ethereum transactions is allowed
+    /// only if `payer` could still pay for another change afterwards, because otherwise no account might be
+    /// able to.
     pub(in crate::commands::validator) fn demand_way_back(
         &self,
         standing: &Standing,
@@ -213,14 +224,14 @@ impl Amended {
         let before = &self.before.settings;
         let after = &self.after.settings;
         let refused = |problem: String, hint: &str| {
-            let message = format!("{problem}, so perhaps nobody could pay for a change back");
+            let message = format!("{problem}, so there may be no account that can pay to revert this change");
             Err(Failure::new(Exit::Refused, "no_way_back", message).hint(hint))
         };
         if !self.makes_changes_harder() {
             return Ok(());
         }
         if !after.ethereum_transactions && payer.signs_as_ethereum() {
-            let problem = "the paying account signs Ethereum's transactions, which the network would refuse";
+            let problem = "the paying account signs Ethereum transactions, which the network would reject";
             return refused(problem.to_owned(), "pay --from a native account");
         }
         let needed = cost_of_change(before) + cost_of_change(after);
@@ -231,7 +242,7 @@ impl Amended {
                 format_syn(balance),
                 format_syn(needed)
             );
-            return refused(problem, "pay --from an account with more money");
+            return refused(problem, "pay --from an account with a higher balance");
         }
         Ok(())
     }

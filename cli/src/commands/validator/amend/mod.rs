@@ -1,7 +1,8 @@
-//! `synod validator set`, `allow`, `deny` and `mint`: changes that keep the members and amend the rules.
+//! Implements `synod validator set`, `allow`, `deny` and `mint`, which amend the chain's rules without
+//! changing the members.
 //!
-//! - [`words`]: amendments as their signers read them.
-//! - [`consequences`]: refuses amendments that a committee could not survive, and names whom they shut out.
+//! - [`words`] describes amendments to the members that sign them.
+//! - [`consequences`] rejects amendments that would disable the committee, and warns about lost access.
 
 pub(super) mod consequences;
 pub(super) mod words;
@@ -21,52 +22,53 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::output::shown;
 use crate::rules::{RULES, parse_node_name, parse_peer, parse_setting};
 
-/// The bytes of one approval in a change.
+/// The encoded size of one member's approval of a committee change, in bytes.
 const APPROVAL_BYTES: usize = 65;
 
-/// Change rules of the chain, from the next epoch on
+/// Change the chain's rules, starting with the next epoch
 ///
-/// `synod chain rules` shows the present ones. All members and all nodes that follow need a release that knows these
-/// rules; any other stops before the change.
+/// `synod chain rules` shows the current rules. Every member and follower must run a release that supports
+/// the new rules. A node on an older release stops just before the change.
 #[derive(Debug, Args)]
 #[command(after_help = format!(
     "Rules:\n  {RULES}\n\nExamples:\n  synod validator set closed=true\n  synod validator set block_gas=30000000 base_fee_floor=2gwei\n  synod validator set fork=osaka --out change.json --member /srv/synod"
 ))]
 pub(crate) struct Set {
-    /// The rules and their new values
+    /// Rules to change, with their new values
     #[arg(required = true, value_name = "KEY=VALUE", value_parser = parse_setting)]
     settings: Vec<Setting>,
     #[command(flatten)]
     options: ChangeOptions,
 }
 
-/// List a node that may connect, or accounts that may send
+/// Add a node or accounts to the allowlist
 #[derive(Debug, Subcommand)]
 #[command(
     after_help = "Examples:\n  synod validator allow node auditor --peer 12D3KooW…\n  synod validator allow account alice --deploy"
 )]
 pub(crate) enum Allow {
-    /// List a node, so that it may connect while the network is closed
+    /// Allow a node to connect to a closed network
     #[command(after_help = "Example:\n  synod validator allow node auditor --peer 12D3KooW…")]
     Node {
-        /// Its name in the list; on a test network, the name of a local node, whose peer id is used
+        /// Name for the node in the allowlist; on a test network, a local node's name also supplies the peer
+        /// id
         #[arg(value_parser = parse_node_name)]
         name: String,
-        /// Its peer id or peer address, as `synod init` and the log of a refused node print it
+        /// Peer id or peer address of the node, as printed by `synod init` and in the log of a rejected node
         #[arg(long, value_name = "ID", value_parser = parse_peer)]
         peer: Option<NodeId>,
         #[command(flatten)]
         options: ChangeOptions,
     },
-    /// List accounts, so that they may send while only listed ones may
+    /// Allow accounts to send transactions when senders are restricted
     #[command(
         after_help = "Examples:\n  synod validator allow account alice bob\n  synod validator allow account carol --deploy"
     )]
     Account {
-        /// Names or addresses
+        /// Accounts to allow (names or addresses)
         #[arg(required = true, value_name = "ACCOUNT")]
         accounts: Vec<String>,
-        /// Let them create contracts, too; without it, an account that could do so no longer can
+        /// Also allow the accounts to deploy contracts; omitting this flag revokes that permission
         #[arg(long)]
         deploy: bool,
         #[command(flatten)]
@@ -74,25 +76,25 @@ pub(crate) enum Allow {
     },
 }
 
-/// Take a node or accounts off their list
+/// Remove a node or accounts from the allowlist
 #[derive(Debug, Subcommand)]
 #[command(
     after_help = "Examples:\n  synod validator deny node auditor\n  synod validator deny account alice"
 )]
 pub(crate) enum Deny {
-    /// Take a node off the list; in a closed network its connections end
+    /// Remove a node from the allowlist, which disconnects it from a closed network
     #[command(after_help = "Example:\n  synod validator deny node auditor")]
     Node {
-        /// Its name, as `synod chain rules` shows it
+        /// Name of the node, as shown by `synod chain rules`
         #[arg(value_parser = parse_node_name)]
         name: String,
         #[command(flatten)]
         options: ChangeOptions,
     },
-    /// Take accounts off the list; they keep their money, and can still be paid
+    /// Remove accounts from the allowlist; they keep their balances and can still receive payments
     #[command(after_help = "Example:\n  synod validator deny account alice")]
     Account {
-        /// Names or addresses
+        /// Accounts to remove (names or addresses)
         #[arg(required = true, value_name = "ACCOUNT")]
         accounts: Vec<String>,
         #[command(flatten)]
@@ -100,14 +102,14 @@ pub(crate) enum Deny {
     },
 }
 
-/// Make new money, on a network that was made with --mintable
+/// Issue new coins, on a network created with --mintable
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod validator mint 1000 --to alice")]
 pub(crate) struct Mint {
-    /// The amount, in SYN unless it has a unit
+    /// Amount to mint, in SYN unless a unit is given
     #[arg(value_parser = parse_amount)]
     amount: U256,
-    /// The account that gets it
+    /// Account that receives the new coins
     #[arg(long, value_name = "ACCOUNT")]
     to: String,
     #[command(flatten)]
@@ -116,13 +118,13 @@ pub(crate) struct Mint {
     options: ChangeOptions,
 }
 
-/// What a command asks for.
+/// The amendment that the user requested on the command line.
 #[derive(Debug)]
 enum Request {
     Set(Vec<Setting>),
     AllowNode(String, Option<NodeId>),
     DenyNode(String),
-    /// The accounts' new role; `None` takes them off the list.
+    /// Gives the accounts a new role, or removes them from the allowlist if the role is `None`.
     Accounts(Vec<String>, Option<Role>),
     Mint(U256, String),
 }
@@ -161,17 +163,19 @@ impl Mint {
                 "usage",
                 "--reference names a mint that this command sends, but --out only writes a file",
             )
-            .hint("leave out --reference: a file can take effect only once, however often it is submitted"));
+            .hint(
+                "omit --reference: a change file can take effect only once, however often it is submitted",
+            ));
         }
         self.options.carry.reference = self.reference;
         Request::Mint(self.amount, self.to).run(context, self.options)
     }
 }
 
-/// Lists a node of the local network, if that is closed.
+/// Adds a local node to the allowlist, if the local test network is closed.
 ///
 /// # Errors
-/// As `synod validator allow node`.
+/// Fails in the same cases as `synod validator allow node`.
 pub(crate) fn admit_local_node(context: &Context, name: &str) -> Outcome<()> {
     #[derive(clap::Parser)]
     struct Usual {
@@ -200,13 +204,13 @@ impl Request {
         if synod_types::committee::SignedChange::new(change.clone()).to_bytes().len() + approvals
             > CHANGE_LIMIT
         {
-            let failure = Failure::usage("too_large", "so many accounts do not fit into one change");
-            return Err(failure.hint("100 always fit: make several changes, one after the other"));
+            let failure = Failure::usage("too_large", "too many accounts for one change");
+            return Err(failure.hint("split the accounts into several changes; 100 always fit into one"));
         }
         options.pursue(context, standing, change, &what)
     }
 
-    /// The arguments that determine the change.
+    /// Returns a canonical form of the arguments, which lets a repeated command find its earlier transaction.
     fn request(&self) -> String {
         match self {
             Self::Set(settings) => {
@@ -236,7 +240,7 @@ impl Request {
                 let id = peer.map_or_else(|| peer_of_local_node(context, &name), Ok)?;
                 match rules.nodes.iter().find(|node| node.name == name) {
                     Some(node) if node.peer_id == id => Err(nothing(format!("{name} is listed already"))),
-                    // The ledger would replace the other node, and so cut it off.
+                    // Reusing the name would replace the other node's entry and disconnect that node.
                     Some(other) => {
                         Err(Failure::usage("name_taken", format!("{name} is the name of {}", other.peer_id))
                             .hint(format!(
@@ -250,7 +254,10 @@ impl Request {
                 let listed = |name: &String| rules.nodes.iter().any(|node| node.name == *name);
                 let found = [name.clone(), full_name(&name)].into_iter().find(listed);
                 let hint = match standing.find(&name) {
-                    Ok(_) => "a member may connect as long as it is one; `synod validator remove` ends that",
+                    Ok(_) => {
+                        "committee members may always connect; use `synod validator remove` to remove a \
+                         member"
+                    }
                     Err(_) => "`synod chain rules` shows the listed nodes",
                 };
                 let unknown =
@@ -269,8 +276,10 @@ impl Request {
     }
 }
 
-/// The settings that differ from the present ones. Listing the senders lists the deployers, too, unless the command says
-/// otherwise: `allow account` without `--deploy` must not let an account deploy.
+/// Returns an amendment for each setting that differs from the current rules.
+///
+/// Restricting senders also restricts deployers, unless the command sets `deployers` explicitly. Otherwise
+/// `allow account` without `--deploy` would let the account deploy.
 fn news(mut settings: Vec<Setting>, rules: &RulesView) -> Outcome<Vec<Amendment>> {
     let is_repeated =
         |(at, one): &(usize, &Setting)| settings[..*at].iter().any(|other| other.key() == one.key());
@@ -287,12 +296,13 @@ fn news(mut settings: Vec<Setting>, rules: &RulesView) -> Outcome<Vec<Amendment>
         settings.push(Setting::Deployers(Who::Listed));
     }
     if settings.is_empty() {
-        return Err(nothing("these rules hold already".to_owned()));
+        return Err(nothing("these rules are already in force".to_owned()));
     }
     Ok(settings.into_iter().map(Amendment::Set).collect())
 }
 
-/// The amendments that give these accounts a role, or take it.
+/// Returns the amendments that give `role` to the accounts, or that remove them from the allowlist if `role`
+/// is `None`.
 fn relisted(
     standing: &Standing,
     rules: &RulesView,
@@ -306,7 +316,8 @@ fn relisted(
         if present.is_none() && role.is_none() {
             let hint = match rules.settings.senders {
                 Who::All => {
-                    "everybody may send now: list the others, then run `synod validator set senders=listed`"
+                    "every account may currently send: allow the other accounts, then run `synod \
+                     validator set senders=listed`"
                 }
                 Who::Listed => "`synod chain rules` shows the listed accounts",
             };
@@ -317,7 +328,7 @@ fn relisted(
         }
     }
     if changed.is_empty() {
-        return Err(nothing("each of these accounts is listed so already".to_owned()));
+        return Err(nothing("each of these accounts already has that permission".to_owned()));
     }
     let amendment =
         |account| role.map_or(Amendment::DenyAccount(account), |role| Amendment::AllowAccount(account, role));
@@ -329,7 +340,8 @@ fn peer_of_local_node(context: &Context, name: &str) -> Outcome<NodeId> {
     let node = endpoints.into_iter().flat_map(|endpoints| endpoints.nodes).find(|node| node.name == name);
     node.and_then(|node| parse_peer(&node.peer_id).ok()).ok_or_else(|| {
         Failure::usage("peer_needed", format!("there is no node {name} in the local network")).hint(
-            "give its peer id with --peer; `synod init` prints it, and so does the log of a refused node",
+            "pass the node's peer id with --peer; it appears in the output of `synod init` and in \
+             the log of a rejected node",
         )
     })
 }

@@ -1,4 +1,4 @@
-//! Amendments as their signers read them. Addresses and peer ids are always written out.
+//! Describes rule amendments to the members that sign them. Addresses and peer ids are never abbreviated.
 
 use synod_api::types::RulesView;
 use synod_types::Address;
@@ -9,7 +9,8 @@ use synod_types::rules::{Amendment, Role, Setting, Who};
 use crate::commands::validator::change::Standing;
 use crate::rules::value;
 
-/// What the amendments would do to the present `rules`. The words continue "Let the committee …".
+/// Describes how the amendments would change the current `rules`. The text completes the prompt "Let the
+/// committee …".
 pub(in crate::commands::validator) fn of(
     standing: &Standing,
     rules: &RulesView,
@@ -49,8 +50,8 @@ fn of_setting(setting: Setting, rules: &RulesView) -> String {
         Setting::Deployers(Who::All) => "let every sender create contracts",
         Setting::Free(true) => "end all fees",
         Setting::Free(false) => "charge fees",
-        Setting::EthereumTransactions(true) => "take transactions of Ethereum's tools",
-        Setting::EthereumTransactions(false) => "refuse transactions of Ethereum's tools",
+        Setting::EthereumTransactions(true) => "accept Ethereum transactions",
+        Setting::EthereumTransactions(false) => "reject Ethereum transactions",
         _ => {
             let present = rules.settings.each().into_iter().find(|present| present.key() == setting.key());
             return format!(

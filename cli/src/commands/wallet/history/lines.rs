@@ -1,4 +1,4 @@
-//! An account's history for people: one line for each item.
+//! Formats an account's history as human-readable text, with one line per entry.
 
 use synod_api::types::{HistoryItem, HistoryKind, PoolEntry};
 use synod_types::amount::format_syn;
@@ -11,11 +11,11 @@ use crate::failure::Outcome;
 use crate::output::{briefly, in_quotes, shown};
 use crate::wallet::statements::book::Book;
 
-/// The width of a date with its time zone, and of an amount's number.
+/// The width of the date column, including the time zone. `NUMBER` is the width of the amount column.
 const WHEN: usize = 20;
 const NUMBER: usize = 16;
 
-/// The lines for the waiting payments, and then for the items.
+/// Formats the account's pending transactions, followed by its history entries.
 pub(super) fn of(book: &Book<'_>, pending: &[PoolEntry], items: &[HistoryItem]) -> Outcome<Vec<String>> {
     let waiting = pending.iter().map(|entry| waiting(book, entry));
     waiting.chain(items.iter().map(|item| done(book, item))).collect()
@@ -25,8 +25,8 @@ fn waiting(book: &Book<'_>, entry: &PoolEntry) -> Outcome<String> {
     let is_out = entry.sender == book.of.address;
     let side = side(book, is_out, if is_out { entry.to } else { Some(entry.sender) })?;
     let number = signed(book, Some(entry.sender), entry.to, entry.value, &format_syn(entry.value));
-    let reason = entry.reason.as_deref().map_or("in the pool".into(), shown);
-    Ok(format!("{:>WHEN$}  {number} SYN  {side}  {reason}  {}", "waiting", entry.id))
+    let reason = entry.reason.as_deref().map_or("in the mempool".into(), shown);
+    Ok(format!("{:>WHEN$}  {number} SYN  {side}  {reason}  {}", "pending", entry.id))
 }
 
 fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
@@ -72,7 +72,7 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
     Ok(parts.into_iter().flatten().collect::<Vec<_>>().join("  "))
 }
 
-/// A number with the sign that it has for the account, at the right of its column.
+/// Right-aligns an amount in its column, with `+` if the account received it and `-` if the account sent it.
 fn signed(
     book: &Book<'_>,
     sender: Option<Address>,
@@ -90,7 +90,7 @@ fn signed(
     format!("{:>NUMBER$}", format!("{sign}{number}"))
 }
 
-/// `to bob (the plumber)`, `from 0x…`.
+/// Describes the counterparty of a history entry, such as `to bob (the plumber)` or `from 0x…`.
 fn side(book: &Book<'_>, is_out: bool, other: Option<Address>) -> Outcome<String> {
     let Some(other) = other else {
         return Ok(if is_out { "a new contract" } else { "from the network" }.to_owned());

@@ -1,6 +1,8 @@
-//! `synod wallet history`: lists the changes of an account's balance and tokens, as [`lines`] for people or as a
-//! [`statements`] for spreadsheets. `book` has the names and notes for both. A statement takes its `blocks` from
-//! its period, and its `rows` from the history and the balances.
+//! `synod wallet history` lists the changes to an account's coin and token balances.
+//!
+//! [`lines`] formats the history as text, and [`statements`] builds a CSV statement for spreadsheets. Both
+//! get names and notes from the `book` module. For a statement, `blocks` maps the period to block heights,
+//! and `rows` combines the history with the balances.
 
 mod lines;
 
@@ -22,33 +24,36 @@ use crate::wallet::pages::{PAGE, Pages};
 use crate::wallet::statements::book::Book;
 use crate::wallet::statements::{self, OF_AN_EARLIER_RELEASE};
 
-/// List the payments from and to an account, newest first; or write its statement
+/// List an account's payments, newest first, or export a CSV statement
 ///
-/// Also lists payments by contracts, mining rewards, tips, and tokens. With --csv it writes the whole history for a
-/// spreadsheet: oldest first, with the balance after each row, and a period's opening and closing balance. Times are in UTC.
+/// The history also includes payments made by contracts, mining rewards, tips and token transfers. Times are
+/// in UTC.
+///
+/// With --csv, writes the whole history for a spreadsheet, oldest first. The statement shows the balance
+/// after each row, and the opening and closing balances of the selected period.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod wallet history alice\n  synod wallet history alice --limit 100 --json\n  synod wallet history alice --csv --since 2026-01-01 --until 2026-03-31 > quarter.csv"
 )]
 pub(crate) struct History {
-    /// A name or an address
+    /// Account to show (name or address)
     account: String,
-    /// Number of entries
+    /// Maximum number of entries to show
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=1000))]
     limit: u32,
-    /// Continue an earlier list, from its next_cursor
+    /// Continue an earlier listing from its next_cursor
     #[arg(long, value_name = "CURSOR")]
     cursor: Option<String>,
-    /// Write the whole history as a table, with the balance after each row
+    /// Write the whole history as CSV, with the balance after each row
     #[arg(long, conflicts_with_all = ["limit", "cursor"])]
     csv: bool,
-    /// Begin with this day, month or time: 2026-03-01, 2026-03, "2026-03-01 14:30"
+    /// Start at this day, month or time, such as 2026-03-01, 2026-03 or "2026-03-01 14:30"
     #[arg(long, value_name = "DATE", value_parser = date::period)]
     since: Option<Period>,
-    /// End with this day, month or time, and include it
+    /// End with this day, month or time (inclusive)
     #[arg(long, value_name = "DATE", value_parser = date::period)]
     until: Option<Period>,
-    /// The decimal mark of the table; with a comma, semicolons separate the cells [default: point]
+    /// Decimal separator in the CSV output; with a comma, cells are separated by semicolons [default: point]
     #[arg(long, value_parser = crate::wallet::values::mark(), ignore_case = true, value_name = "MARK", requires = "csv")]
     decimal: Option<Mark>,
 }
@@ -57,14 +62,15 @@ pub(crate) struct History {
 struct AccountHistory {
     address: String,
     pending: Vec<PoolEntry>,
-    /// Its items are those in wei, so that programs can add them up.
+    /// The history page without token transfers. All its amounts are in wei, so scripts can sum them.
     #[serde(flatten)]
     page: HistoryPage,
-    /// The transfers of tokens in the same page.
+    /// The token transfers from the same history page.
     token_items: Vec<HistoryItem>,
-    /// False if the node lists only transactions.
+    /// False if the node runs an older release whose history contains only transactions.
     all_kinds: bool,
-    /// The transactions of others that moved 0 of a token from or to the account.
+    /// The ids of third-party transactions that transferred zero tokens from or to the account, as address
+    /// poisoning does.
     unasked: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
@@ -78,7 +84,10 @@ impl History {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let period = self.period()?;
         if self.csv && context.output.is_json() {
-            return Err(Failure::usage("usage", "--csv and --json are two formats: choose one"));
+            return Err(Failure::usage(
+                "usage",
+                "--csv and --json cannot be used together; choose one format",
+            ));
         }
         let session = context.session()?;
         let mut book =
@@ -131,7 +140,7 @@ impl History {
         }
     }
 
-    /// Up to `limit` items of the period, as one page.
+    /// Collects up to `limit` history entries within `period` into a single page.
     fn gather(&self, pages: &mut Pages<'_>, period: &Period) -> Outcome<HistoryPage> {
         if self.until.is_some() {
             skip_later(pages, period.end)?;
@@ -152,7 +161,7 @@ impl History {
     }
 }
 
-/// Passes over the full pages that hold only items from `end` on.
+/// Advances `pages` past the full pages whose entries are all at or after the time `end`.
 fn skip_later(pages: &mut Pages<'_>, end: i64) -> Outcome<()> {
     let is_later = |page: HistoryPage| {
         page.next_cursor.is_some() && page.items.iter().all(|item| date::millis(item.time) >= end)
@@ -164,8 +173,10 @@ fn skip_later(pages: &mut Pages<'_>, end: i64) -> Outcome<()> {
     Ok(())
 }
 
-/// The waiting payments from and to an account. Payments to it may be missing: the node lists all transactions of one
-/// sender, but only the first thousand of all senders.
+/// Returns the account's outgoing and incoming pending transactions.
+///
+/// Some incoming transactions may be missing: the node lists all transactions of one sender, but only the
+/// first thousand of the whole mempool.
 fn waiting(node: &Node, address: Address) -> Outcome<Vec<PoolEntry>> {
     let mut entries = node.pool(Some(address)).settle()?.entries;
     let others = node.pool(None).settle()?.entries;

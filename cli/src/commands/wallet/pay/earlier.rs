@@ -1,4 +1,5 @@
-//! Compares a list with the account's earlier payments, and tells the user what that means for its rows.
+//! Compares a payment list with the account's earlier payments, and explains which rows are skipped or may be
+//! duplicates.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -14,20 +15,21 @@ use crate::wallet::list::{Entry, List};
 use crate::wallet::payments::record::Status;
 use crate::wallet::recipients::Recipients;
 
-/// How many runs are named in one sentence.
+/// The maximum number of run names listed in one message.
 const NAMED_RUNS: usize = 3;
 
-/// The rows that a command did not pay, because earlier payments stand for them.
+/// A report on the rows that were skipped because they match earlier payments.
 #[derive(Default)]
 pub(super) struct Skipped {
-    /// Sentences about them.
+    /// The output lines that explain which rows were skipped and why.
     pub(super) lines: Vec<String>,
-    /// The command that pays them once more, and its rows.
+    /// The command that would pay the skipped rows again, and the numbers of those rows.
     pub(super) remedy: Option<(String, Vec<usize>)>,
 }
 
 impl Paying<'_> {
-    /// Stops a new run while equal rows of another one are pending: its name may be mistyped.
+    /// Rejects a new run while another run has identical payments pending, because the new run's name may be
+    /// a typo.
     pub(super) fn demand_no_pending_twin(&self, list: &List<'_>, account: &AccountView) -> Outcome<()> {
         let Some(name) = self.command.run.as_ref().filter(|_| list.is_new_run) else {
             return Ok(());
@@ -40,31 +42,33 @@ impl Paying<'_> {
         let run = &first.origin.run;
         let rows = Vec::from_iter(twins.iter().map(|(row, _)| *row));
         let message = format!(
-            "{}: equal payments of {} are still pending, so the new run {} was not begun",
+            "{}: equal payments of {} are still pending, so the new run {} was not started",
             ranges(rows.clone()),
             runs(twins.iter().map(|(_, twin)| *twin)),
             quoted(name)
         );
-        // With another file, the other run's name would pay this file's new rows in the wrong run.
+        // Suggest the other run's name only for the same file. With a different file, it would pay the new
+        // rows in the wrong run.
         let mut hint = match first.origin.list == list.origin.list {
             true => format!(
                 "unless this money is owed twice, finish that run instead: `{}`",
                 this_command_with(run)
             ),
             false => format!(
-                "finish that run with its own file, and begin this one only if it is another list; `synod wallet runs {}` shows its rows",
+                "finish that run with its own file, and start this run only if it is a different \
+                 list; `synod wallet runs {}` shows the pending run's rows",
                 shell_word(run)
             ),
         };
         if !twins.iter().any(|(_, twin)| is_held(twin)) {
-            hint += "; if you have given it up, add --force";
+            hint += "; if you have abandoned that run, add --force";
         }
         Err(Failure::new(Exit::Indeterminate, "run_pending", message)
             .hint(hint)
             .details(json!({"run": run, "rows": rows})))
     }
 
-    /// The warnings about the rows' recipients, amounts and runs.
+    /// Returns warnings about the list: suspicious recipients, changed amounts, and unfinished runs.
     pub(super) fn doubts(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<Vec<String>> {
         let session = self.payment.session;
         let is_unpaid = |status| status == Status::Unpaid;
@@ -91,7 +95,7 @@ impl Paying<'_> {
         Ok(warnings)
     }
 
-    /// Says which rows were not paid now, and how to pay only them.
+    /// Describes the skipped rows, and builds the command that would pay only those rows again.
     pub(super) fn skipped(&self, list: &List<'_>) -> Skipped {
         let is_made = |entry: &&Entry| {
             matches!(list.status(entry), Status::Paid(_) | Status::AssumedPaid | Status::Pending)
@@ -103,9 +107,9 @@ impl Paying<'_> {
             others.iter().copied().filter(is_made).partition(|entry| entry.is_skipped);
         let mut skipped = Skipped::default();
         for (entries, what) in [
-            (&own, "NOT paid now, but before, in"),
-            (&before, "NOT paid now: the same was paid in"),
-            (&finished, "NOT paid anew: the same was on its way in"),
+            (&own, "already paid in"),
+            (&before, "already paid by an equal payment in"),
+            (&finished, "not paid again: an equal payment was already pending in"),
         ] {
             skipped.lines.extend(
                 (!entries.is_empty())
@@ -122,7 +126,7 @@ impl Paying<'_> {
     }
 }
 
-/// The rows to pay that other runs have paid, too, by the last run that did.
+/// Returns the unpaid rows that equal a payment of another run, grouped by the most recent such run.
 pub(super) fn equal_payments(list: &List<'_>) -> BTreeMap<String, Vec<usize>> {
     let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (row, twin) in twins(list, |payment| payment.origin.run != list.origin.run) {
@@ -131,12 +135,12 @@ pub(super) fn equal_payments(list: &List<'_>) -> BTreeMap<String, Vec<usize>> {
     rows
 }
 
-/// `rows 2-5, 9`.
+/// Formats the entries' row numbers as ranges, such as `rows 2-5, 9`.
 pub(super) fn numbers(entries: &[&Entry]) -> String {
     ranges(entries.iter().map(|entry| entry.row))
 }
 
-/// `run march`, or `runs april, march`.
+/// Names the runs in which the entries were paid, such as `run march` or `runs april, march`.
 pub(super) fn runs_of(list: &List<'_>, entries: &[&Entry]) -> String {
     runs(entries.iter().filter_map(|entry| list.payment(entry)))
 }
@@ -151,15 +155,18 @@ fn runs<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> String {
     }
 }
 
-/// Each row to pay, with the newest equal payment that `fits`.
+/// Pairs each unpaid row with the most recent identical payment that satisfies `fits`.
 fn twins<'a>(list: &'a List<'_>, fits: impl Fn(&RunPayment<'_>) -> bool) -> Vec<(usize, RunPayment<'a>)> {
     let newest: HashMap<_, _> = list.bound().filter(|one| fits(one)).map(|one| (one.transfer, one)).collect();
     let due = list.entries.iter().filter(|entry| entry.payment.is_none());
     due.filter_map(|entry| Some((entry.row, *newest.get(&entry.transfer)?))).collect()
 }
 
-/// A warning for rows that may be meant to correct an amount: they are new payments. A payment may have been corrected
-/// if no row stands for it, and it is pending, or in this run, or in the last run that paid its recipient.
+/// Warns about rows that look like corrections of an earlier amount, because they are paid in full as new
+/// payments.
+///
+/// A row is suspect if its recipient has an earlier payment that matches no row of the list. That payment
+/// must be pending, belong to this run, or belong to the last run that paid the recipient.
 fn changed_amounts(list: &List<'_>, due: &[&Entry]) -> Option<String> {
     let payee = |payment: &RunPayment<'_>| (payment.transfer.token, payment.transfer.to);
     let claimed: HashSet<_> = list.entries.iter().map(|entry| (entry.transfer, entry.payment)).collect();
@@ -181,11 +188,13 @@ fn changed_amounts(list: &List<'_>, due: &[&Entry]) -> Option<String> {
         let rows = ranges(rows);
         let runs = runs(earlier.into_iter());
         let paid = if waits { "may still pay" } else { "paid" };
-        format!("{rows}: an earlier list {paid} the same recipient another amount, in {runs}; this one is paid in full, too")
+        format!("{rows}: an earlier list {paid} the same recipient another amount, in {runs}; the new amount \
+             is also paid in full")
     })
 }
 
-/// The user's command for the run of another name. It leaves the file of `--out` alone, and shows no password.
+/// Rebuilds the user's command line with a different `--run` name. Omits `--out`, so that the results file is
+/// not overwritten, and hides URLs that contain passwords.
 fn this_command_with(run: &str) -> String {
     let mut typed = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
     let mut words = vec!["synod".to_owned()];

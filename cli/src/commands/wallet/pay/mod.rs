@@ -1,7 +1,8 @@
-//! `synod wallet pay`: pays each row of a table.
+//! `synod wallet pay` makes one payment for each row of a CSV file.
 //!
-//! The steps, in order: read the table; lock the account; compare the rows with [`earlier`] payments; try them out
-//! ([`trials`]); show one [`summary`] and ask; open the key; pay; write the file of [`out`]; report the [`results`].
+//! The command reads the file, locks the account, and compares the rows with [`earlier`] payments. It
+//! simulates the rows ([`trials`]), shows a [`summary`], and asks for confirmation once. It then decrypts the
+//! key, pays, writes the [`out`] file, and reports the [`results`].
 
 mod earlier;
 mod out;
@@ -41,63 +42,65 @@ use crate::wallet::payments::error::PaymentError;
 use crate::wallet::payments::record::{Origin, Status};
 use crate::wallet::tokens::Token;
 
-/// The most rows of a list.
+/// The maximum number of rows in a payment list.
 const MOST_ROWS: usize = 1_000_000;
-/// The longest file that is read; enough for as many rows with notes, in UTF-16.
+/// The maximum size of a payment list, in bytes. This is enough for `MOST_ROWS` rows with notes, in UTF-16.
 const FILE_LIMIT: usize = 512 * 1024 * 1024;
 
-/// Pay each row of a table
+/// Make a batch of payments from a CSV file
 ///
-/// Reads a CSV file with the columns to, amount and, if you like, note, as spreadsheets save it. Checks all rows, shows
-/// a summary, and asks once. Notes stay in this wallet, for the statement.
+/// The file needs the columns `to` and `amount`, and may have a `note` column. The wallet checks all rows,
+/// shows a summary, and asks for confirmation once. Notes are not sent to the chain; they appear in this
+/// wallet's statements.
 ///
-/// Each row is paid once in the run that --run names. After an interruption, or an edit of the file, the same command
-/// pays only the rest. A new name, as for next month's salaries, pays every row. Without --run, rows that any earlier
-/// list has paid are skipped.
+/// Use --run to name the batch. Each row is paid once per run, so after an interruption or an edit to the
+/// file, repeating the command pays only the remaining rows. A new run name, such as for next month's
+/// salaries, pays every row again. Without --run, rows that any earlier list has paid are skipped.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod wallet pay salaries.csv --from alice --run 2026-04 --dry-run\n  synod wallet pay salaries.csv --from alice --run 2026-04 --out paid.csv\n  synod wallet pay bonus.csv --from alice --run bonus-2026 --token gold",
-    mut_arg("again", |again| again.help("Pay all rows once more, or finish an earlier --again; --run is safer"))
+    mut_arg("again", |again| again.help("Pay all rows again, or finish an earlier --again; a new --run name is safer"))
 )]
 pub(crate) struct Pay {
-    /// The table
+    /// CSV file with the payments
     file: PathBuf,
-    /// The account that pays: the name or the address of a key in this wallet
+    /// Account to pay from (name or address of a key in this wallet)
     #[arg(long, value_name = "ACCOUNT")]
     from: String,
-    /// Pay each row once in the run of this name, such as 2026-04
+    /// Name of this run, such as 2026-04; each row is paid once per run
     #[arg(long, value_name = "NAME", value_parser = runs::parse_name, conflicts_with = "again")]
     run: Option<String>,
-    /// Pay in this ERC-20 token, in its own unit: a contract's name or address
+    /// Pay in this ERC-20 token (contract name or address); amounts are in tokens, such as 12.5
     #[arg(long, value_name = "TOKEN")]
     token: Option<String>,
-    /// The file's decimal mark, if its amounts do not show it
+    /// Decimal separator in the file, if it cannot be detected from the amounts
     #[arg(long, value_parser = crate::wallet::values::mark(), ignore_case = true, value_name = "MARK")]
     decimal: Option<Mark>,
-    /// Stop after the summary, and pay nothing
+    /// Show the summary without paying anything
     #[arg(long)]
     dry_run: bool,
-    /// Write each row with its transaction and its result to this CSV file
+    /// Write each row's transaction and result to this CSV file
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Also pay contracts that refuse the money in a trial on the present state, and rows that another run has abandoned
+    /// Also pay contracts that reject the payment in a simulation, and rows that another run has abandoned
     #[arg(long)]
     force: bool,
     #[command(flatten)]
     options: SendOptions,
 }
 
-/// A command with its account and its node.
+/// A running `wallet pay` command, with its signer, node session and fees.
 struct Paying<'a> {
     command: &'a Pay,
     payment: Payment<'a>,
     signer: Signer,
     assets: Assets,
-    /// The asset of all rows; the coin if they have several.
+    /// The token in which all rows are paid, or `None` if the rows are in SYN or in several assets.
     main: Option<Address>,
-    /// The prices of gas. They hold for the whole list, so that the summary's highest fee is true.
+    /// The gas prices for every row. They are fixed for the whole list, so that the summary's maximum fee
+    /// holds.
     fees: Fees,
-    /// The base fee now.
+    /// The next block's base fee when the command started, in wei per gas.
     base_fee: u128,
     out: Option<ResultsFile>,
 }
@@ -135,7 +138,7 @@ impl Pay {
         let units = asset.units();
         let resolve = |name: &str| Ok(session.names.account(name)?.address);
         let find = |text: &str| Token::named(session, text);
-        // A token's contract is a stranger's code, and must not stop a list in another asset.
+        // Token contracts are untrusted code, so their failures must not block a list in another asset.
         let known = Token::in_book(session).unwrap_or_default();
         let tokens = Tokens::new(asset.token(), &known, &find);
         let table = Reader::new(&units, self.decimal, MOST_ROWS, &resolve).with(&tokens).read(text);
@@ -158,6 +161,7 @@ impl Paying<'_> {
         let entries: Vec<Entry> = rows.into_iter().map(|row| self.entry(row)).collect();
         let time = Some(session.status.clock).filter(|time| time.0 > 0);
         let origin = Origin { list: runs::digest(&command.file, &entries), time, ..Origin::default() };
+        // A dry run or an invalid list pays nothing, so it takes no lock and only reads the journal.
         let is_real = !command.dry_run && faults.is_empty();
         let _claim = is_real.then(|| self.claim(&origin.list)).transpose()?;
         let payer = if is_real { self.payment.payer()? } else { self.payment.reader()? };
@@ -169,7 +173,7 @@ impl Paying<'_> {
         let mut summary = Summary::new(self, &list, &account, repeated, ignored)?;
         summary.warnings.extend(doubt.into_iter().chain(self.doubts(&mut list, &account)?));
         drop(progress);
-        // Without enough money every trial fails, and the summary has the better message.
+        // With insufficient funds every simulation would fail, and the summary gives a clearer message.
         if summary.shortfall().is_none() {
             summary.warnings.extend(self.try_out(&mut list, &mut faults)?);
         }
@@ -187,12 +191,14 @@ impl Paying<'_> {
         demand_funds(session, &from, summary.coins_needed(), &account)?;
         let key = self.has_work(&list).then(|| self.approve(&summary)).transpose()?;
         let paid = key.map_or(Ok(()), |key| self.pay(&mut list, &account, &key));
+        // Write the results even if paying failed, because some rows may have been paid.
         let written = self.out.as_ref().map_or(Ok(()), |out| out.write(self, &list));
         paid.and(written)?;
         self.report(&mut list, &summary)
     }
 
-    /// Stops if a running command pays the same run, or without a name, the list with the same `digest`.
+    /// Takes a lock on the run, or on the list's `digest` if the run has no name. Fails if another command
+    /// holds the lock, unless `--again` is set.
     fn claim(&self, digest: &str) -> Outcome<Option<Claim>> {
         let command = self.command;
         let network = self.payment.session.network.genesis_hash;
@@ -208,7 +214,7 @@ impl Paying<'_> {
             .as_ref()
             .map_or_else(|| command.file.display().to_string(), |run| format!("run {}", in_quotes(run)));
         Err(locks::in_progress(&format!("the payments of {what}"))
-            .hint("wait for it; `synod wallet runs` shows how far it is"))
+            .hint("wait for that command to finish; `synod wallet runs` shows its progress"))
     }
 
     fn entry(&self, Row { number, to, token, amount, note }: Row) -> Entry {
@@ -216,7 +222,7 @@ impl Paying<'_> {
         Entry { row: number, transfer, note, gas: self.fees.gas_limit.0, payment: None, is_skipped: false }
     }
 
-    /// Whether any row is still to be paid, or to be waited for.
+    /// Returns true if any row still needs to be paid or confirmed.
     fn has_work(&self, list: &List<'_>) -> bool {
         let needs_settling =
             self.command.options.waiting.wait == Wait::Final || self.payment.session.network_has_committee();
@@ -226,7 +232,7 @@ impl Paying<'_> {
         })
     }
 
-    /// Asks for consent, and opens the key.
+    /// Asks the user to confirm the payments, and decrypts the signing key.
     fn approve(&self, summary: &Summary<'_>) -> Outcome<AccountKey> {
         let context = self.payment.context;
         let session = self.payment.session;
@@ -267,7 +273,8 @@ impl Paying<'_> {
         let executed: Vec<_> = open.filter(|key| journal.status(*key).inclusion().is_some()).collect();
         list.payer.mark_reported(executed)?;
         let verdict = results::verdict(list);
-        // After a failure the user runs the same command again, and its --again must not begin anew.
+        // Keep the repeat open after a failure, so that rerunning with `--again` resumes it instead of paying
+        // every row again.
         if self.command.scope() == Scope::All || self.command.options.again && verdict.is_ok() {
             list.payer.store.finish_repeat(list.entries.iter().map(|entry| entry.transfer))?;
         }
@@ -275,14 +282,14 @@ impl Paying<'_> {
     }
 }
 
-/// Adds to a failure in the middle of a list how far it has come, and how to go on.
+/// Extends an error that interrupted a list with the number of paid rows and a hint on how to resume.
 fn unfinished(error: PaymentError, list: &List<'_>) -> Failure {
     let paid = list.that_are(Status::is_paid).len();
     let pending = match list.that_are(|status| status == Status::Pending).len() {
         0 => String::new(),
-        rows => format!(", and {} on the way may still be paid", count(rows as u64, "row")),
+        rows => format!(", and {} already submitted may still be paid", count(rows as u64, "row")),
     };
-    let go_on = "run the same command again to go on (no row is paid twice)";
+    let go_on = "run the same command again to continue (no row is paid twice)";
     let step = first_step(&error);
     let failure = error.failure;
     let hint = match step {

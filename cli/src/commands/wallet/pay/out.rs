@@ -1,4 +1,4 @@
-//! The table that `--out` writes: each row with its result.
+//! Writes the CSV file of `wallet pay --out`, which lists each row with its result.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
@@ -15,17 +15,18 @@ use crate::table::write::{Cell, file, line};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::payments::record::Inclusion;
 
-/// The titles of release 0.3.0, and those that follow them now.
+/// The CSV header that release 0.3.0 writes. The current header appends `MORE_TITLES` to it.
 const FIRST_TITLES: &str = "row,to,name,amount,note,result,transaction,block,fee";
 const MORE_TITLES: &str = ",asset,arrived,run,skipped";
-/// The column of the transactions, from 0.
+/// The zero-based index of the `transaction` column.
 const TRANSACTION: usize = 6;
 
-/// The file that `--out` names.
+/// The path of the results file given with `--out`.
 pub(super) struct ResultsFile(PathBuf);
 
 impl ResultsFile {
-    /// Checks the path. A command that goes on replaces its earlier results, but never any other file.
+    /// Checks that `path` is safe to write. A resumed command may overwrite earlier results, but never any
+    /// other file.
     pub(super) fn at(path: &Path, input: &Path) -> Outcome<Self> {
         let Ok(existing) = path.canonicalize() else { return Ok(Self(path.to_owned())) };
         let mut first = String::new();
@@ -43,16 +44,17 @@ impl ResultsFile {
         .hint("choose another file with --out"))
     }
 
-    /// Writes the rows before any is paid. If the file records payments, it stays, and a warning is returned.
+    /// Writes the results file before any row is paid. If the file already records payments, leaves it
+    /// unchanged and returns a warning.
     pub(super) fn write_preview(&self, paying: &Paying<'_>, list: &List<'_>) -> Outcome<Option<String>> {
         let mut rows = csv::Reader::from_path(&self.0).into_iter().flat_map(csv::Reader::into_records);
         if rows.all(|row| row.is_ok_and(|row| row.get(TRANSACTION) == Some(""))) {
             return self.write(paying, list).map(|()| None);
         }
-        Ok(Some(format!("{} records payments, so a dry run leaves it as it is", self.0.display())))
+        Ok(Some(format!("{} records payments, so a dry run leaves it unchanged", self.0.display())))
     }
 
-    /// Writes every row as it stands.
+    /// Writes every row of the list with its current status.
     pub(super) fn write(&self, paying: &Paying<'_>, list: &List<'_>) -> Outcome<()> {
         let mut text = format!("{FIRST_TITLES}{MORE_TITLES}\n");
         text.extend(list.entries.iter().map(|entry| row(paying, list, entry)));
@@ -69,7 +71,8 @@ fn row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String {
     let inclusion = status.inclusion();
     let name = paying.payment.session.names.title(transfer.to).ok().flatten();
     let id = list.payment(entry).map(|payment| payment.id);
-    // The file is the record of one run, however many commands that took.
+    // The file records a whole run, which may take several commands, so only rows paid by another run count
+    // as skipped.
     let is_of_another = entry.is_skipped && other_run.is_some() && status.is_paid();
     let cells = [
         Cell::Number(&entry.row.to_string()),

@@ -1,4 +1,4 @@
-//! The results of a list, for people and for `--json`.
+//! Reports the results of a payment list, as text or as JSON.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,60 +25,60 @@ use crate::wallet::payments::error::PaymentError;
 use crate::wallet::payments::record::{Inclusion, Status};
 use crate::wallet::tokens::TokenAmount;
 
-/// A row with its result.
+/// One row of a payment list and its result, as shown in the JSON output.
 #[derive(Debug, Serialize)]
 struct Line<'a> {
     row: usize,
     to: String,
     name: Option<String>,
-    /// The token's address; `None` for the coin.
+    /// The token's contract address, or `None` for SYN.
     token: Option<String>,
-    /// In the smallest unit.
+    /// The amount to pay, in the asset's smallest unit.
     amount: String,
-    /// What the recipient of a token got.
+    /// The token amount that the recipient actually received, in the smallest unit.
     arrived: Option<String>,
     note: &'a str,
-    /// `unpaid`, `pending`, `paid`, `failed`, `unclear`, `ambiguous` or `unknown`.
+    /// The row's status: `unpaid`, `pending`, `paid`, `failed`, `unclear`, `ambiguous` or `unknown`.
     result: &'static str,
-    /// Whether an earlier command has dealt with it.
+    /// True if the row was skipped because an earlier command already processed it.
     skipped: bool,
-    /// The run of its payment.
+    /// The name of the run that the row's payment belongs to.
     run: &'a str,
     id: Option<String>,
     height: Option<u64>,
     fee: Option<Wei>,
 }
 
-/// What a dry run and a real one both report.
+/// The output fields that a dry run and a real run of `wallet pay` have in common.
 #[derive(Serialize)]
 pub(super) struct Overview<'a> {
     from: String,
     run: &'a str,
-    /// The sum of all rows in the token, if they are in one.
+    /// The total of all rows, if they are all in the same token.
     token: Option<TokenAmount>,
     rows: Vec<Line<'a>>,
-    /// The sum of all rows; with several assets, of those in the coin.
+    /// The total of all rows, in the smallest unit. If the list mixes assets, only the SYN rows count.
     total: String,
     totals: Vec<Total>,
-    /// How many rows `--again` pays once more.
+    /// The number of already paid rows that `--again` pays a second time.
     again: usize,
-    /// The rows to pay that other runs have paid, too, by the last run that did.
+    /// The rows to pay that equal a payment of another run, grouped by the most recent such run.
     equal_rows: &'a BTreeMap<String, Vec<usize>>,
     ignored: &'a [String],
     warnings: Vec<String>,
 }
 
-/// The result of the command.
+/// The output of `synod wallet pay`.
 #[derive(Serialize)]
 pub(super) struct Results<'a> {
     #[serde(flatten)]
     overview: Overview<'a>,
     #[serde(flatten)]
     pub(super) check: Check,
-    /// How many rows this command paid, and skipped.
+    /// The number of rows that this command paid, excluding skipped rows.
     paid: usize,
     skipped: usize,
-    /// The fees of the rows that it did not skip.
+    /// The total fees of the rows that this command did not skip.
     fee: Wei,
     pay_skipped: Option<Remedy>,
     #[serde(skip)]
@@ -89,7 +89,7 @@ pub(super) struct Results<'a> {
     skipped_lines: Vec<String>,
 }
 
-/// The command that pays only the rows which earlier payments stood for.
+/// A suggested command that pays only the rows that were skipped as already paid.
 #[derive(Serialize)]
 struct Remedy {
     command: String,
@@ -160,10 +160,11 @@ impl<'a> Results<'a> {
     }
 }
 
-/// The error for rows that failed, or whose outcome is not known. It names all, and has the code of the first kind.
+/// Returns an error if any row failed or has an uncertain outcome. The message lists all such rows. Uncertain
+/// outcomes take precedence over failures in the error code.
 pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
-    const BY_HAND: &str = "no transaction that succeeded is sent again: if such a row is still owed, \
-                           pay it from a file with only that row, with a new name after --run";
+    const BY_HAND: &str = "a successful transaction is never sent again: if such a row is still owed, pay it from a file \
+         with only that row, with a new name after --run";
     let ambiguous = list.that_are(|status| matches!(status, Status::Ambiguous(_)));
     let unknown = list.that_are(|status| status == Status::Unknown);
     let unclear = list.that_are(|status| matches!(status, Status::Unclear(_)));
@@ -195,7 +196,7 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
         [.., Some(first)] => (
             Exit::Refused,
             "transaction_failed",
-            traced(first, "the same command tries only the failed rows again"),
+            traced(first, "repeating the command retries only the failed rows"),
         ),
         _ => return Ok(()),
     };
@@ -208,7 +209,7 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
         ),
         (unmoved, "moved no tokens, although the transaction succeeded"),
         (failed, "failed in a block; the fee was still paid"),
-        (unpaid, "stayed unsent, for the same command to pay"),
+        (unpaid, "stayed unsent, and will be paid if you repeat the command"),
     ];
     let parts = parts
         .iter()
@@ -220,7 +221,8 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
     Err(Failure::new(exit, code, Vec::from_iter(parts).join("; ")).hint(hint).details(details))
 }
 
-/// `9 GLD of 10 GLD, in row 2`, for the rows whose recipients got another amount.
+/// Describes the rows whose recipients received a different amount than was sent, such as `9 GLD of 10 GLD,
+/// in row 2`.
 fn arrivals(paying: &Paying<'_>, list: &List<'_>) -> Option<String> {
     let differing = list.entries.iter().filter_map(|entry| {
         let amount = list.status(entry).inclusion()?.arrived()?;
@@ -232,7 +234,7 @@ fn arrivals(paying: &Paying<'_>, list: &List<'_>) -> Option<String> {
     (!entries.is_empty()).then(|| format!("{arrived} of {sent}, in {}", numbers(&entries)))
 }
 
-/// `12.5 SYN in 3 rows, in blocks 4 to 5, final`.
+/// Returns the first line of the results, such as `12.5 SYN in 3 rows, in blocks 4 to 5, final`.
 fn headline(paying: &Paying<'_>, list: &List<'_>, sent: &[&Entry]) -> String {
     let amount = paying.assets.told(&sums(sent.iter().map(|entry| entry.transfer)));
     let inclusion = |entry: &&Entry| {
@@ -256,7 +258,7 @@ fn headline(paying: &Paying<'_>, list: &List<'_>, sent: &[&Entry]) -> String {
     format!("✓ {amount} in {}, in {blocks}, {finality}", count(sent.len() as u64, "row"))
 }
 
-/// Whether the outcomes of all rows are proven.
+/// Returns the verification result for the whole list, which is proven only if every row's outcome is.
 fn check(paying: &Paying<'_>, list: &List<'_>) -> Check {
     let node = &paying.payment.session.node;
     match list
@@ -290,7 +292,7 @@ impl fmt::Display for Results<'_> {
         let Some(Remedy { command, rows }) = &self.pay_skipped else { return Ok(()) };
         writeln!(
             formatter,
-            "if that money is owed once more, this pays only {}:\n  {command}",
+            "if the skipped payments are owed again, this command pays only {}:\n  {command}",
             ranges(rows.iter().copied())
         )
     }

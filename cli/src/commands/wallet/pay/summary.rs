@@ -1,4 +1,4 @@
-//! The summary that the user sees before a list is paid.
+//! Builds the summary that the user reviews before a payment list is paid.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{self, Write};
@@ -23,9 +23,9 @@ use crate::wallet::list::{Entry, List};
 use crate::wallet::names::Account;
 use crate::wallet::payments::record::Status;
 
-/// How many rows of each kind are shown one by one.
+/// The maximum number of rows shown in full in each section of the summary.
 const SHOWN: usize = 20;
-/// The kinds of row, with their titles.
+/// The sections of the summary, each with its title and a filter on the row status.
 const SECTIONS: [(&str, Fits); 6] = [
     ("paid before, and skipped", Status::is_paid),
     ("perhaps paid before, and skipped", |status| {
@@ -39,27 +39,27 @@ const SECTIONS: [(&str, Fits); 6] = [
 
 type Fits = fn(Status) -> bool;
 
-/// The figures of a list.
+/// The totals, balances and warnings shown before a payment list is paid.
 pub(super) struct Summary<'a> {
     paying: &'a Paying<'a>,
-    /// The rows that are not paid yet, and their sums.
+    /// The number of unpaid or pending rows, and their total for each asset.
     due: (usize, Sums),
-    /// The sums that the account must hold, and what it holds. Its coins also pay the fees.
+    /// The amount of each asset that the account needs for the remaining rows, excluding fees.
     needed: Sums,
     held: Sums,
-    /// The check of a balance in coins that is too low.
+    /// The verification result for the SYN balance, which is verified only if it appears too low.
     check: Check,
     highest_fee: U256,
-    /// How many rows `--again` pays once more.
+    /// The number of already paid rows that `--again` pays a second time.
     pub(super) repeated: usize,
-    /// As [`equal_payments`], before any row is signed.
+    /// The rows that equal payments of other runs, as found by [`equal_payments`] before anything is signed.
     pub(super) equal: BTreeMap<String, Vec<usize>>,
-    /// The parts of the file that were not read.
+    /// Descriptions of the parts of the CSV file that were ignored.
     pub(super) ignored: Vec<String>,
     pub(super) warnings: Vec<String>,
 }
 
-/// The result of `--dry-run`.
+/// The output of `synod wallet pay --dry-run`.
 #[derive(Serialize)]
 struct Preview<'a> {
     #[serde(flatten)]
@@ -74,7 +74,7 @@ struct Preview<'a> {
 }
 
 impl<'a> Summary<'a> {
-    /// Sums up a list, as it stands for `account`.
+    /// Totals the rows that remain to be paid, and fetches the balances of `account` that must cover them.
     pub(super) fn new(
         paying: &'a Paying<'a>,
         list: &List<'_>,
@@ -113,13 +113,17 @@ impl<'a> Summary<'a> {
         })
     }
 
-    /// Adds the fees, once the entries have their gas limits.
+    /// Adds the maximum fee and related warnings to the summary. Call this after the rows' gas limits are
+    /// set.
     pub(super) fn add_fees(&mut self, list: &List<'_>, account: &AccountView) {
         let gas: U256 = unspent(list, account).map(|entry| U256::from(entry.gas)).sum();
         self.highest_fee = gas.saturating_mul(U256::from(self.paying.fees.max_fee));
         if self.due.0 > 0 && self.paying.fees.max_fee < self.paying.base_fee {
-            self.warnings
-                .push("--max-fee is below the base fee, so the rows wait until that falls".to_owned());
+            self.warnings.push(
+                "--max-fee is below the base fee, so the payments stay pending until the base fee \
+                     falls"
+                    .to_owned(),
+            );
         }
         let free = account.balance.saturating_sub(account.pending_out);
         let needed = self.coins_needed();
@@ -128,16 +132,16 @@ impl<'a> Summary<'a> {
             && unspent(list, account).all(|entry| entry.payment.is_none())
         {
             self.warnings
-                .push(format!("after the account's waiting payments, it may lack {}", Wei(needed - free)));
+                .push(format!("after the account's pending payments, it may lack {}", Wei(needed - free)));
         }
     }
 
-    /// The coins that the list may cost, with the fees.
+    /// Returns the most that the list can cost in wei, including fees.
     pub(super) fn coins_needed(&self) -> U256 {
         self.highest_fee.saturating_add(self.needed.get(&None).copied().unwrap_or_default())
     }
 
-    /// The failure for an account that holds less of an asset than the rows' sum.
+    /// Returns an error value if the account holds less of any asset than the rows need.
     pub(super) fn shortfall(&self) -> Option<Failure> {
         let (token, needed) = self.needed.iter().find(|(token, needed)| **needed > self.held[*token])?;
         let asset = self.paying.assets.of(*token);
@@ -148,14 +152,14 @@ impl<'a> Summary<'a> {
         Some(lack_of_funds(message, &self.check).details(details))
     }
 
-    /// The question to confirm.
+    /// Returns the confirmation prompt, with the total amount and the number of rows.
     pub(super) fn question(&self) -> String {
         let again =
             if self.repeated > 0 { format!(", {} of them once more", self.repeated) } else { String::new() };
         format!("Pay {} in {}{again}?", self.paying.assets.told(&self.due.1), count(self.due.0 as u64, "row"))
     }
 
-    /// Shows the summary beside the command's result.
+    /// Prints the summary and its warnings as notes, separately from the command's result.
     pub(super) fn show(&self, list: &List<'_>) -> Outcome<()> {
         let output = &self.paying.payment.context.output;
         output.note(self.text(list)?);
@@ -163,7 +167,7 @@ impl<'a> Summary<'a> {
         Ok(())
     }
 
-    /// Prints the summary as the command's result.
+    /// Prints the summary as the result of a dry run.
     pub(super) fn print(mut self, list: &List<'_>) -> Outcome<()> {
         let lacking = self.coins_needed().saturating_sub(self.held[&None]);
         let for_fees = || format!("with the fees, the account lacks {} SYN", format_syn(lacking));
@@ -209,7 +213,7 @@ impl<'a> Summary<'a> {
         line(
             "fee",
             format!(
-                "at most {}, at {} gwei for each gas",
+                "at most {}, at {} gwei per gas",
                 Wei(self.highest_fee),
                 format_gwei(U256::from(fees.max_fee))
             ),
@@ -249,7 +253,8 @@ impl<'a> Summary<'a> {
         Ok(text)
     }
 
-    /// Some rows under a title. Beyond the first ones, only their numbers and the addresses of their names are shown.
+    /// Formats one section of the summary. After the first `SHOWN` rows, lists only the row numbers and the
+    /// addresses of named recipients.
     fn rows(&self, title: &str, entries: &[&Entry]) -> Outcome<String> {
         let names = &self.paying.payment.session.names;
         let mut text = String::new();
@@ -286,7 +291,7 @@ fn is_due(list: &List<'_>, entry: &Entry) -> bool {
     matches!(list.status(entry), Status::Unpaid | Status::Pending)
 }
 
-/// The entries that had not left the balance of `account` when it was read.
+/// Returns the rows whose amounts had not yet been deducted from the balance in `account`.
 fn unspent<'a>(list: &'a List<'_>, account: &'a AccountView) -> impl Iterator<Item = &'a Entry> {
     list.entries
         .iter()
@@ -301,7 +306,7 @@ fn were(rows: usize) -> String {
     format!("{} {}", count(rows as u64, "row"), if rows == 1 { "was" } else { "were" })
 }
 
-/// Each row that has the same payment as an earlier one, with the first of those.
+/// Returns the number of each duplicate row, paired with the number of the first identical row.
 fn equal_rows(list: &List<'_>) -> Vec<(usize, usize)> {
     let mut firsts = HashMap::new();
     let pairs =

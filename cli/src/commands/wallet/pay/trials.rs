@@ -1,4 +1,5 @@
-//! Finds what would stop a list: tries out the rows that run code, finds their gas limits, and checks the network's rules.
+//! Checks a payment list before anything is signed. Rows that execute contract code are simulated to find
+//! failures and gas limits, and the list is checked against the network's rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +23,8 @@ use crate::wallet::text::bar;
 use crate::wallet::tokens::Token;
 
 impl Paying<'_> {
-    /// Sets the gas limit of each entry, and adds a fault for each that would fail. Returns warnings.
+    /// Simulates the rows to set their gas limits, and adds each row that would fail to `faults`. Returns
+    /// warnings.
     pub(super) fn try_out(&self, list: &mut List<'_>, faults: &mut Faults) -> Outcome<Vec<String>> {
         let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for entry in &mut list.entries {
@@ -30,7 +32,8 @@ impl Paying<'_> {
                 due.entry(entry.transfer.token).or_default().push(entry);
                 continue;
             };
-            // An earlier command has tried it out. A block may have made it since, and then a second trial could fail.
+            // An earlier command already simulated this row. If the payment has executed since, a second
+            // simulation could fail.
             let earlier = list.payer.journal().latest_attempt(key).fees.gas_limit;
             entry.gas = self.command.options.fees.gas_limit.unwrap_or(earlier.0);
         }
@@ -45,7 +48,8 @@ impl Paying<'_> {
         Ok(warnings)
     }
 
-    /// Refuses what the node's pool would, before anything is signed.
+    /// Applies the mempool's admission rules locally, so that a list that the node would reject is never
+    /// signed.
     pub(super) fn demand_admission(&self, list: &List<'_>, account: &AccountView) -> Outcome<()> {
         let due = list.entries.iter().filter(|entry| entry.payment.is_none());
         let Some(limit) = due.map(|entry| Gas(entry.gas)).max() else { return Ok(()) };
@@ -59,7 +63,7 @@ impl Paying<'_> {
         let settings = &rules.settings;
         let next = Height(rules.height.0.saturating_add(1));
         if self.signer.signs_as_ethereum() && !settings.ethereum_transactions {
-            let message = "this network takes no transactions of Ethereum accounts";
+            let message = "this network does not accept transactions from Ethereum accounts";
             return Err(
                 Failure::new(Exit::Refused, "not_permitted", message).hint("pay from a native account")
             );
@@ -104,7 +108,7 @@ impl Paying<'_> {
         Ok(())
     }
 
-    /// The recipients that may have code, or that the wallet takes for contracts.
+    /// Returns the recipients that have code, are precompiles, or are saved as contracts in the wallet.
     fn contracts(&self, recipients: BTreeSet<Address>) -> Outcome<BTreeSet<Address>> {
         let session = self.payment.session;
         let recipients = Vec::from_iter(recipients);
@@ -125,7 +129,8 @@ impl Paying<'_> {
         Ok(contracts)
     }
 
-    /// Tries each transfer of a token alone. All get the gas limit of the one that uses the most.
+    /// Simulates each token transfer independently, and gives all of them the gas limit of the most expensive
+    /// one.
     fn try_transfers(
         &self,
         token: &Token,
@@ -136,10 +141,10 @@ impl Paying<'_> {
         let from = self.signer.account().address;
         let directory = Directory { names: &session.names, book: session.names.book() };
         let mut doubts = Vec::new();
-        let progress = self.payment.context.output.progress("trying the rows out");
+        let progress = self.payment.context.output.progress("simulating the rows");
         let mut costliest = None;
         for (done, group) in (0..).step_by(BATCH).zip(due.chunks(BATCH)) {
-            progress.say(format!("trying out {}", bar(done, due.len() as u64, "row")));
+            progress.say(format!("simulating {}", bar(done, due.len() as u64, "row")));
             let requests: Vec<CallRequest> =
                 group.iter().map(|entry| request_for(from, &entry.transfer)).collect();
             let views = session.node.calls(&requests, BlockReference::Latest).settle()?;
