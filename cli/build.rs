@@ -1,20 +1,20 @@
-//! Tells the command the commit that it is built from, as `SYNOD_COMMIT`. Without git, or outside this project's own
-//! repository, the commit stays unknown.
+//! The build script, which passes the current git commit to the CLI as `SYNOD_COMMIT`. The variable stays
+//! unset without git, or outside this project's own repository.
 
 use std::path::Path;
 use std::process::Command;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    // Tests with real nodes mostly wait, so more of them run at once than there are cores. Cargo passes this on
-    // to this package's test programs. `-- --test-threads N` still decides.
+    // Tests with real nodes mostly wait, so run more of them at once than there are cores. Cargo passes this
+    // variable to the package's test programs. `-- --test-threads N` overrides it.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     println!("cargo::rustc-env=RUST_TEST_THREADS={}", (4 * cores).min(24));
     tell_commit();
 }
 
 fn tell_commit() {
-    // A copy of the sources inside another repository must not take that one's commit.
+    // If the sources are vendored into another repository, that repository's commit must not be reported.
     if git(&["rev-parse", "--show-prefix"]).as_deref() != Some("cli/") || !Path::new("../Cargo.lock").exists()
     {
         return;

@@ -1,8 +1,9 @@
 #!/bin/sh
-# Every ordering of a committee with etcd and ZooKeeper beside it: three members of each on this machine, synced to disk,
-# one load in one run, one table. Your arguments go to `synod bench ordering --all`, such as --for 10 or --svg all.svg.
-# They come from Debian's packages: apt-get install etcd-server etcd-client zookeeper
-# BESIDE_PORT is the first of the ports used (23700).
+# Benchmarks every committee protocol against etcd and ZooKeeper, under the same load, and prints one table.
+# etcd and ZooKeeper each run three members on this machine, and sync to disk.
+# Arguments such as --for 10 or --svg all.svg are passed to `synod bench ordering --all`.
+# Install both systems from Debian's packages: apt-get install etcd-server etcd-client zookeeper
+# BESIDE_PORT sets the first port that they use (default: 23700).
 set -eu
 root="$(cd "$(dirname "$0")/.." && pwd)"
 . "$root/testnet/build.sh"
@@ -20,13 +21,13 @@ trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# Asks until an answer is there.
+# Repeats a command until it succeeds and prints something, and stores the output in $said.
 until_said() {
   tries=0
   until said="$("$@" 2>/dev/null)" && [ -n "$said" ]; do
     tries=$((tries + 1))
     if [ "$tries" -ge 120 ]; then
-      echo "$1 did not come up within a minute; what its members said:" >&2
+      echo "$1 found no leader within a minute; the members' logs end with:" >&2
       tail -n 5 "$folder"/*.log >&2
       exit 1
     fi
@@ -34,7 +35,7 @@ until_said() {
   done
 }
 
-# The leader's address first, then the others'.
+# Prints the addresses in $2 as a comma-separated list, with the leader $1 first.
 leader_first() {
   list="$1"
   for address in $2; do [ "$address" = "$1" ] || list="$list,$address"; done
@@ -93,7 +94,7 @@ if command -v etcd >/dev/null && command -v etcdctl >/dev/null; then
   start_etcd
   set -- --etcd "$etcd" "$@"
 else
-  echo "etcd is not here: apt-get install etcd-server etcd-client" >&2
+  echo "skipping etcd, which is not installed: apt-get install etcd-server etcd-client" >&2
 fi
 zk=
 for one in /usr/share/zookeeper/bin/zkServer.sh "$(command -v zkServer.sh || true)"; do
@@ -103,6 +104,6 @@ if [ -n "$zk" ]; then
   start_zookeeper
   set -- --zookeeper "$zookeeper" "$@"
 else
-  echo "ZooKeeper is not here: apt-get install zookeeper" >&2
+  echo "skipping ZooKeeper, which is not installed: apt-get install zookeeper" >&2
 fi
 "$synod" bench ordering --all "$@"

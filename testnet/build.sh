@@ -1,4 +1,5 @@
-# Sourced by the scripts beside it, from which it takes $root: builds what is missing and sets $synod to the command.
+# Builds the release binary if needed, and sets $synod to its path.
+# The other scripts in this directory source this file, after setting $root to the repository's root.
 target="${CARGO_TARGET_DIR:-target}"
 case "$target" in /*) ;; *) target="$root/$target" ;; esac
 synod="$target/release/synod"
@@ -6,5 +7,5 @@ if [ -x "$synod" ]; then quiet=--quiet; else
   quiet=
   echo "building synod; this takes some minutes the first time" >&2
 fi
-# There, where cargo finds the repository's own settings.
+# Build from the repository's root, so that cargo finds the repository's configuration.
 (cd "$root" && cargo build $quiet --release --bin synod)

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Starts a local network of real nodes: builds what is missing, then runs `synod testnet up` with your arguments.
+# Starts a local network of real nodes. Builds synod if needed, and passes all arguments to `synod testnet up`.
 set -eu
 root="$(cd "$(dirname "$0")/.." && pwd)"
 . "$root/testnet/build.sh"
-# Not from there: so the PATH line that it prints fits.
+# Stay in the caller's working directory, because the printed PATH line is relative to it.
 exec "$synod" testnet up "$@"

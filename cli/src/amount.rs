@@ -1,12 +1,14 @@
-//! Amounts on the command line: units in a word of their own, and points that may separate thousands.
+//! Finds the amounts on a command line. The CLI uses this to accept a unit that is typed as a separate
+//! argument, and to warn about a decimal point that may have been meant as a thousands separator.
 
 use clap::{ArgMatches, Command};
 pub(crate) use synod_wallet::text::amount::*;
 
-/// The value names of the arguments that are amounts.
+/// The clap value names that mark an argument as an amount.
 const VALUE_NAMES: [&str; 2] = ["AMOUNT", "FEE"];
 
-/// Whether the last word is the value of a flag that takes an amount, in `command` or below it.
+/// Returns true if the last of `words` is the value of an amount flag of `command` or of any of its
+/// subcommands.
 pub(crate) fn follows_flag(command: &Command, words: &[String]) -> bool {
     let flag = match words {
         [.., last] if last.starts_with("--") => last.split('=').next(),
@@ -29,7 +31,8 @@ fn amounts(command: &Command) -> impl Iterator<Item = &clap::Arg> {
     })
 }
 
-/// A warning for each amount of a command line whose point may be meant as a thousands separator.
+/// Returns a warning for each amount on the command line whose decimal point may have been meant as a
+/// thousands separator.
 pub(crate) fn doubts(command: &Command, matches: &ArgMatches) -> Vec<String> {
     let typed = amounts(command).filter_map(|argument| matches.get_raw(argument.get_id().as_str())).flatten();
     let mut found: Vec<String> = typed.filter_map(|amount| doubt(amount.to_str()?)).collect();

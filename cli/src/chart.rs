@@ -1,25 +1,26 @@
-//! Draws measurements of several orderings as a picture: how much becomes final per second, and how long that takes, at
-//! each step of the load.
+//! Draws an SVG chart that compares the throughput and the time to finality of several orderings (consensus
+//! protocols) at each load level.
 //!
-//! The SVG has two panels with logarithmic scales and a colour for each ordering. It adapts to light and dark pages.
+//! The chart has two panels with logarithmic scales, and a colour for each ordering. It adapts to light and
+//! dark themes.
 
 use std::fmt::Write as _;
 
-/// The words in a picture.
+/// The labels of a chart.
 pub(crate) struct Words {
-    /// The things that become final: "payloads".
+    /// The plural name of the measured items, such as "payloads".
     pub(crate) things: &'static str,
-    /// The numbers below the panels: "payloads in flight".
+    /// The label of the horizontal axis, such as "payloads in flight".
     pub(crate) steps: &'static str,
 }
 
-/// One ordering.
+/// The measurements of one consensus protocol.
 pub(crate) struct Series {
     pub(crate) name: String,
     pub(crate) points: Vec<Point>,
 }
 
-/// One step.
+/// The throughput and latency measured at one load level.
 pub(crate) struct Point {
     pub(crate) step: u32,
     pub(crate) per_second: f64,
@@ -27,26 +28,26 @@ pub(crate) struct Point {
     pub(crate) p99_ms: f64,
 }
 
-/// Colours that colour-blind readers can distinguish, too, on light and on dark pages.
+/// The line colours, chosen so that colour-blind readers can distinguish them on light and dark backgrounds.
 const COLOURS: [&str; 6] = ["#0079c1", "#d9650f", "#00a076", "#c25f9a", "#8a7a00", "#5aa7d6"];
 const WIDTH: f64 = 960.0;
 const HEIGHT: f64 = 440.0;
 const TOP: f64 = 56.0;
 const BOTTOM: f64 = 330.0;
-/// The left edge of each panel, and the width of a panel.
+/// The x coordinate of each panel's left edge.
 const LEFT: [f64; 2] = [80.0, 570.0];
 const PANEL: f64 = 360.0;
 
-/// One panel's scales.
+/// The position and axis scales of one panel of the chart.
 struct Panel {
     left: f64,
     steps: Vec<u32>,
-    /// Powers of ten at the bottom and the top.
+    /// The vertical axis runs from `10^low` to `10^high`.
     low: i32,
     high: i32,
 }
 
-/// Draws the picture.
+/// Renders the chart as an SVG document.
 pub(crate) fn draw(series: &[Series], words: &Words) -> String {
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" font-family=\"sans-serif\" font-size=\"13\">\n\
@@ -98,7 +99,7 @@ impl Panel {
         Self { left, steps, low, high: (most.log10().ceil() as i32).max(low + 1) }
     }
 
-    /// Steps are at equal distances, whatever their numbers.
+    /// Returns the x coordinate of a load level. Levels are evenly spaced, regardless of their values.
     fn x(&self, step: u32) -> f64 {
         let at = self.steps.iter().position(|one| *one == step).unwrap_or_default();
         self.left + PANEL * (at as f64 + 0.5) / self.steps.len().max(1) as f64

@@ -1,4 +1,5 @@
-//! Arguments that are one word of a fixed list. Letter case does not matter: `PBFT` is `pbft`.
+//! Parsers for arguments whose value comes from a fixed list. Matching is case-insensitive, so `PBFT` equals
+//! `pbft`.
 
 use std::ffi::OsStr;
 
@@ -7,11 +8,11 @@ use clap::{Arg, Command};
 use synod_types::ForkName;
 use synod_types::genesis::Ordering;
 
-/// Reads one of several values by its name. Help texts, errors and completions list the names.
+/// A clap value parser that selects a value by name. Help texts, errors and shell completions list the names.
 #[derive(Debug, Clone)]
 pub(crate) struct Choice<T>(Vec<(PossibleValue, T)>);
 
-/// A choice among these values. Their names must be in lower case.
+/// Returns a parser that accepts the name of any of `values`. The names must be in lower case.
 pub(crate) fn one_of<T: Copy, N: Into<PossibleValue>>(
     values: impl IntoIterator<Item = T>,
     name: impl Fn(T) -> N,
@@ -19,22 +20,22 @@ pub(crate) fn one_of<T: Copy, N: Into<PossibleValue>>(
     Choice(values.into_iter().map(|value| (name(value).into(), value)).collect())
 }
 
-/// A choice among these words.
+/// Returns a parser that accepts any of `words`.
 pub(crate) fn word_of(words: impl IntoIterator<Item = &'static str>) -> Choice<String> {
     Choice(words.into_iter().map(|word| (word.into(), word.to_owned())).collect())
 }
 
-/// A choice among all orderings.
+/// Returns a parser for the name of any ordering (consensus protocol).
 pub(crate) fn orderings() -> Choice<Ordering> {
     one_of(Ordering::ALL, Ordering::name)
 }
 
-/// A choice among the forks of the virtual machine.
+/// Returns a parser for the name of an EVM fork.
 pub(crate) fn forks() -> Choice<ForkName> {
     one_of(ForkName::ALL, ForkName::name)
 }
 
-/// A choice among the orderings that have a committee.
+/// Returns a parser for the name of a committee-based consensus protocol, which excludes proof of work.
 pub(crate) fn committees() -> Choice<Ordering> {
     one_of(Ordering::ALL.into_iter().filter(|ordering| ordering.has_committee()), Ordering::name)
 }

@@ -1,4 +1,5 @@
-//! The context that every command gets: its output, its files, and the node to ask.
+//! The context that is passed to every command. It provides the output, the home directory and the node to
+//! query.
 
 use std::io::{BufRead, IsTerminal, Write};
 use std::path::PathBuf;
@@ -23,56 +24,58 @@ use crate::wallet::network::{Network, Pin, Pinned, proven_folder, trust};
 use crate::wallet::payments::alerts;
 use crate::wallet::questions::Questions;
 
-/// How long a node may take to answer before another one is asked.
+/// The timeout for a node's status response, after which the next node is tried.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// The context of one run.
+/// The global options and environment of one CLI invocation.
 #[derive(Debug)]
 pub(crate) struct Context {
-    /// Where to write.
+    /// The writer for results, warnings and errors.
     pub(crate) output: Output,
     /// Tokens and certificates for the nodes.
     pub(crate) access: Access,
-    /// Whether answers must be proven.
+    /// Whether the nodes' responses must be verified with proofs.
     pub(crate) checking: Checking,
     rpc: Vec<String>,
 }
 
-/// A node that answers, on any network.
+/// A node that has responded to a status request. It may belong to any network.
 #[derive(Debug)]
 pub(crate) struct Answering {
-    /// The node.
+    /// The RPC client for the node.
     pub(crate) node: Node,
-    /// Its answer to `synod_status`.
+    /// The node's response to `synod_status`.
     pub(crate) status: StatusView,
-    /// The genesis hash of this home's own test network, if another network answers at its address.
+    /// The local test network's genesis hash. It is set only if a node of a different network responded at
+    /// one of the test network's addresses.
     own_genesis: Option<String>,
 }
 
-/// A node for a command that only reads.
+/// A node selected for a read-only command.
 pub(crate) struct Reading {
     pub(crate) node: Node,
     pub(crate) status: StatusView,
-    /// The outcome of every check, if the wallet has not pinned the node's network.
+    /// The "unproven" outcome to report for every result if the wallet has not pinned the node's network.
     pub(crate) unpinned: Option<Check>,
 }
 
 impl Answering {
-    /// The genesis document of the node's network.
+    /// Fetches the genesis document of the node's network.
     ///
     /// # Errors
-    /// When the document cannot be read, or its hash is not the one that the node's status names.
+    /// Fails if the document cannot be read, or does not match the genesis hash in the node's status.
     pub(crate) fn genesis(&self) -> Outcome<Genesis> {
         genesis_of(&self.node, self.status.genesis_hash)
     }
 
-    /// The error for a node of another network at an address of this home's test network.
+    /// Returns an error if this node uses an address of the local test network but belongs to a different
+    /// network.
     pub(crate) fn stranger(&self) -> Option<Failure> {
         let own = self.own_genesis.as_ref()?;
         let url = self.node.url();
         let network = Network::from(&self.status);
         let message = format!(
-            "{url} is an address of this home's own test network, but another network answers there: {}",
+            "{url} is an address of your own test network, but another network answers there: {}",
             network.title()
         );
         let hint = format!(
@@ -85,69 +88,71 @@ impl Answering {
 }
 
 impl Context {
-    /// A context that asks the first node of `rpc` that listens; without any, the places that [`locate`] knows.
+    /// Creates a context that queries the first listening node in `rpc`. If `rpc` is empty, [`locate`]
+    /// chooses a default.
     pub(crate) fn new(output: Output, rpc: Vec<String>, access: Access, checking: Checking) -> Self {
         Self { output, access, checking, rpc }
     }
 
-    /// The context of a command that this one runs at another node. It prints nothing.
+    /// Returns a context with muted output, for running a nested command against the node at `rpc`.
     pub(crate) fn within(&self, rpc: String) -> Self {
         Self::new(self.output.muted(), vec![rpc], self.access.clone(), self.checking)
     }
 
-    /// The home folder.
+    /// Returns Synod's home directory.
     ///
     /// # Errors
-    /// When neither `SYNOD_HOME` nor `HOME` is set.
+    /// Fails if neither `SYNOD_HOME` nor `HOME` is set.
     pub(crate) fn home(&self) -> Outcome<Home> {
         Home::locate()
     }
 
-    /// The wallet's folder.
+    /// Returns the wallet's directory.
     ///
     /// # Errors
-    /// As [`Context::home`].
+    /// Fails if [`Context::home`] fails.
     pub(crate) fn wallet(&self) -> Outcome<PathBuf> {
         Ok(self.home()?.wallet())
     }
 
-    /// The keys of this home.
+    /// Returns the wallet's keystore.
     ///
     /// # Errors
-    /// As [`Context::home`].
+    /// Fails if [`Context::home`] fails.
     pub(crate) fn keystore(&self) -> Outcome<Keystore> {
         Ok(Keystore::new(&self.wallet()?))
     }
 
-    /// The node to ask, which may not answer.
+    /// Returns a client for the preferred node, without checking that the node responds.
     ///
     /// # Errors
-    /// When its address is not valid.
+    /// Fails if the node's address is invalid.
     pub(crate) fn node(&self) -> Outcome<Node> {
         Ok(Node::new(locate(&self.rpc, &self.home()?, &self.access)?))
     }
 
-    /// Every node that may be asked, in the order of preference, whether or not it answers.
+    /// Returns clients for all candidate nodes in order of preference, whether or not they respond.
     ///
     /// # Errors
-    /// When an address is not valid.
+    /// Fails if an address is invalid.
     pub(crate) fn nodes(&self) -> Outcome<Vec<Node>> {
         Ok(locate_all(&self.rpc, &self.home()?, &self.access)?.into_iter().map(Node::new).collect())
     }
 
-    /// The nodes named by `--rpc` or `SYNOD_RPC`; empty when neither is set.
+    /// Returns the nodes specified by `--rpc` or `SYNOD_RPC`, or an empty list if neither is set.
     ///
     /// # Errors
-    /// As [`Context::nodes`].
+    /// Fails if [`Context::nodes`] fails.
     pub(crate) fn named_nodes(&self) -> Outcome<Vec<Node>> {
         if self.rpc.iter().all(String::is_empty) { Ok(Vec::new()) } else { self.nodes() }
     }
 
-    /// A node that answers. At the addresses of this home's own test network, it prefers a node of that network:
-    /// another home's network may run on the same ports.
+    /// Returns a node that responds, with its status. Among the local test network's addresses, prefers a
+    /// node that really belongs to that network, because the network of another home directory may be using
+    /// the same ports.
     ///
     /// # Errors
-    /// When no node answers.
+    /// Fails if no node responds.
     pub(crate) fn answering(&self) -> Outcome<Answering> {
         let (node, status) = self.first_answer()?;
         let Some(own) = endpoints(&self.home()?)?.filter(|own| own.lists(node.url())) else {
@@ -165,11 +170,11 @@ impl Context {
         Ok(Answering { node, status, own_genesis })
     }
 
-    /// The status of each node of this home's test network, if `status` is of that network. Nodes that do not answer
-    /// are left out.
+    /// Returns the status of each responding node of the local test network. The list is empty if `status`
+    /// comes from a different network.
     ///
     /// # Errors
-    /// When `endpoints.json` is damaged.
+    /// Fails if `endpoints.json` is damaged.
     pub(crate) fn own_nodes(&self, status: &StatusView) -> Outcome<Vec<StatusView>> {
         let home = self.home()?;
         let genesis = status.genesis_hash.to_string();
@@ -177,7 +182,7 @@ impl Context {
             return Ok(Vec::new());
         }
         let nodes = locate_all(&[], &home, &self.access)?;
-        // All at once: a node that hangs costs a whole call timeout.
+        // Query in parallel, because each node that hangs costs a full timeout.
         let told = std::thread::scope(|scope| {
             let ask = |node: Located| scope.spawn(move || Node::new(node).status().ok());
             let asked: Vec<_> = nodes.into_iter().map(ask).collect();
@@ -186,8 +191,9 @@ impl Context {
         Ok(told.into_iter().filter(|told| told.genesis_hash == status.genesis_hash).collect())
     }
 
-    /// The node to ask, and its status. If its process is stopped, it accepts connections and never answers; then
-    /// another node answers for the network. So it does if the token or the certificate is not accepted.
+    /// Returns the preferred node and its status. Falls back to the other nodes if the token or certificate
+    /// is not accepted, or if the node accepts the connection but never responds, as a suspended process
+    /// does.
     fn first_answer(&self) -> Outcome<(Node, StatusView)> {
         let node = self.node()?;
         let others: Vec<Node> = self.nodes()?.into_iter().filter(|other| other.url() != node.url()).collect();
@@ -206,10 +212,11 @@ impl Context {
         others.into_iter().find_map(ask).ok_or(failure)
     }
 
-    /// A node that answers and belongs to the wallet's network. The first network that the wallet meets is pinned.
+    /// Opens a wallet session with a responding node of the wallet's network. The wallet pins the first
+    /// network that it connects to.
     ///
     /// # Errors
-    /// When no node answers, or a node of another network does.
+    /// Fails if no node responds, or if the node belongs to a different network.
     pub(crate) fn session(&self) -> Outcome<Session> {
         let home = self.home()?;
         let answering = self.answering()?;
@@ -221,12 +228,13 @@ impl Context {
             node.use_all(&mut status);
         }
         let network = Network::from(&status);
-        // A user who accepted the other network by its hash wants it.
+        // Allow the other network if the user has explicitly accepted its genesis hash.
         if let Some(stranger) = stranger.filter(|_| pin.read().ok().flatten().as_ref() != Some(&network)) {
             return Err(stranger);
         }
         let local = endpoints(&home)?.map(|endpoints| endpoints.genesis_hash);
-        // Without the genesis, the chain id is only the node's word, so it must not become the first pin.
+        // Without the genesis document, the chain id is an unverified claim, so it must not become the first
+        // pin.
         let may_pin = node.demand_genesis().is_ok() || pin.read()?.is_some();
         if may_pin && pin.check(&network, local.as_deref())? == Pinned::Renewed {
             self.output
@@ -249,10 +257,11 @@ impl Context {
         Ok(Session { node, status, network, names, questions: Questions::default(), decimals })
     }
 
-    /// A node of any network, whose answers are checked if the wallet has pinned that. It pins nothing.
+    /// Selects a node of any network for a read-only command. Responses are verified if the wallet has pinned
+    /// that network. This method never pins a network.
     ///
     /// # Errors
-    /// When no node answers.
+    /// Fails if no node responds.
     pub(crate) fn reading(&self) -> Outcome<Reading> {
         let (node, status) = self.first_answer()?;
         let Answering { node, mut status, .. } =
@@ -264,7 +273,7 @@ impl Context {
             None => (
                 node,
                 has_committee(&status).then_some(
-                    "the wallet has no network yet; `synod wallet network --accept HASH` names it",
+                    "the wallet has no network yet; pin one with `synod wallet network --accept HASH`",
                 ),
             ),
         };
@@ -279,7 +288,8 @@ impl Context {
         Some(Pin::new(&self.wallet().ok()?).read().ok()??.genesis_hash)
     }
 
-    /// Replaces a node of another network by one of `--rpc` that belongs to the wallet's, if there is one.
+    /// If `first` is not on the wallet's pinned network, returns a node from `--rpc` that is. Otherwise, or
+    /// if there is no such node, returns `first`.
     fn prefer_pinned(&self, first: Answering) -> Outcome<Answering> {
         let Some(pinned) = self.pinned().filter(|hash| *hash != first.status.genesis_hash) else {
             return Ok(first);
@@ -308,10 +318,10 @@ impl Context {
         Ok(node)
     }
 
-    /// Asks a yes-or-no question on the terminal. Without a terminal, `yes` must be set by a flag.
+    /// Asks the user for confirmation on the terminal, unless `yes` is set.
     ///
     /// # Errors
-    /// When the answer is no, or there is no terminal to ask on.
+    /// Fails if the user declines, or if there is no terminal.
     pub(crate) fn confirm(&self, question: &str, yes: bool) -> Outcome<()> {
         if yes {
             return Ok(());

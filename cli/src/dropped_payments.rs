@@ -16,12 +16,12 @@ use crate::home::Home;
 use crate::wallet::draft::Wei;
 use crate::wallet::keystore::Keystore;
 
-/// The maximum number of payments that are named for one reorganisation.
+/// The maximum number of payments reported for one reorganisation.
 const PAYMENT_LIMIT: usize = 20;
-/// How long the blocks of one reorganisation are searched.
+/// The time limit for searching the dropped blocks of one reorganisation.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A payment whose block was dropped.
+/// A payment whose block was dropped by a reorganisation.
 #[derive(Debug, Serialize)]
 pub(crate) struct DroppedPayment {
     id: String,
@@ -34,7 +34,8 @@ pub(crate) struct DroppedPayment {
     outgoing: bool,
 }
 
-/// The wallet's payments in the dropped blocks, newest first. The search ends at a block that the node does not serve.
+/// Returns the wallet's payments in the dropped blocks, newest first. The search stops at the first block
+/// that the node cannot serve.
 pub(crate) fn find(node: &Node, dropped: &ReorganisationView) -> Vec<DroppedPayment> {
     let accounts = wallet_accounts();
     if dropped.transactions == 0 || accounts.is_empty() {
@@ -75,7 +76,7 @@ pub(crate) fn find(node: &Node, dropped: &ReorganisationView) -> Vec<DroppedPaym
 }
 
 impl DroppedPayment {
-    /// Whether the new branch has the payment, too.
+    /// Returns true if the new branch of the chain also includes the payment.
     pub(crate) fn is_included_again(&self) -> bool {
         self.status == TransactionStatus::Included
     }

@@ -1,4 +1,4 @@
-//! Reads the lengths of time that flags take. A bare number means seconds.
+//! Parsers for flags that take a duration. A number without a unit means seconds.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -9,26 +9,29 @@ use synod_node::config::Span;
 const HOUR: Duration = Duration::from_secs(3_600);
 const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
-/// Reads a time as people write it: `500ms`, `30s`, `30`, `1.5 min`, `1h30m`. It is exact to a millisecond.
+/// Parses a duration such as `500ms`, `30s`, `30`, `1.5 min` or `1h30m`, with millisecond precision.
 pub(crate) fn any(text: &str) -> Result<Duration, String> {
     text.parse::<Span>().map(|span| span.0)
 }
 
-/// The same, from a millisecond to a year.
+/// Parses a duration between one millisecond and one year.
 pub(crate) fn positive(text: &str) -> Result<Duration, String> {
     match any(text)? {
         Duration::ZERO => Err(Span::HINT.to_owned()),
-        time if time > YEAR => Err("a year is the longest time".to_owned()),
+        time if time > YEAR => Err("the time must be at most a year".to_owned()),
         time => Ok(time),
     }
 }
 
-/// The same, from a millisecond to an hour.
+/// Parses a benchmark's duration, between one millisecond and one hour.
 pub(crate) fn of_a_bench(text: &str) -> Result<Duration, String> {
-    Some(positive(text)?).filter(|time| *time <= HOUR).ok_or_else(|| "an hour is the longest time".to_owned())
+    Some(positive(text)?)
+        .filter(|time| *time <= HOUR)
+        .ok_or_else(|| "the time must be at most an hour".to_owned())
 }
 
-/// Writes a time as its seconds. Whole seconds stay an integer, as earlier releases wrote them.
+/// Serialises a duration in seconds. Whole seconds are written as an integer, for compatibility with earlier
+/// releases.
 pub(crate) fn as_seconds<S: Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::Error> {
     if time.subsec_nanos() == 0 {
         to.serialize_u64(time.as_secs())
@@ -37,7 +40,7 @@ pub(crate) fn as_seconds<S: Serializer>(time: &Duration, to: S) -> Result<S::Ok,
     }
 }
 
-/// Reads a time for a flag that counts whole seconds.
+/// Returns a parser for a duration that must be a whole number of seconds within `range`.
 pub(crate) fn seconds<T: TryFrom<u64>>(
     range: RangeInclusive<u64>,
 ) -> impl Fn(&str) -> Result<T, String> + Clone + Send + Sync {

@@ -10,7 +10,8 @@ use crate::failure::{Failure, Outcome};
 /// Reads the genesis document at `path`.
 ///
 /// # Errors
-/// When the file cannot be read. When it is not a genesis, `refused` turns the reason into the failure.
+/// Fails if the file cannot be read. If the file is not a valid genesis, `refused` converts the reason into
+/// the error.
 pub(crate) fn read_genesis(path: &Path, refused: impl Fn(String) -> Failure) -> Outcome<Genesis> {
     read_genesis_file(path).map_err(|error| match error {
         HomeError::File { path, source } => {

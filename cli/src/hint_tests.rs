@@ -1,4 +1,5 @@
-//! Parses every `synod …` command and every flag in the product's messages.
+//! Checks that every `synod …` command and flag quoted in Synod's messages is accepted by the argument
+//! parser.
 
 #![allow(clippy::unwrap_used)]
 

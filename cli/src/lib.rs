@@ -1,4 +1,5 @@
-//! `synod`: one binary for everything. This file lists its commands; each one is a file or folder in `commands`.
+//! The `synod` CLI, a single binary for the node, the wallet and all tools. This file declares and dispatches
+//! the top-level commands, which are implemented in `commands`.
 
 mod amount;
 mod chart;
@@ -54,13 +55,14 @@ struct Synod {
     command: Command,
 }
 
-/// The options of every command.
+/// The global options, which every command accepts.
 #[derive(Debug, Args)]
 struct Options {
-    /// Print one JSON object instead of text; errors too
+    /// Print the result or error as one JSON object instead of text
     #[arg(long, global = true)]
     json: bool,
-    /// The node to ask: http://HOST:PORT or https://HOST; with several, separated by commas, the first that answers
+    /// Node to query, as http://HOST:PORT or https://HOST; given a comma-separated list, the first node that
+    /// responds
     #[arg(
         long,
         global = true,
@@ -78,13 +80,13 @@ struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Keys, balances and payments
+    /// Manage keys, check balances and make payments
     #[command(subcommand, after_help = "Examples:\n  synod wallet new alice\n  synod wallet send --from dev0 --to alice 12.5\n  synod wallet balance alice")]
     Wallet(commands::wallet::Wallet),
-    /// The chain: status, blocks, transactions, proofs
+    /// Inspect the chain's status, blocks, transactions and proofs
     #[command(subcommand, after_help = "Examples:\n  synod chain status\n  synod chain block latest")]
     Chain(commands::chain::Chain),
-    /// Contracts: deploy, call, read events and traces
+    /// Deploy and call contracts, and read their events and traces
     #[command(subcommand, after_help = "Examples:\n  synod contract list\n  synod contract call token balanceOf alice")]
     Contract(commands::contract::Contract),
     Mine(commands::mine::Mine),
@@ -107,7 +109,8 @@ enum Command {
 }
 
 impl Command {
-    /// Whether it prefers the node of `synod join`. The command that switches the wallet must find other networks.
+    /// Returns true if the command defaults to the node that `synod join` set up. `wallet network` does not,
+    /// because it must be able to find other networks.
     fn asks_joined_node(&self) -> bool {
         !matches!(
             self,
@@ -119,7 +122,7 @@ impl Command {
     }
 }
 
-/// Runs the command that the arguments name.
+/// Parses the command line, runs the selected command, and returns its exit code.
 pub fn run() -> ExitCode {
     if let Some(commit) = option_env!("SYNOD_COMMIT") {
         synod_types::version::set_commit(commit);
@@ -167,7 +170,8 @@ pub fn run() -> ExitCode {
             if prefers_joined_node {
                 failure = commands::joined_node::with_restart_hint(failure);
             }
-            // If several lines were pasted at a password prompt, the shell must not run the others.
+            // If several lines were pasted at a password prompt, discard the rest so that the shell does not
+            // execute them.
             let is_of_password = matches!(failure.code(), "wrong_password" | "password_mismatch");
             let _left = (is_of_password && std::io::stdin().is_terminal()).then_some(NothingLeft);
             context.output.failure(&failure);
@@ -176,7 +180,8 @@ pub fn run() -> ExitCode {
     }
 }
 
-/// Turns a panic into a failure. The ledger unwinds without printing anything when it cannot read its index.
+/// Runs `command` and converts a panic into an error. This is needed because the ledger unwinds silently when
+/// it cannot read its index.
 fn reporting_panic(command: impl FnOnce() -> Outcome<()>) -> Outcome<()> {
     catch_unwind(AssertUnwindSafe(command)).unwrap_or_else(|panic| {
         let message = format!("the command stopped unexpectedly: {}", panic_message(&*panic));
@@ -200,7 +205,7 @@ mod tests {
         assert!(outcome.is_err_and(|failure| failure.to_string().contains("no space left")));
     }
 
-    /// Every help text ends with a line to copy.
+    /// Every command's help text ends with an example.
     #[test]
     fn every_command_and_group_has_an_example() {
         fn without(command: &clap::Command, path: &str, found: &mut Vec<String>) {

@@ -1,5 +1,5 @@
-//! The program. Its code is a library, because cargo builds a library beside its dependencies, and a program only
-//! after them.
+//! The entry point of `synod`. The code lives in a library, because cargo can start compiling a library
+//! before its dependencies have finished, but not a binary.
 
 fn main() -> std::process::ExitCode {
     synod_cli::run()

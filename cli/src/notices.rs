@@ -1,4 +1,5 @@
-//! What `synod join` and `synod mine` report while they run: isolation, the port mapping, and the losses of reorganisations.
+//! The notices that `synod join` and `synod mine` print while they run: isolation from peers, port mapping
+//! results, and losses caused by reorganisations.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -22,7 +23,7 @@ const REPORTED_FILE_BYTES: usize = 64 * 1024;
 /// The maximum number of reorganisations that are read from one status. An honest node lists no more.
 const STATUS_LIMIT: usize = 16;
 
-/// One line of text, or one JSON object.
+/// An event to report to the user, as text or as one JSON object.
 #[derive(Debug, Serialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub(crate) enum Notice {
@@ -46,17 +47,17 @@ pub(crate) enum Notice {
     },
 }
 
-/// Compares a node's successive statuses, so that everything is reported once.
+/// A tracker that compares a node's successive statuses, so that each event is reported only once.
 #[derive(Default)]
 pub(crate) struct Notices {
     was_isolated: bool,
     nat: Option<NatView>,
-    /// The reorganisations in the previous status.
+    /// The reorganisations that were listed in the node's previous status.
     known: BTreeSet<(UnixMillis, BlockHash)>,
 }
 
 impl Notices {
-    /// A notice if the node has become isolated, or no longer is.
+    /// Returns a notice if the node has become isolated or has reconnected.
     pub(crate) fn of_isolation(&mut self, status: &StatusView) -> Option<Notice> {
         let isolation = status.isolation();
         if isolation.is_some() == self.was_isolated {
@@ -69,7 +70,7 @@ impl Notices {
         })
     }
 
-    /// A notice if the outcome of the port mapping has changed.
+    /// Returns a notice if the state of the port mapping has changed.
     pub(crate) fn of_port_mapping(&mut self, status: &StatusView) -> Option<Notice> {
         let nat = status.reach.as_ref()?.nat.as_ref()?;
         if self.nat.replace(nat.clone()).as_ref() == Some(nat) || *nat == NatView::BehindRouter {
@@ -78,7 +79,8 @@ impl Notices {
         Some(Notice::PortMapping { message: nat_advice(nat)?, nat: nat.clone() })
     }
 
-    /// The losses from `since` on that have not been reported yet, oldest first.
+    /// Returns a notice for each unreported reorganisation from `since` onwards that affected the node or the
+    /// wallet, oldest first.
     pub(crate) fn of_losses(&mut self, node: &Node, status: &StatusView, since: UnixMillis) -> Vec<Notice> {
         let identity = |one: &ReorganisationView| (one.time, one.first_block);
         let mut notices = Vec::new();

@@ -1,7 +1,7 @@
-//! A command writes its result to stdout and everything else to stderr.
+//! The CLI's output. A command writes its result to stdout, and everything else to stderr.
 //!
-//! With `--json` stdout carries one bare object (or one object a line for streams) and stderr nothing but
-//! an error object. Colours and spinners appear only on a terminal, and never where `NO_COLOR` is set.
+//! With `--json`, stdout carries a single object, or one object per line for streams, and stderr carries only
+//! an error object. Colours and spinners appear only on a terminal, and `NO_COLOR` turns colours off.
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
@@ -14,7 +14,7 @@ pub(crate) use synod_wallet::text::{briefly, count, in_quotes, shell_word, shown
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
-/// The output of one run: JSON or text, coloured or plain.
+/// The output settings of one CLI invocation: JSON or text, coloured or plain.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Output {
     json: bool,
@@ -24,7 +24,8 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    /// Chooses colours and spinners by the kind of stderr and by the environment.
+    /// Creates the output. Colours and spinners depend on whether stderr is a terminal, and on `NO_COLOR` and
+    /// `TERM`.
     pub(crate) fn new(json: bool) -> Self {
         let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         let dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");
@@ -37,27 +38,29 @@ impl Output {
         }
     }
 
-    /// The same without results, notes and warnings, for a command that another one runs.
+    /// Returns a copy that suppresses results, notes and warnings, for a command that runs inside another
+    /// command.
     pub(crate) fn muted(self) -> Self {
         Self { json: true, is_muted: true, ..self }
     }
 
-    /// Whether `--json` was given.
+    /// Returns true if `--json` was given.
     pub(crate) fn is_json(&self) -> bool {
         self.json
     }
 
-    /// Prints a result: as JSON with `--json`, else as text.
+    /// Prints a result, as JSON with `--json` and as text otherwise.
     pub(crate) fn result<T: Serialize + Display>(&self, result: &T) {
         if !self.is_muted {
             write_out(&mut io::stdout().lock(), &self.render(result));
         }
     }
 
-    /// The same for a command that has work left after its result, even if nobody reads that.
+    /// Prints a result without exiting if stdout is a closed pipe. Commands use this when they have work left
+    /// after printing.
     ///
     /// # Errors
-    /// When the result cannot be written.
+    /// Fails on any other write error.
     pub(crate) fn result_and_stay<T: Serialize + Display>(&self, result: &T) -> Outcome<()> {
         if self.is_muted {
             return Ok(());
@@ -74,24 +77,24 @@ impl Output {
         if self.json { json_line(result) } else { shown_lines(&result.to_string()).into_owned() }
     }
 
-    /// Prints one object of a stream on one line.
+    /// Prints one object of a JSON stream on its own line.
     pub(crate) fn line<T: Serialize>(&self, object: &T) {
         write_out(&mut io::stdout().lock(), &json_line(object));
     }
 
-    /// Prints text that is the result itself: a script, a document.
+    /// Prints text to stdout verbatim, for results such as a script or a document.
     pub(crate) fn text(&self, text: &str) {
         write_out(&mut io::stdout().lock(), text);
     }
 
-    /// Prints a note on stderr; nothing with `--json`.
+    /// Prints a note to stderr, unless `--json` was given.
     pub(crate) fn note(&self, note: impl Display) {
         if !self.json {
             say(&shown_lines(&note.to_string()));
         }
     }
 
-    /// Prints a warning on stderr; nothing with `--json`.
+    /// Prints a warning to stderr, unless `--json` was given.
     pub(crate) fn warning(&self, warning: impl Display) {
         if !self.json {
             self.marked("warning:", "1;33", &warning.to_string());
@@ -109,12 +112,12 @@ impl Output {
         }
     }
 
-    /// Prints a line on stderr that begins with a coloured word.
+    /// Prints a line to stderr that begins with a coloured label, such as `error:`.
     fn marked(&self, mark: &str, style: &str, text: &str) {
         say(&format!("{} {}", self.paint(mark, style), shown_lines(text)));
     }
 
-    /// A spinner on stderr; invisible when stderr is no terminal.
+    /// Starts a spinner on stderr. The spinner is hidden if stderr is not a terminal.
     pub(crate) fn progress(&self, message: impl Into<String>) -> Progress {
         Progress::new(self.live, self.color, message.into())
     }
@@ -138,7 +141,8 @@ impl Observer for Output {
     }
 }
 
-/// As `writeln!`, for a line with texts from a node or a file: they cannot add another line.
+/// Like `writeln!`, but escapes control characters, so that untrusted text from a node or a file cannot forge
+/// extra lines.
 macro_rules! row {
     ($formatter:expr, $($text:tt)*) => {
         writeln!($formatter, "{}", $crate::output::shown(&format!($($text)*)))
@@ -146,7 +150,8 @@ macro_rules! row {
 }
 pub(crate) use row;
 
-/// A name in a list: quoted if it has spaces or commas, which could make two names of it.
+/// Formats a name for use in a list. The name is quoted if it contains spaces or punctuation that could make
+/// it look like two names.
 pub(crate) fn quoted(name: &str) -> String {
     let is_one_word = name.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));
     if is_one_word { name.to_owned() } else { in_quotes(name) }
@@ -156,8 +161,8 @@ fn json_line(object: &impl Serialize) -> String {
     shown_json(&serde_json::to_string(object).expect("what we print always serializes")).into_owned()
 }
 
-/// Writes a result and ends its last line. If the reader has gone away (`| head`), the command ends without an error.
-/// Any other write error, such as a full disk, is reported with exit code 1.
+/// Writes a result with a final newline. If the pipe is closed, as with `| head`, the process exits
+/// successfully. Any other write error, such as a full disk, is reported with exit code 1.
 fn write_out(to: &mut impl Write, text: &str) {
     match write_line(to, text) {
         Ok(()) => {}
@@ -169,7 +174,7 @@ fn write_out(to: &mut impl Write, text: &str) {
     }
 }
 
-/// Writes a line to stderr. If that fails, the line is lost and the command goes on.
+/// Writes a line to stderr, ignoring write errors.
 fn say(text: &str) {
     let _ = write_line(&mut io::stderr().lock(), text);
 }

@@ -1,8 +1,8 @@
 //! Keeps a data directory usable by the node's user when another user runs a command in it, as with `sudo`.
 //!
-//! The node's user controls the directory, and may have put links into it. So files are reached only through open
-//! directories, a symbolic link is followed only to a directory of that user, and a file with a second name is never
-//! given away.
+//! The node's user controls the directory and may have planted links in it. Files are therefore opened only
+//! relative to open directories. A symbolic link is followed only to a directory that the node's user owns,
+//! and a file with several hard links never changes its owner.
 
 use std::collections::BTreeSet;
 use std::ffi::{CStr, CString};
@@ -19,8 +19,8 @@ use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
 
 const ROOT: u32 = 0;
-/// The entries that only the node uses, up to the first dot of their names. They are given to the node's user even if an
-/// earlier, interrupted command has left them to root.
+/// The entries of a data directory that only the node uses, matched by name up to the first dot. They are
+/// transferred to the node's user even if an earlier, interrupted command left them owned by root.
 const NODES_OWN: &[&str] = &[
     "blocks",
     "certificates",
@@ -41,14 +41,16 @@ const NODES_OWN: &[&str] = &[
     "validator",
     "votes",
 ];
-/// A data directory is less deep than this.
+/// The maximum recursion depth when changing ownership. Real data directories are shallower.
 const DEPTH_LIMIT: usize = 8;
 
-/// Runs `write`, which changes the data directory `folder`, and gives the files that it creates to the node's user. This
-/// also happens when `write` fails. The node's user is the owner of `node.key`, or of the directory if it has no key yet.
+/// Runs `write`, which changes the data directory `folder`, and transfers the files that it creates to the
+/// node's user. The transfer also happens if `write` fails. The node's user is the owner of `node.key`, or of
+/// the directory if there is no key yet.
 ///
 /// # Errors
-/// Those of `write`. A user who is neither root nor the node's user is rejected before `write` runs.
+/// Returns any error from `write`. A user who is neither root nor the node's user is rejected before `write`
+/// runs.
 pub(crate) fn keeping_owner<T>(folder: &Path, write: impl FnOnce() -> Outcome<T>) -> Outcome<T> {
     let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
     let user = rustix::process::geteuid().as_raw();
@@ -78,8 +80,8 @@ pub(crate) fn keeping_owner<T>(folder: &Path, write: impl FnOnce() -> Outcome<T>
     Ok(value)
 }
 
-/// Gives an open file the owner of `like`, and its group where that matters. A file that replaces another one gets its
-/// owner in this way before it is moved into place.
+/// Sets an open file's owner to that of `like`, and its group too where that affects access. A replacement
+/// file gets its owner in this way before it is renamed into place.
 pub(crate) fn copy_owner(file: &File, like: &Metadata) -> io::Result<()> {
     let own = file.metadata()?;
     let needs_group = own.gid() != like.gid() && own.mode() & 0o040 != 0;
@@ -102,7 +104,8 @@ fn other_owner(folder: &Path, owner: &Metadata) -> Failure {
     Failure::failed("other_owner", message).hint("run the command as that user, or with sudo")
 }
 
-/// Other entries that root owned before the command, such as a password file, stay with root.
+/// Transfers newly created entries, and the entries in `NODES_OWN`, to the node's user. Other entries that
+/// root already owned, such as a password file, stay with root.
 fn give_new_entries(directory: &File, before: &BTreeSet<CString>, owner: &Metadata) -> io::Result<()> {
     let after = owned_by_root(directory)?;
     for name in names_in(directory)? {
@@ -132,7 +135,8 @@ fn give_tree(parent: &File, name: &CStr, owner: &Metadata, depth_left: usize) ->
     Ok(())
 }
 
-/// Opens the target of a link such as `blocks` to another disk, if it is a directory of the node's user.
+/// Opens the target of a symbolic link, such as `blocks` on another disk, if it is a directory that the
+/// node's user owns.
 fn open_linked_store(directory: &File, name: &CStr, owner: &Metadata) -> Option<File> {
     readlinkat(directory, name, Vec::new()).ok()?;
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
@@ -173,7 +177,7 @@ fn names_in(directory: &File) -> io::Result<BTreeSet<CString>> {
     Ok(names)
 }
 
-/// Only root can give files away, so these tests check nothing for other users.
+/// Only root can change a file's owner, so these tests check nothing when run by other users.
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {

@@ -1,5 +1,6 @@
-//! For status, doctor and join: whether others reach a node, whether its network hangs on one peer, and whether its peers send
-//! it blocks. A test network is on one machine, so it gets only the last.
+//! Describes a node's connectivity for `chain status`, `doctor` and `join`: whether other nodes can reach it,
+//! whether it depends on a single peer, and whether its peers send it blocks. Only the last check applies to
+//! a test network, which runs on one machine.
 
 use synod_api::types::{NatView, ReachView, ReachedFrom, StatusView};
 use synod_types::Height;
@@ -7,17 +8,17 @@ use synod_types::Height;
 use crate::client::Node;
 use crate::output::shown;
 
-/// A node that lags all its peers by more blocks, and fetches none, is left behind.
+/// The lag, in blocks, above which a node that trails all its peers and is not syncing counts as left behind.
 const BEHIND: u64 = 100;
-/// The next step for such a node.
+/// The hint for a node that lags behind its peers but receives no blocks.
 pub(crate) const ASK_FOR_BLOCKS: &str = "check this machine's clock; if it is right, the peers may have pruned the blocks, so ask for an invitation from a node that keeps everything";
 
-/// The lowest height that a peer claims.
+/// Returns the lowest chain height that any of the node's peers reports.
 pub(crate) fn lowest_peer(node: &Node) -> Option<Height> {
     node.peers().into_iter().flatten().filter_map(|peer| peer.height).min()
 }
 
-/// The sentence for a node that is left behind.
+/// Returns a warning if the node lags far behind all its peers and is not syncing.
 pub(crate) fn left_behind(status: &StatusView, lowest_peer: Option<Height>) -> Option<String> {
     let height = status.head.height;
     let lowest = lowest_peer?;
@@ -25,15 +26,16 @@ pub(crate) fn left_behind(status: &StatusView, lowest_peer: Option<Height>) -> O
         .then(|| format!("at block {height}; the peers are at block {lowest}, but no block arrives"))
 }
 
-/// Whether anybody has reached the node from outside, and what its router does.
+/// Describes whether the node has received connections from outside, and the state of its port mapping.
 pub(crate) fn sentence(status: &StatusView) -> Option<String> {
     let reach = status.reach.as_ref().filter(|_| !status.testnet)?;
     let reached = reached(reach, status.peers);
-    // An operator who announces an address, or is being reached, has opened the port by hand.
+    // If the node announces an address or has public inbound peers, the operator has opened the port
+    // manually.
     let is_open = !reach.announce.is_empty() || reach.public_inbound_peers.is_some_and(|peers| peers > 0);
     let nat = reach.nat.as_ref().filter(|nat| !(is_open && **nat == NatView::BehindRouter));
     Some(match nat.and_then(nat_advice) {
-        // Any other advice is about opening the port, which is done or cannot help.
+        // Omit the advice to open the port, because the port is already mapped or opening it cannot help.
         Some(advice)
             if matches!(nat, Some(NatView::Mapped { .. } | NatView::NoPublicAddress { .. }))
                 && reach.reached_from != Some(ReachedFrom::Public) =>
@@ -45,7 +47,7 @@ pub(crate) fn sentence(status: &StatusView) -> Option<String> {
     })
 }
 
-/// The state of the port mapping, and what to do about it.
+/// Describes the state of the port mapping, with advice for the operator.
 pub(crate) fn nat_advice(nat: &NatView) -> Option<String> {
     const ALTERNATIVES: &str = "port forwarding cannot make this node reachable, so use IPv6 or a VPN";
     Some(match nat {
@@ -95,16 +97,19 @@ fn reached(reach: &ReachView, peers: u32) -> String {
     }
 }
 
-/// The warning for a network that one node holds together. Members have their own rules for that.
+/// Returns a warning if connectivity depends on a single node. Voting members are exempt, because separate
+/// checks cover them.
 pub(crate) fn warning(status: &StatusView) -> Option<&'static str> {
     let votes = status.facts.get("votes").is_some_and(|votes| votes == "true");
     let reach = status.reach.as_ref().filter(|_| !status.testnet && !votes)?;
     match status.peers {
         1 => Some(
-            "this node hangs on one peer, and is alone if that goes; more nodes should join, with an open port for peers",
+            "this node depends on one peer, and is isolated if that peer leaves; more nodes should \
+             join, with an open port for peers",
         ),
         2.. if reach.outbound_peers == 0 && reach.reachable_peers == Some(0) => Some(
-            "the network may hang on this node: it can dial none of its peers; some of them should open their port for peers",
+            "the network may depend on this node: it can dial none of its peers; some of them should \
+             open their port for peers",
         ),
         _ => None,
     }

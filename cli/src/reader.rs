@@ -1,16 +1,17 @@
-//! Notices when the reader of the command's output goes away, as `| head -1` does after its line.
+//! Detects when the process that reads the CLI's output exits, as `| head -1` does after one line.
 //!
-//! A command that keeps printing notices it at the next line. A command that waits for events could wait for ever, so
-//! a thread watches the pipe.
+//! A command that keeps printing notices the closed pipe at its next write. A command that waits for events
+//! could wait forever, so a thread watches the pipe.
 
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 
-/// Ends the process with 0 once nobody can read its standard output any more, as after a write to a closed pipe.
+/// Starts a thread that exits the process with code 0 when the reading end of standard output is closed.
 pub(crate) fn end_with_reader() {
     let watcher = std::thread::Builder::new().name("reader".to_owned()).spawn(|| {
         let output = std::io::stdout();
-        // No event needs to be asked for: `poll` always reports a closed pipe, and never returns for a file.
+        // No events need to be requested: `poll` always reports a closed pipe, and never returns for a
+        // regular file.
         let mut pipe = [PollFd::new(&output, PollFlags::empty())];
         while matches!(poll(&mut pipe, None), Ok(0) | Err(Errno::INTR)) {}
         if pipe[0].revents().intersects(PollFlags::ERR | PollFlags::HUP) {

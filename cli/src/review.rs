@@ -1,4 +1,5 @@
-//! Reviews the rules and lists of the network that a command would leave: `init`, and each step of a change.
+//! Checks a network's proposed rules and allowlists for mistakes before they take effect. `synod init` and
+//! each step of a committee change run these checks.
 
 use std::collections::BTreeMap;
 
@@ -9,49 +10,49 @@ use synod_types::{Address, Genesis, U256};
 use crate::failure::{Failure, Outcome};
 use crate::output::{shell_word, shown};
 
-/// The gas of the largest change.
+/// The gas needed by the largest transaction that changes the committee or the chain rules.
 const CHANGE_GAS: u64 = 1_000_000;
 
-/// A committee's network, as it would be.
+/// The state that a committee's network would have after the proposed command.
 pub(crate) struct Review {
     pub(crate) settings: Settings,
-    /// No account that can sign has more money than this, in wei.
+    /// An upper bound on the balance of any account that can sign transactions, in wei.
     pub(crate) most_money: U256,
-    /// The listed nodes, by name.
+    /// The nodes on the network's allowlist, by name.
     pub(crate) nodes: BTreeMap<String, NodeId>,
     /// The members whose keys leave the committee, with the peer ids that they have announced.
     pub(crate) leaving: Vec<(String, Option<String>)>,
 }
 
-/// The least fee of the largest change, in wei.
+/// Returns the minimum fee, in wei, of the largest transaction that changes the committee or the chain rules.
 pub(crate) fn cost_of_change(settings: &Settings) -> U256 {
     U256::from(CHANGE_GAS) * U256::from(settings.least_base_fee())
 }
 
-/// The balance that an account needs to send the largest change. The wallet offers twice the base fee.
+/// Returns the balance needed to send the largest committee change. The wallet offers twice the base fee.
 fn balance_for_change(settings: &Settings) -> U256 {
     cost_of_change(settings) * U256::from(2)
 }
 
-/// The accounts of a genesis that have a balance and are not contracts.
+/// Returns the genesis accounts that have a balance and are not contracts.
 fn funded_signers(genesis: &Genesis) -> impl Iterator<Item = (&Address, &U256)> {
     genesis.alloc.iter().filter(|(address, _)| {
         genesis.contracts.get(*address).is_none_or(|contract| contract.code.is_empty())
     })
 }
 
-/// The kind of transactions that an account's key signs. An address alone does not show it.
+/// The type of transaction that an account's key signs. The type cannot be derived from the address alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AccountKind {
     Native,
     Ethereum,
 }
 
-/// Checks that a network without Ethereum transactions has a native account that can pay for a change. Returns a warning if
-/// that depends on accounts which are not in `kinds`.
+/// Checks that a network with Ethereum transactions disabled has a native account that can pay for a
+/// committee change. Returns a warning if the outcome depends on accounts that are not in `kinds`.
 ///
 /// # Errors
-/// Every account with enough money is known to be an Ethereum account.
+/// Fails if every account with a sufficient balance is known to be an Ethereum account.
 pub(crate) fn check_native_payer(
     genesis: &Genesis,
     kinds: &BTreeMap<Address, AccountKind>,
@@ -92,7 +93,8 @@ impl Review {
         }
     }
 
-    /// The warnings. `for_money` says how this command can make changes affordable.
+    /// Returns the warnings about the proposed network. `for_money` is the command's advice for when no
+    /// account can afford a committee change.
     pub(crate) fn warnings(&self, for_money: &str) -> Vec<String> {
         let needed = balance_for_change(&self.settings);
         let poor = (self.most_money < needed).then(|| {
@@ -105,7 +107,8 @@ impl Review {
         poor.into_iter().chain(self.readers()).collect()
     }
 
-    /// Former members that go on reading a closed network.
+    /// Returns a warning for each departing member whose node stays on a closed network's allowlist, and so
+    /// can still read the chain.
     fn readers(&self) -> impl Iterator<Item = String> {
         self.nodes.iter().filter(|_| self.settings.closed).filter_map(|(listed, id)| {
             let (member, _) = self.leaving.iter().find(|(name, peer)| name == listed || *peer == Some(id.to_string()))?;

@@ -1,4 +1,4 @@
-//! A chain's rules as people write and read them.
+//! Parses and formats chain rules, peer ids and node names for the command line.
 
 use synod_node::config::Size;
 use synod_types::amount::format_gwei;
@@ -9,7 +9,7 @@ use crate::duration;
 use crate::output::in_quotes;
 use crate::wallet::fees::parse_fee;
 
-/// The rules that `synod validator set` changes, for its help.
+/// The help text that lists the chain rules which `synod validator set` can change.
 pub(crate) const RULES: &str = "\
   closed=true|false                  only members and listed nodes may connect
   senders=all|listed                 who may send transactions
@@ -23,15 +23,15 @@ pub(crate) const RULES: &str = "\
   block_transactions=10000           a block's transactions
   transaction_gas=16777216|none      one transaction's gas
   fork=osaka                         the fork of the virtual machine; it only goes forwards
-  ethereum_transactions=true|false   whether transactions of Ethereum's tools are taken";
+  ethereum_transactions=true|false   whether Ethereum transactions are accepted";
 
-/// Reads `KEY=VALUE`, and checks the value by itself.
+/// Parses a chain rule given as `KEY=VALUE`. The value is validated independently of the other rules.
 pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
     let (key, value) = text.split_once('=').ok_or("write KEY=VALUE without spaces, such as closed=true")?;
     setting(&key.trim().to_lowercase().replace('-', "_"), value)
 }
 
-/// Reads the value of the rule with this name.
+/// Parses and validates `value` for the chain rule named `key`.
 pub(crate) fn setting(key: &str, value: &str) -> Result<Setting, String> {
     let value = &value.trim().to_lowercase();
     let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
@@ -84,7 +84,7 @@ fn number(value: &str) -> Result<u64, String> {
     value.replace('_', "").parse().map_err(|_| "write a whole number in digits, such as 30000000".to_owned())
 }
 
-/// A value with its unit, as [`setting`] reads it.
+/// Formats a rule's value with its unit, in the syntax that [`setting`] parses.
 pub(crate) fn value(setting: Setting) -> String {
     match setting {
         Setting::BaseFeeFloor(wei) => format!("{}gwei", format_gwei(U256::from(wei))),
@@ -93,14 +93,14 @@ pub(crate) fn value(setting: Setting) -> String {
     }
 }
 
-/// Reads a peer id, alone or at the end of a peer address.
+/// Parses a peer id, given alone or as the last part of a peer address.
 pub(crate) fn parse_peer(text: &str) -> Result<NodeId, String> {
     let id = text.trim().trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     id.parse()
         .map_err(|error| format!("{error}; `synod init` prints it, and so does the log of a refused node"))
 }
 
-/// Reads the name of a listed node.
+/// Parses the name of a node on the network's allowlist.
 pub(crate) fn parse_node_name(text: &str) -> Result<String, String> {
     if parse_peer(text).is_ok() {
         return Err("give the node's name here; `synod chain rules` shows the listed ones, and a new one needs --peer ID".to_owned());

@@ -1,4 +1,4 @@
-//! Parses the command line. With `--json`, mistakes in it are reported as JSON, too.
+//! Parses the command line. With `--json`, usage errors are reported as JSON too.
 
 use std::ffi::OsString;
 use std::io::IsTerminal;
@@ -13,10 +13,10 @@ use crate::failure::{Exit, Failure};
 use crate::output::Output;
 use crate::wallet::terminal::NothingLeft;
 
-/// Parses the command line. Help, the version, mistakes and warnings about amounts are printed here.
+/// Parses the command line, and prints any help text, version, usage error or warning about amounts.
 ///
 /// # Errors
-/// The exit code with which the process ends.
+/// Returns the exit code if the process should exit without running a command.
 pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
     let command = crate::help::arrange(T::command());
     let parsed = read(&command, std::env::args_os().collect()).and_then(|matches| {
@@ -29,11 +29,12 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
         let wants_json = has("--json");
         let has_escape =
             std::env::args_os().any(|word| word.to_string_lossy().contains(['\x1b', '\u{9b}', '\r']));
-        // After a mistyped `wallet import`, the shell must not run the secret words that were pasted behind it.
+        // After a mistyped `wallet import`, discard pending input, so that the shell does not execute a
+        // pasted recovery phrase.
         let _left = (has("import") && std::io::stdin().is_terminal()).then_some(NothingLeft);
         match error.kind() {
             ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
-                // A closed pipe is no failure here.
+                // A closed pipe is not an error here.
                 let _ = error.print();
                 ExitCode::SUCCESS
             }
@@ -42,7 +43,7 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
                 Exit::Usage.into()
             }
             _ if redacted(&error.to_string()) != error.to_string() || has_escape => {
-                // clap would quote the token, or pass the escape code on to the terminal.
+                // clap's own message would reveal an RPC token, or pass an escape sequence to the terminal.
                 Output::new(false).failure(&mistake(&error));
                 Exit::Usage.into()
             }
@@ -54,12 +55,13 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
     })
 }
 
-/// Reads a command line in which an amount may have its unit in a word of its own.
+/// Parses a command line, accepting an amount's unit as a separate argument, as in `1 SYN`.
 fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Error> {
     let words: Option<Vec<String>> = line.iter().map(|word| word.to_str().map(str::to_owned)).collect();
     let Some(words) = words else { return command.clone().try_get_matches_from(line) };
     let attempt = |words: Vec<String>| command.clone().try_get_matches_from(words);
-    // Elsewhere than after a flag, `100 SYN` may be two arguments: a token's supply and its symbol.
+    // At first, join units only after amount flags. Elsewhere, `100 SYN` may be two arguments: a token's
+    // supply and its symbol.
     let error = match attempt(amount::join_units(&words, |before| amount::follows_flag(command, before))) {
         Err(error) => error,
         matches => return matches,
@@ -74,7 +76,8 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
     }
 }
 
-/// Lets `contract call` run without its function, so that its own error can list the contract's functions.
+/// Makes the function argument of `contract call` optional, so that the command's own error can list the
+/// contract's functions.
 fn without_function(command: &Command) -> Command {
     let relax = |argument: clap::Arg| {
         if argument.get_id() == "function" { argument.required(false) } else { argument }
@@ -84,22 +87,23 @@ fn without_function(command: &Command) -> Command {
         .mut_subcommand("contract", |contract| contract.mut_subcommand("call", |call| call.mut_args(relax)))
 }
 
-/// Words that people try within a group, and the command that they mean.
+/// Common wrong guesses at subcommand names, as (command group, guessed names, intended subcommand).
 const SYNONYMS: [(&str, &[&str], &str); 4] = [
     ("wallet", &["restore", "recover"], "import"),
     ("chain", &["restore"], "import"),
     ("chain", &["backup", "snapshot"], "export"),
     ("contract", &["forget", "delete"], "remove"),
 ];
-/// These are never offered from another group.
+/// Destructive subcommands, which are never suggested as a correction from another command group.
 const DESTRUCTIVE: [&str; 3] = ["restore", "reset", "remove"];
 
-/// Adds the places at which an unknown subcommand exists: `synod wallet send` for `synod send`.
+/// Extends an "unknown subcommand" error with the groups that have this subcommand, such as `synod wallet
+/// send` for `synod send`.
 fn with_places(mut error: clap::Error, command: &Command, words: &[String]) -> clap::Error {
     let group = words.iter().skip(1).map(String::as_str).find(|word| command.find_subcommand(word).is_some());
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
     let mut places = places(command, word);
-    // In another group the same word may do something else, and destroy a chain or a key.
+    // In another group, the same name may mean something else and destroy a chain or a key.
     let meant = SYNONYMS.iter().find(|(of, words, _)| group == Some(of) && words.contains(&word.as_str()));
     if let Some((group, _, meant)) = meant {
         places = vec![format!("synod {group} {meant}")];

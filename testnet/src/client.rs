@@ -1,4 +1,5 @@
-//! The calls of [`synod_client`] for loads and checks, which are async. Each waits on a thread of tokio's blocking pool.
+//! An async wrapper around [`synod_client`] for load generators and checks. Each call runs on tokio's
+//! blocking thread pool.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +16,7 @@ use synod_types::{Address, Transaction, TransactionId};
 use crate::error::TestnetError;
 use crate::folder::Endpoint;
 
-/// A connection to one node.
+/// An async RPC client for one node.
 #[derive(Debug, Clone)]
 pub struct Client {
     name: String,
@@ -23,7 +24,7 @@ pub struct Client {
     pool: Pool,
 }
 
-/// Frees the waiting thread when the call's future is dropped.
+/// A guard that cancels the blocking call, and so frees its thread, when the call's future is dropped.
 struct Abandon(Arc<AtomicBool>);
 
 impl Drop for Abandon {
@@ -33,15 +34,15 @@ impl Drop for Abandon {
 }
 
 impl Client {
-    /// A client for the node called `name` at `url`. It connects at the first call.
+    /// Creates a client for the node called `name` at `url`. The client connects on its first call.
     ///
     /// # Errors
-    /// When the URL is not valid.
+    /// Fails if the URL is invalid.
     pub fn new(name: &str, url: &str) -> Result<Self, TestnetError> {
         Self::at(name, Url::parse(url))
     }
 
-    /// A client for a node of the network, with its token.
+    /// Creates a client for a node of the test network, using the node's RPC token if there is one.
     pub(crate) fn of(node: &Endpoint) -> Result<Self, TestnetError> {
         Self::at(&node.name, node.with_token(&node.rpc))
     }
@@ -51,7 +52,7 @@ impl Client {
         Ok(Self { name: name.to_owned(), url, pool: Pool::default() })
     }
 
-    /// The node's name.
+    /// Returns the node's name.
     pub fn name(&self) -> &str {
         &self.name
     }
@@ -69,31 +70,31 @@ impl Client {
             .map_err(|error| TestnetError::Rpc { node: self.name.clone(), problem: error.to_string() })
     }
 
-    /// `synod_status`.
+    /// Returns the node's status (`synod_status`).
     ///
     /// # Errors
-    /// [`TestnetError::Rpc`], as for every call.
+    /// Like every call of this client, fails with [`TestnetError::Rpc`] if the request fails.
     pub async fn status(&self) -> Result<StatusView, TestnetError> {
         self.call(|node| node.status()).await
     }
 
-    /// `synod_validators`.
+    /// Returns the current committee (`synod_validators`).
     pub async fn validators(&self) -> Result<CommitteeView, TestnetError> {
         self.call(|node| node.validators()).await
     }
 
-    /// `synod_fees`.
+    /// Returns the current transaction fees (`synod_fees`).
     pub async fn fees(&self) -> Result<FeesView, TestnetError> {
         self.call(|node| node.fees()).await
     }
 
-    /// `synod_account` at the tip.
+    /// Returns an account's state at the chain tip (`synod_account`).
     pub async fn account(&self, address: &Address) -> Result<AccountView, TestnetError> {
         let address = *address;
         self.call(move |node| node.account(address)).await
     }
 
-    /// `synod_account` at a block.
+    /// Returns an account's state at the given block (`synod_account`).
     pub async fn account_at(
         &self,
         address: &Address,
@@ -103,23 +104,23 @@ impl Client {
         self.call(move |node| node.account_at(address, block)).await
     }
 
-    /// `synod_readIndex`.
+    /// Returns the height at which a read is linearizable (`synod_readIndex`).
     pub async fn read_index(&self) -> Result<ReadIndexView, TestnetError> {
         self.call(|node| node.read_index()).await
     }
 
-    /// `synod_submit`.
+    /// Submits a signed transaction (`synod_submit`).
     pub async fn submit(&self, transaction: &Transaction) -> Result<SubmitView, TestnetError> {
         let raw = transaction.to_bytes();
         self.call(move |node| node.submit(&raw)).await
     }
 
-    /// `synod_transaction`.
+    /// Returns a transaction's status (`synod_transaction`).
     pub async fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, TestnetError> {
         self.call(move |node| node.transaction(id)).await
     }
 
-    /// `synod_block`, with transaction ids.
+    /// Returns a block with the ids of its transactions (`synod_block`).
     pub async fn block(&self, reference: BlockReference) -> Result<BlockView, TestnetError> {
         self.call(move |node| node.block(reference, false)).await
     }

@@ -1,8 +1,8 @@
-//! Copies the folders of stopped nodes.
+//! Copies the data directories of stopped nodes, for test network snapshots.
 //!
-//! A node's logs end with zeros that were written in advance, because a log is faster where its space is already
-//! written. A snapshot leaves holes in their place, so it needs only a small part of the space. When it is restored,
-//! the zeros are written again.
+//! A node preallocates its log files with zeros, because writing to allocated space is faster. A snapshot
+//! stores these zeros as holes in sparse files, and so needs only a fraction of the space. Restoring the
+//! snapshot writes the zeros out again.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
@@ -14,13 +14,13 @@ use synod_files::write::sync_folder;
 use crate::error::TestnetError;
 use crate::folder::file_error;
 
-/// Files of a running process, which are no part of a node's state.
+/// The entries that are not copied, because they belong to a running process and not to the node's state.
 const LEFT_OUT: [&str; 3] = ["lock", "node.pid", "logs"];
-/// The most levels of folders; nodes have four.
+/// The maximum directory depth to copy. A node's data directory has four levels.
 const MOST_LEVELS: usize = 16;
-/// How much of a file is read at a time, and the smallest hole.
+/// The size of the copy buffer, which is also the smallest hole in a sparse copy.
 const CHUNK: usize = 64 * 1024;
-/// Space that a restore leaves to the running nodes, which end when the disk is full.
+/// The disk space, in bytes, that a restore must leave free for the nodes that are still running.
 const RESERVE: u64 = 256 << 20;
 const MIB: u64 = 1 << 20;
 static ZEROS: [u8; CHUNK] = [0; CHUNK];
@@ -28,18 +28,18 @@ static ZEROS: [u8; CHUNK] = [0; CHUNK];
 /// How a copy treats long runs of zeros.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Zeros {
-    /// They become holes, which take no space.
+    /// Runs of zeros become holes in a sparse file, and take no disk space.
     Skip,
-    /// They are written.
+    /// Runs of zeros are written to disk like any other data.
     Write,
 }
 
-/// Copies a file, or a folder with all that is in it. The folder around `to` need not exist. The content is on the disk
-/// when this returns; call [`sync_folders`] once all is copied.
+/// Copies a file or a directory tree, creating the parent of `to` if needed. File contents are synced before
+/// this returns. Call [`sync_folders`] after the last copy to sync the directories.
 ///
 /// # Errors
-/// [`TestnetError::File`], or [`TestnetError::Interrupted`] once `is_interrupted` says so. A part of the copy may
-/// then be there.
+/// Fails with [`TestnetError::File`] on an I/O error, or with [`TestnetError::Interrupted`] once
+/// `is_interrupted` returns true. A partial copy may remain.
 pub(crate) fn copy(
     from: &Path,
     to: &Path,
@@ -63,14 +63,14 @@ fn copy_level(
         return Err(TestnetError::Interrupted);
     }
     let failed = |source| file_error(from, source);
-    // Follows links: a node's folder may be on another disk.
+    // Follow symbolic links, because a node's data directory may be on another disk.
     let metadata = fs::metadata(from).map_err(failed)?;
     if metadata.is_file() {
-        // The error names the copy, since a full disk is the usual reason.
+        // Name the destination in the error, because the usual cause is a full disk.
         return copy_file(from, to, zeros).map_err(|source| file_error(to, source));
     }
     if !metadata.is_dir() || levels == 0 {
-        return Err(failed(io::Error::other("it is neither a file nor a plain folder")));
+        return Err(failed(io::Error::other("it is neither a file nor a plain directory")));
     }
     let mode = metadata.permissions().mode();
     DirBuilder::new().recursive(true).mode(mode).create(to).map_err(|source| file_error(to, source))?;
@@ -111,10 +111,11 @@ fn copy_with_holes(from: &File, to: &Path) -> io::Result<()> {
     copy.sync_all()
 }
 
-/// Makes the names of all copied files safe from a power cut. [`copy`] has done so with their content.
+/// Syncs a directory tree, so that the copied files' directory entries survive a power cut. [`copy`] has
+/// already synced their contents.
 ///
 /// # Errors
-/// When a folder cannot be synced.
+/// Fails if a directory cannot be synced.
 pub(crate) fn sync_folders(folder: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
@@ -125,19 +126,19 @@ pub(crate) fn sync_folders(folder: &Path) -> io::Result<()> {
     sync_folder(folder)
 }
 
-/// The sizes of a file, or of all files in a folder.
+/// The allocated and apparent size of a file or a directory tree.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Sizes {
-    /// The space that they take.
+    /// The disk space actually allocated, in bytes.
     pub(crate) on_disk: u64,
-    /// The space that they would take without holes.
+    /// The apparent size in bytes, which includes the holes in sparse files.
     pub(crate) whole: u64,
 }
 
 /// Adds up the sizes of all files below `path`.
 ///
 /// # Errors
-/// When a folder cannot be read.
+/// Fails if a directory cannot be read.
 pub(crate) fn sizes(path: &Path) -> io::Result<Sizes> {
     use std::os::unix::fs::MetadataExt;
     /// The unit of `MetadataExt::blocks`, on every file system.
@@ -153,13 +154,13 @@ pub(crate) fn sizes(path: &Path) -> io::Result<Sizes> {
     Ok(sum)
 }
 
-/// Refuses to restore a snapshot if the copy would fill the disk, on which the nodes still run.
+/// Checks that restoring a snapshot would not fill the disk, which the running nodes still use.
 ///
 /// # Errors
-/// [`TestnetError::NoSpace`].
+/// Fails with [`TestnetError::NoSpace`] if there is too little free space.
 pub(crate) fn demand_space(snapshot: &Path) -> Result<(), TestnetError> {
     let needed = sizes(snapshot).map_err(|source| file_error(snapshot, source))?.whole + RESERVE;
-    // A file system that does not tell its free space gets a try.
+    // If the file system does not report its free space, attempt the restore anyway.
     let Ok(disk) = rustix::fs::statvfs(snapshot) else { return Ok(()) };
     let free = disk.f_bavail.saturating_mul(disk.f_frsize);
     if free < needed {

@@ -1,16 +1,16 @@
-//! The errors of a local network; each message says what to do.
+//! The error type for operations on a local test network.
 
 use std::path::PathBuf;
 
-/// An error of a command on a local network.
+/// An error from an operation on a local test network.
 #[derive(Debug, thiserror::Error)]
 pub enum TestnetError {
     /// The number of nodes is out of range.
     #[error("{wanted} nodes are not possible: a local network has 1 to {most}")]
     NodeCount {
-        /// The requested number.
+        /// The requested number of nodes.
         wanted: usize,
-        /// The largest network.
+        /// The maximum number of nodes.
         most: usize,
     },
     /// There are too few nodes for a committee.
@@ -21,15 +21,15 @@ pub enum TestnetError {
         "no free port from {0} upwards: stop the programs that use these ports, or choose others with --rpc-port"
     )]
     NoPort(u16),
-    /// The system gave no random bytes.
-    #[error("the operating system gives no random bytes: {0}")]
+    /// The operating system's random number generator failed.
+    #[error("cannot get random bytes from the operating system: {0}")]
     Entropy(String),
     /// A file could not be read or written.
     #[error("{path}: {source}")]
     File {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// The reason.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
     /// A file of the network is damaged.
@@ -37,12 +37,12 @@ pub enum TestnetError {
         "{path}: {problem}; delete the network with `synod testnet reset --only`, and make a new one with `synod testnet up`"
     )]
     Damaged {
-        /// The file.
+        /// The path of the damaged file.
         path: PathBuf,
-        /// The problem.
+        /// A description of the damage.
         problem: String,
     },
-    /// There is no network.
+    /// No test network exists in the given directory.
     #[error("there is no test network in {0}; start one with ./testnet/up.sh or `synod testnet up`")]
     NoNetwork(PathBuf),
     /// Another command is using the network.
@@ -51,7 +51,7 @@ pub enum TestnetError {
     /// The network has no such node.
     #[error("there is no node {wanted:?}; the nodes are {known}")]
     NoSuchNode {
-        /// The requested name.
+        /// The requested node name.
         wanted: String,
         /// The names of all nodes.
         known: String,
@@ -59,10 +59,10 @@ pub enum TestnetError {
     /// The network's nodes are stopped.
     #[error("the network is not running")]
     NotRunning,
-    /// The network was started without a proxy.
+    /// The network was created without the fault proxy, so link faults are unavailable.
     #[error("this network was made without --faults, so its links cannot be cut")]
     NoProxy,
-    /// The proxy failed, or refused a command.
+    /// The fault proxy failed, or rejected a command.
     #[error("the fault proxy: {0}")]
     Proxy(String),
     /// A process could not be started.
@@ -70,17 +70,17 @@ pub enum TestnetError {
     Spawn {
         /// The node's name.
         name: String,
-        /// The reason.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// A node ended instead of getting ready.
+    /// A node's process exited before it became ready.
     #[error("{name} stopped before it was ready; {log} ends with:\n{tail}")]
     Died {
         /// The node's name.
         name: String,
-        /// Its log.
+        /// The path of the node's log file.
         log: PathBuf,
-        /// The log's last lines.
+        /// The last lines of the node's log.
         tail: String,
     },
     /// A node did not get ready or stop in time.
@@ -90,36 +90,38 @@ pub enum TestnetError {
         name: String,
         /// The action that took too long.
         what: &'static str,
-        /// The time limit.
+        /// The timeout that expired, in seconds.
         seconds: u64,
-        /// Its log.
+        /// The path of the node's log file.
         log: PathBuf,
     },
-    /// A node's process is out of this command's reach.
+    /// A node could not be stopped, because its process cannot be found or signalled.
     #[error("cannot stop {name}: {problem}")]
     NotStopped {
         /// The node's name.
         name: String,
-        /// The reason, and what to do.
+        /// The reason why the node could not be stopped, with advice for the user.
         problem: String,
     },
-    /// A node's process is stopped by a signal.
+    /// A node's process is suspended, for example by SIGSTOP.
     #[error(
         "{name} is paused; continue it with `synod testnet fault heal pause`, or with `kill -CONT {pid}`"
     )]
     Paused {
         /// The node's name.
         name: String,
-        /// Its process.
+        /// The node's process id.
         pid: i32,
     },
-    /// The time cannot be moved so far.
-    #[error("a test network can be at most {0} years ahead; name how far to move it, such as +7d")]
+    /// The network's time would be further ahead than the given maximum, in years.
+    #[error("a test network can be at most {0} years ahead; specify how far to move the time, such as +7d")]
     TooFar(u64),
-    /// A snapshot cannot have this name.
-    #[error("{0:?} is no name for a snapshot: use a to z, 0 to 9, - and _, and at most 64 characters")]
+    /// The snapshot name is invalid.
+    #[error(
+        "{0:?} is not a valid name for a snapshot: use a to z, 0 to 9, - and _, and at most 64 characters"
+    )]
     SnapshotName(String),
-    /// There is a snapshot of this name already.
+    /// A snapshot with this name already exists.
     #[error(
         "there is a snapshot {0} already; choose another name, or delete it with `synod testnet snapshot --delete {0}`"
     )]
@@ -127,7 +129,7 @@ pub enum TestnetError {
     /// There is no such snapshot.
     #[error("there is no snapshot {wanted:?}; {known}")]
     NoSnapshot {
-        /// The requested name.
+        /// The requested snapshot name.
         wanted: String,
         /// The names of all snapshots, as a sentence.
         known: String,
@@ -135,34 +137,34 @@ pub enum TestnetError {
     /// A snapshot cannot be restored.
     #[error("the snapshot {name} cannot be restored: {problem}")]
     SnapshotUnusable {
-        /// Its name.
+        /// The snapshot's name.
         name: String,
-        /// The reason.
+        /// The reason why the snapshot cannot be restored.
         problem: String,
     },
     /// The disk has too little space.
-    #[error("this needs {needed} MiB on the disk, and {free} MiB are free")]
+    #[error("not enough disk space: {needed} MiB are needed, but only {free} MiB are free")]
     NoSpace {
         /// The needed space in MiB.
         needed: u64,
         /// The free space in MiB.
         free: u64,
     },
-    /// The network did not start on a snapshot, so its chain was put back.
+    /// The network failed to start from a snapshot, so the restore was rolled back.
     #[error("the chain is as it was before, because the snapshot did not work: {0}")]
     NotRestored(Box<TestnetError>),
     /// The user interrupted the command.
     #[error("interrupted; nothing was changed")]
     Interrupted,
-    /// A command on the network failed.
+    /// A `synod` command that was run against the network failed.
     #[error("synod {command}: {problem}")]
     Command {
-        /// Its arguments.
+        /// The arguments of the failed command.
         command: String,
         /// The error message.
         problem: String,
     },
-    /// A node's RPC answered with an error, or not at all.
+    /// An RPC call to a node returned an error or got no response.
     #[error("{node}: {problem}")]
     Rpc {
         /// The node's name.

@@ -1,4 +1,4 @@
-//! Exchanges the files of a network for others: all of them, or none.
+//! Replaces a set of a test network's files atomically: either all are replaced, or none.
 //!
 //! ```text
 //! incoming/       the new files, until they are in place
@@ -6,9 +6,10 @@
 //! exchange.json   the exchanged paths; the exchange is complete once this file is gone
 //! ```
 //!
-//! If the process ends before that, [`Exchange::undo`] puts the old files back. That holds after a power cut, too:
-//! folders are synced before the list appears, and again before it goes. All paths are relative to the home, which is
-//! the folder around the network's own.
+//! If the process exits before the exchange is complete, [`Exchange::undo`] restores the old files. This also
+//! works after a power cut, because directories are synced before `exchange.json` is created and again before
+//! it is removed. All paths are relative to the home directory, which is the parent of the network's
+//! directory.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -24,61 +25,61 @@ const INCOMING: &str = "incoming";
 const REPLACED: &str = "replaced";
 const LIST: &str = "exchange.json";
 
-/// Removes everything that an exchange may leave in the folder of a network that is being deleted.
+/// Removes all temporary files of an exchange from the network's directory.
 ///
 /// # Errors
-/// When a file cannot be removed.
+/// Fails if a file cannot be removed.
 pub(crate) fn remove_from(root: &Path) -> Result<(), TestnetError> {
     [LIST, INCOMING, REPLACED].into_iter().try_for_each(|name| remove(&root.join(name)))
 }
 
-/// An exchange in the folder of a network, which must be locked.
+/// An atomic replacement of files in a test network. The network's directory must be locked.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Exchange<'a> {
     root: &'a Path,
 }
 
-/// One path of the list.
+/// An entry of `exchange.json`: one path that is being replaced.
 #[derive(Debug, Serialize, Deserialize)]
 struct Exchanged {
     path: PathBuf,
-    /// Whether there was something at this path before.
+    /// True if the path existed before the replacement began.
     existed: bool,
 }
 
 impl<'a> Exchange<'a> {
-    /// The exchange in the network's folder `root`.
+    /// Returns a handle to the exchange in the network's directory `root`.
     pub(crate) fn of(root: &'a Path) -> Self {
         Self { root }
     }
 
-    /// The folder around the network's own.
+    /// Returns the home directory, which is the parent of the network's directory.
     pub(crate) fn home(&self) -> &'a Path {
         self.root.parent().unwrap_or(self.root)
     }
 
-    /// Where the new files are collected, each under its path.
+    /// Returns the staging directory, in which each new file is placed under its relative path.
     pub(crate) fn incoming(&self) -> PathBuf {
         self.root.join(INCOMING)
     }
 
-    /// Whether an exchange was begun and is not complete.
+    /// Returns true if an exchange was begun but not completed.
     pub(crate) fn is_open(&self) -> bool {
         self.root.join(LIST).exists()
     }
 
-    /// Moves the old files at `paths` aside, and the incoming ones into their places. Where nothing comes in, nothing
-    /// remains.
+    /// Moves the old files at `paths` aside, and the staged files into their places. A path without a staged
+    /// file ends up absent.
     ///
     /// # Errors
-    /// When a file cannot be moved; then call [`Exchange::undo`].
+    /// Fails if a file cannot be moved. The caller must then call [`Exchange::undo`].
     pub(crate) fn begin(&self, paths: &[PathBuf]) -> Result<(), TestnetError> {
         self.list(paths)?;
         paths.iter().try_for_each(|path| self.exchange(path))?;
         self.sync_around(paths.iter())
     }
 
-    /// Writes the list. It must be on the disk before any file moves.
+    /// Writes `exchange.json`, which must be durable before any file is moved.
     fn list(&self, paths: &[PathBuf]) -> Result<(), TestnetError> {
         let exchanged =
             |path: &PathBuf| Exchanged { path: path.clone(), existed: exists(&self.home().join(path)) };
@@ -98,19 +99,19 @@ impl<'a> Exchange<'a> {
         if exists(&new) { rename(&new, &place) } else { Ok(()) }
     }
 
-    /// Makes the exchange final, and deletes the old files.
+    /// Commits the exchange, and deletes the old files.
     ///
     /// # Errors
-    /// When a file cannot be removed.
+    /// Fails if a file cannot be removed.
     pub(crate) fn complete(&self) -> Result<(), TestnetError> {
         self.end()
     }
 
-    /// Puts the old files back if the exchange is not complete, and removes what is left over. If this is
-    /// interrupted, it can be repeated.
+    /// Restores the old files if the exchange is incomplete, and removes any temporary files. The call can
+    /// safely be repeated after an interruption.
     ///
     /// # Errors
-    /// When a file cannot be moved.
+    /// Fails if a file cannot be moved.
     pub(crate) fn undo(&self) -> Result<(), TestnetError> {
         if self.is_open() {
             let list = self.read_list()?;
@@ -137,10 +138,10 @@ impl<'a> Exchange<'a> {
         if list.iter().all(is_inside) {
             return Ok(list);
         }
-        Err(TestnetError::Damaged { path, problem: "it names a path outside the home".to_owned() })
+        Err(TestnetError::Damaged { path, problem: "it names a path outside the home directory".to_owned() })
     }
 
-    /// Removes the list, and only then the files that it can bring back.
+    /// Removes `exchange.json`, and only then the old files that a rollback would need.
     fn end(&self) -> Result<(), TestnetError> {
         if self.is_open() {
             remove(&self.root.join(LIST))?;
@@ -149,7 +150,7 @@ impl<'a> Exchange<'a> {
         remove_from(self.root)
     }
 
-    /// Syncs the folders that contain `paths`.
+    /// Syncs the parent directories of `paths`.
     fn sync_around<'p>(&self, paths: impl Iterator<Item = &'p PathBuf>) -> Result<(), TestnetError> {
         let folders: BTreeSet<&Path> = paths.filter_map(|path| path.parent()).collect();
         let mut folders = folders.into_iter().map(|folder| self.home().join(folder));
@@ -157,14 +158,14 @@ impl<'a> Exchange<'a> {
     }
 }
 
-/// Makes a file's content, or a folder's list of files, safe from a power cut.
+/// Syncs a file's content or a directory's entries to disk.
 pub(crate) fn sync(path: &Path) -> Result<(), TestnetError> {
     let synced =
         if path.is_dir() { sync_folder(path) } else { File::open(path).and_then(|file| file.sync_all()) };
     synced.map_err(|source| file_error(path, source))
 }
 
-/// Whether there is anything at this path, even a link that leads nowhere.
+/// Returns true if anything exists at `path`, including a dangling symbolic link.
 fn exists(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok()
 }
@@ -191,7 +192,8 @@ mod tests {
         fs::write(path, text).expect("written");
     }
 
-    /// A network of three nodes without waiting payments, and files of two nodes that come in.
+    /// Creates a home directory with a three-node network and no pending payments, plus staged files for two
+    /// nodes.
     fn home() -> tempfile::TempDir {
         let home = tempfile::tempdir().expect("a folder");
         write(&home.path().join("testnet/network.json"), "old");
@@ -207,7 +209,7 @@ mod tests {
         home
     }
 
-    /// Every file below a folder, with its content.
+    /// Returns every file in a directory tree, with its content.
     fn files(folder: &Path) -> Vec<(PathBuf, String)> {
         let mut found = Vec::new();
         for entry in fs::read_dir(folder).expect("a folder") {
@@ -237,7 +239,8 @@ mod tests {
         assert_eq!(files(home.path()), left);
     }
 
-    /// The process may end after any number of moves, and again after any number of moves back.
+    /// The old files are restored even if the process crashes at any point of the exchange, and again at any
+    /// point of the rollback.
     #[test]
     fn wherever_an_exchange_ends_the_old_files_come_back() {
         for moved in 0..=PATHS.len() {

@@ -1,4 +1,4 @@
-//! The folder of a local network, and the two files in it that describe it.
+//! Manages the directory of a local test network, including the two JSON files that describe the network.
 //!
 //! ```text
 //! $SYNOD_HOME/testnet/
@@ -9,7 +9,7 @@
 //!   deleted          exists while the network is being deleted
 //!   lock             held by one command at a time
 //!   snapshots/       copies of the whole network
-//!   node0/ node1/ …  the nodes' folders
+//!   node0/ node1/ …  the nodes' data directories
 //! ```
 
 use std::fs::{File, OpenOptions, TryLockError};
@@ -33,42 +33,42 @@ use crate::plan::{Link, MOST_NODES, NodePlan, Options, Plan, peer_address};
 use crate::ports::{self, Ports};
 use crate::{exchange, holder};
 
-/// How long to wait for another command on the same network.
+/// The timeout for acquiring the network's lock while another command holds it.
 const PATIENCE: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(20);
-/// Marks a network whose deletion has begun.
+/// The name of the marker file that exists while the network is being deleted.
 const DELETED_FILE: &str = "deleted";
-/// The folder of the network's snapshots.
+/// The name of the directory that holds the network's snapshots.
 pub(crate) const SNAPSHOTS: &str = "snapshots";
 
-/// `endpoints.json`, a stable format for other programs.
+/// The contents of `endpoints.json`, a stable format that describes the test network to other programs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Endpoints {
     /// The chain's id.
     pub chain_id: u64,
     /// The genesis hash in hex, which identifies the network.
     pub genesis_hash: String,
-    /// The ordering protocol of the genesis. A committee may have changed it since.
+    /// The consensus protocol set in the genesis. A committee may have switched protocols since.
     pub ordering: String,
-    /// The nodes.
+    /// The name and addresses of each node.
     pub nodes: Vec<Endpoint>,
     /// The funded accounts whose keys the wallet knows.
     pub accounts: Vec<FundedAccount>,
 }
 
 impl Endpoints {
-    /// Whether the nodes serve miners.
+    /// Returns true if the network uses proof of work.
     pub fn has_miners(&self) -> bool {
         self.ordering == synod_types::genesis::Ordering::Pow.name()
     }
 }
 
-/// One node of `endpoints.json`.
+/// One node's entry in `endpoints.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Endpoint {
-    /// `node0`, …
+    /// The node's name, such as `node0`.
     pub name: String,
-    /// Its folder.
+    /// The node's data directory.
     pub folder: PathBuf,
     /// The URL of JSON-RPC over HTTP.
     pub rpc: String,
@@ -76,61 +76,62 @@ pub struct Endpoint {
     pub ws: String,
     /// The URL of metrics and health checks.
     pub web: String,
-    /// The URL for `getwork` miners; none in networks that an older version made.
+    /// The URL for `getwork` miners. It is absent in networks created by older releases.
     #[serde(default)]
     pub getwork: Option<String>,
-    /// Its peer address.
+    /// The address on which the node accepts peer connections.
     pub p2p: SocketAddr,
-    /// Its peer id.
+    /// The node's libp2p peer id.
     pub peer_id: String,
-    /// The token that this command shows to it. It is never written.
+    /// The RPC token to present to the node. It is never written to the file.
     #[serde(skip)]
     pub token: Option<Credentials>,
 }
 
 impl Endpoint {
-    /// One of the node's URLs, with the token if there is one.
+    /// Parses one of the node's URLs, and attaches the node's RPC token if there is one.
     ///
     /// # Errors
-    /// When the URL is not valid.
+    /// Fails if the URL is invalid.
     pub fn with_token(&self, url: &str) -> Result<Url, String> {
         Ok(self.token.iter().cloned().fold(Url::parse(url)?, Url::with_credentials))
     }
 
-    /// The settings that the node starts with. This command's environment does not count.
+    /// Reads the node's configuration, ignoring this process's environment variables.
     ///
     /// # Errors
-    /// When its `node.toml` cannot be read.
+    /// Fails if the node's `node.toml` cannot be read.
     pub fn settings(&self) -> Result<Config, ConfigError> {
         Config::read_with(&self.folder.join("node.toml"), |_| None)
     }
 }
 
-/// A funded account.
+/// A test account that the genesis funds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FundedAccount {
-    /// `dev0`, …
+    /// The account's name, such as `dev0`.
     pub name: String,
-    /// Its address, with checksum.
+    /// The account's checksummed address.
     pub address: String,
 }
 
-/// `network.json`.
+/// The contents of `network.json`: the test network's options and the state of its fault proxy.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Network {
-    /// The options that the network was made with.
+    /// The options with which the network was created.
     pub options: Options,
-    /// The links through the proxy.
+    /// The peer links that pass through the fault proxy.
     pub links: Vec<Link>,
-    /// The address for commands to the proxy, while it runs.
+    /// The fault proxy's control address, while the proxy is running.
     pub proxy_control: Option<SocketAddr>,
-    /// The folder that this proxy was started for, so that a copy of the folder does not use the original's proxy.
+    /// The network directory for which the fault proxy was started. This keeps a copy of the directory from
+    /// using the original's proxy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy_root: Option<PathBuf>,
 }
 
 impl Network {
-    /// The address for commands to the proxy of the network in `root`, if one was started.
+    /// Returns the fault proxy's control address, if a proxy was started for the network in `root`.
     pub fn proxy(&self, root: &Path) -> Option<SocketAddr> {
         let is_own = self
             .proxy_root
@@ -140,7 +141,7 @@ impl Network {
     }
 }
 
-/// The folder, locked for one command.
+/// A test network's directory, locked for exclusive use by one command.
 #[derive(Debug)]
 pub struct Folder {
     root: PathBuf,
@@ -148,11 +149,11 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Locks the folder at `root`, and creates it if it is missing. Waits a while for another command that uses it:
-    /// `up` takes a moment, and a second `up` should not fail.
+    /// Locks the directory `root`, creating it if needed. If another command holds the lock, waits for a
+    /// while, so that two concurrent `up` commands both succeed.
     ///
     /// # Errors
-    /// [`TestnetError::Busy`] if another command still uses it after that.
+    /// Fails with [`TestnetError::Busy`] if the wait times out.
     pub fn lock(root: &Path) -> Result<Self, TestnetError> {
         std::fs::create_dir_all(root).map_err(|source| file_error(root, source))?;
         let path = root.join("lock");
@@ -173,28 +174,28 @@ impl Folder {
         }
     }
 
-    /// The folder's path.
+    /// Returns the path of the network's directory.
     pub fn root(&self) -> &Path {
         &self.root
     }
 
-    /// Whether a network was made here.
+    /// Returns true if the directory contains a fully created network.
     pub fn has_network(&self) -> bool {
         self.root.join("network.json").exists()
     }
 
-    /// Whether the folder was moved or copied since its nodes were started.
+    /// Returns true if the directory has been moved or copied since its nodes were started.
     pub(crate) fn has_moved(&self) -> bool {
         let written = read_json::<Endpoints>(&self.root.join("endpoints.json")).ok();
         let first = written.as_ref().and_then(|written| written.nodes.first()?.folder.parent());
         first.is_some_and(|root| holder::identity(root) != holder::identity(&self.root))
     }
 
-    /// Removes the files of a network whose creation or deletion was interrupted. It never removes a chain: if nodes
-    /// have blocks, only [`Folder::clear`] deletes them.
+    /// Removes the files of a network whose creation or deletion was interrupted. Existing blocks are removed
+    /// only if [`Folder::clear`] had already begun to delete the network.
     ///
     /// # Errors
-    /// [`TestnetError::Damaged`] if the nodes have a chain but `network.json` is lost.
+    /// Fails with [`TestnetError::Damaged`] if the nodes have a chain but `network.json` is missing.
     pub fn clear_leftovers(&self) -> Result<(), TestnetError> {
         let has_chain = self.node_folders().iter().any(|folder| folder.join("blocks").exists());
         if has_chain && !self.root.join(DELETED_FILE).exists() {
@@ -204,10 +205,10 @@ impl Folder {
         self.clear()
     }
 
-    /// Writes a planned network.
+    /// Writes all files of a planned network.
     ///
     /// # Errors
-    /// [`TestnetError::File`].
+    /// Fails with [`TestnetError::File`] if a file cannot be written.
     pub fn write(&self, plan: &Plan, options: &Options) -> Result<Endpoints, TestnetError> {
         write_text(&self.root.join(home::GENESIS_FILE), &plan.genesis.to_json())?;
         for node in &plan.nodes {
@@ -245,24 +246,24 @@ impl Folder {
         Ok(())
     }
 
-    /// Writes the folder of one more node.
+    /// Creates the data directory of an additional node, and adds the node to `endpoints.json`.
     ///
     /// # Errors
-    /// When there are too many nodes, no free ports, or a file fails.
+    /// Fails if the network has too many nodes, no ports are free, or a file cannot be read or written.
     pub fn add_node(&self) -> Result<Endpoint, TestnetError> {
         let network = self.network()?;
         let mut known = self.endpoints()?;
         let genesis = home::read_genesis(&self.root)
             .map_err(|error| TestnetError::Damaged { path: self.root.clone(), problem: error.to_string() })?;
         let peers = known.nodes.iter().map(|node| peer_address(node.p2p, &node.peer_id)).collect();
-        // The ports of stopped nodes and links look free.
+        // Reserve the ports of stopped nodes and proxy links, which would otherwise appear free.
         let mut reserved = Ports::default();
         let links = network.links.iter().map(|link| link.listen);
         for address in known.nodes.iter().flat_map(ports::of_node).flatten().chain(links) {
             reserved.hold(address);
         }
         let node = NodePlan::joining(&network.options, &genesis, known.nodes.len(), peers)?;
-        // A folder that the endpoints do not list is left over from an interrupted attempt.
+        // A data directory that `endpoints.json` does not list is left over from an interrupted attempt.
         remove(&self.root.join(&node.name))?;
         self.write_node(&genesis, &node)?;
         let endpoint = endpoint(&self.root.join(&node.name), &node.config, node.p2p, node.peer);
@@ -274,7 +275,7 @@ impl Folder {
     /// Replaces `network.json`.
     ///
     /// # Errors
-    /// [`TestnetError::File`].
+    /// Fails with [`TestnetError::File`] if the file cannot be written.
     pub fn write_network(&self, network: &Network) -> Result<(), TestnetError> {
         write_json(&self.root.join("network.json"), network)
     }
@@ -282,15 +283,15 @@ impl Folder {
     /// Reads `network.json`.
     ///
     /// # Errors
-    /// [`TestnetError::NoNetwork`], or a damaged file.
+    /// Fails if the file is missing ([`TestnetError::NoNetwork`]) or damaged.
     pub fn network(&self) -> Result<Network, TestnetError> {
         Self::read_network(&self.root)
     }
 
-    /// Reads the `network.json` of the network at `root` without locking it.
+    /// Reads `network.json` in `root` without taking the network's lock.
     ///
     /// # Errors
-    /// [`TestnetError::NoNetwork`], or a damaged file.
+    /// Fails if the file is missing ([`TestnetError::NoNetwork`]) or damaged.
     pub fn read_network(root: &Path) -> Result<Network, TestnetError> {
         let path = root.join("network.json");
         if !path.exists() {
@@ -299,10 +300,11 @@ impl Folder {
         read_json(&path)
     }
 
-    /// Reads `endpoints.json`. If it is missing or damaged, writes it again from the nodes' own folders.
+    /// Reads `endpoints.json`. If the file is missing or damaged, rebuilds it from the nodes' data
+    /// directories.
     ///
     /// # Errors
-    /// [`TestnetError::NoNetwork`], or a node's damaged folder.
+    /// Fails if there is no network ([`TestnetError::NoNetwork`]), or if a data directory is damaged.
     pub fn endpoints(&self) -> Result<Endpoints, TestnetError> {
         match read_endpoints(&self.root) {
             Err(TestnetError::NoNetwork(_) | TestnetError::Damaged { .. }) if self.has_network() => {
@@ -317,7 +319,7 @@ impl Folder {
     /// Writes `endpoints.json` if its contents have changed.
     ///
     /// # Errors
-    /// [`TestnetError::File`].
+    /// Fails with [`TestnetError::File`] if the file cannot be written.
     pub fn write_endpoints(&self, endpoints: &Endpoints) -> Result<(), TestnetError> {
         let path = self.root.join("endpoints.json");
         let written: Option<Endpoints> = read_json(&path).ok();
@@ -343,13 +345,14 @@ impl Folder {
         Ok(describe(&genesis, nodes))
     }
 
-    /// The nodes' folders, by number.
+    /// Returns the nodes' data directories, ordered by node number.
     fn node_folders(&self) -> Vec<PathBuf> {
         let folders = (0..MOST_NODES).map(|index| self.root.join(format!("node{index}")));
         folders.filter(|folder| folder.is_dir()).collect()
     }
 
-    /// All nodes that have a folder here, even if no file lists them.
+    /// Returns the network's nodes. If the endpoints cannot be read, falls back to an entry without addresses
+    /// for each data directory.
     pub fn nodes_at_hand(&self) -> Vec<Endpoint> {
         if let Ok(endpoints) = self.endpoints() {
             return endpoints.nodes;
@@ -368,16 +371,17 @@ impl Folder {
         nodes.collect()
     }
 
-    /// Deletes the network's files and its snapshots. The nodes must have stopped. If the deletion is interrupted, the
-    /// next `up` completes it.
+    /// Deletes the network's files and snapshots. The nodes must be stopped. If the deletion is interrupted,
+    /// the next `up` completes it.
     ///
     /// # Errors
-    /// [`TestnetError::File`].
+    /// Fails with [`TestnetError::File`] if a file cannot be removed.
     pub fn clear(&self) -> Result<(), TestnetError> {
         let deleted = self.root.join(DELETED_FILE);
         write_text(&deleted, "")?;
         remove(&self.root.join("network.json"))?;
-        // Right after `network.json`: until then, an interrupted restore can still be undone.
+        // Remove these only after `network.json`, because until then an interrupted restore must remain
+        // reversible.
         exchange::remove_from(&self.root)?;
         for folder in self.node_folders() {
             remove(&folder)?;
@@ -389,17 +393,17 @@ impl Folder {
     }
 }
 
-/// Reads the endpoints of the network at `root` without locking it.
+/// Reads `endpoints.json` in `root` without taking the network's lock.
 ///
 /// # Errors
-/// [`TestnetError::NoNetwork`], or a damaged file.
+/// Fails if the file is missing ([`TestnetError::NoNetwork`]) or damaged.
 pub fn read_endpoints(root: &Path) -> Result<Endpoints, TestnetError> {
     let path = root.join("endpoints.json");
     if !path.exists() {
         return Err(TestnetError::NoNetwork(root.to_owned()));
     }
     let mut endpoints: Endpoints = read_json(&path)?;
-    // The folder may have been moved or copied since the file was written, so its nodes are those inside it.
+    // The directory may have been moved or copied since the file was written, so ignore the stored paths.
     for node in &mut endpoints.nodes {
         node.folder = root.join(&node.name);
     }
@@ -440,7 +444,7 @@ fn describe(genesis: &Genesis, nodes: Vec<Endpoint>) -> Endpoints {
     }
 }
 
-/// An error with the file's path.
+/// Wraps an I/O error together with the path of the affected file.
 pub(crate) fn file_error(path: &Path, source: std::io::Error) -> TestnetError {
     TestnetError::File { path: path.to_owned(), source }
 }
@@ -457,12 +461,12 @@ pub(crate) fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), Tes
     write_text(path, &text)
 }
 
-/// Writes a file whole, so that a reader never sees half of it.
+/// Writes a file atomically, so that a reader never sees partial content.
 pub(crate) fn write_text(path: &Path, text: &str) -> Result<(), TestnetError> {
     write_public(path, text.as_bytes(), Existing::Replace).map_err(|source| file_error(path, source))
 }
 
-/// Removes a file or a folder, if it is there.
+/// Removes a file or a directory tree, if it exists.
 pub(crate) fn remove(path: &Path) -> Result<(), TestnetError> {
     let result = if path.is_dir() { std::fs::remove_dir_all(path) } else { std::fs::remove_file(path) };
     match result {
@@ -503,7 +507,7 @@ mod tests {
             if let Some(text) = spoil {
                 std::fs::write(&path, text).expect("written");
             }
-            assert_eq!(folder.endpoints().expect("from the nodes' folders"), written);
+            assert_eq!(folder.endpoints().expect("from the nodes' data directories"), written);
             assert_eq!(read_endpoints(root.path()).expect("written again"), written);
         }
         folder.clear().expect("deleted");

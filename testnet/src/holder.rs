@@ -1,7 +1,8 @@
-//! Finds the process of a node: the one that has the lock of its folder open.
+//! Finds a node's process, which is the process that has the data directory's lock file open.
 //!
-//! Neither a path nor a pid file proves that. Folders are renamed and copied, and the system reuses process ids. A node
-//! gets the open lock as its standard input, so it is known from its first instruction on.
+//! Neither a path nor a pid file identifies the process reliably, because directories are renamed and copied,
+//! and process ids are reused. A node inherits the open lock file as its standard input, so it can be found
+//! from the moment it starts.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -11,7 +12,8 @@ use rustix::io::Errno;
 use rustix::process::{Pid, test_kill_process};
 use synod_node::home::{LOCK_FILE, PID_FILE, is_locked};
 
-/// The node that runs on this folder, even if it is still starting or has lost its pid file.
+/// Returns the process id of the node that uses this data directory, even if the node is still starting or
+/// has lost its pid file.
 pub(crate) fn find(folder: &Path) -> Option<i32> {
     listening(folder).or_else(|| {
         let lock = identity(&folder.join(LOCK_FILE))?;
@@ -22,21 +24,22 @@ pub(crate) fn find(folder: &Path) -> Option<i32> {
     })
 }
 
-/// The same, once it has written its pid file. It does so when it listens.
+/// Returns the node's process id only if the node has written its pid file, which it does once it is
+/// listening.
 pub(crate) fn listening(folder: &Path) -> Option<i32> {
     let pid = fs::read_to_string(folder.join(PID_FILE)).ok()?.trim().parse().ok().filter(|pid| *pid > 0)?;
-    // The open files are hidden for another user's process, and without `/proc`. But a node removes a stale pid file when
-    // it takes the lock.
+    // Open files cannot be inspected for another user's process, or without `/proc`. The pid file of a locked
+    // directory can then be trusted, because a node removes a stale pid file when it takes the lock.
     let by_lock = || probe(pid) != Err(Errno::SRCH) && is_node(pid) != Some(false) && is_locked(folder);
     has_open(pid, identity(&folder.join(LOCK_FILE))?).unwrap_or_else(by_lock).then_some(pid)
 }
 
-/// Whether a signal would reach the process.
+/// Checks whether the process exists and may be signalled, without sending a signal.
 pub(crate) fn probe(pid: i32) -> Result<(), Errno> {
     test_kill_process(Pid::from_raw(pid).ok_or(Errno::SRCH)?)
 }
 
-/// The device and the inode of a file, which are the same by every path.
+/// Returns a file's device and inode numbers, which identify it regardless of its path.
 pub(crate) fn identity(path: &Path) -> Option<(u64, u64)> {
     fs::metadata(path).ok().map(|file| (file.dev(), file.ino()))
 }

@@ -1,17 +1,18 @@
-//! Runs a network of many nodes on one machine: makes its genesis, keys, ports and folders, starts and stops its
-//! processes, and tests it with load, kills and partitions.
+//! Runs a test network of several nodes on one machine. This crate creates the genesis, keys, ports and data
+//! directories, starts and stops the processes, and tests the network with load, crashes and partitions.
 //!
-//! - [`plan`]: plans a network before anything is written.
-//! - [`ports`]: finds free ports, and new ones for those that other programs have taken since.
-//! - [`folder`]: the network's files, such as `endpoints.json`.
-//! - [`process`]: one node as a process, which `holder` finds.
-//! - [`network`]: the commands of `synod testnet`, with `time`.
-//! - [`listen`]: serves clients beyond loopback.
-//! - [`proxy`]: the process that breaks links and nodes on purpose.
-//! - [`snapshots`]: saves and restores whole networks, with `copying` and `exchange`.
-//! - [`accounts`]: the accounts that every test network funds.
-//! - [`simulation`]: whole nodes in the simulator, on simulated disks.
-//! - [`client`], [`load`], [`soak`]: transfers over RPC, kills under load, and checks that nothing is lost.
+//! - [`plan`] plans a network before anything is written.
+//! - [`ports`] finds free ports, and replaces ports that other programs have taken.
+//! - [`folder`] reads and writes the network's files, such as `endpoints.json`.
+//! - [`process`] controls one node's process, which `holder` locates.
+//! - [`network`] and `time` implement the commands of `synod testnet`.
+//! - [`listen`] lets the nodes serve clients on all interfaces.
+//! - [`proxy`] is the process that injects faults into links and nodes.
+//! - [`snapshots`] saves and restores whole networks, using `copying` and `exchange`.
+//! - [`accounts`] defines the accounts that every test network funds.
+//! - [`simulation`] runs the real ledger in the simulator, on simulated disks.
+//! - [`client`], [`load`] and [`soak`] send transfers over RPC, kill nodes under load, and check that nothing
+//!   is lost.
 
 pub mod client;
 mod copying;

@@ -1,6 +1,8 @@
-//! Serves a network's clients beyond loopback, as in a container. Peers and miners stay on loopback.
+//! Lets a test network serve clients on all interfaces, as a container requires. Peer and miner ports stay on
+//! loopback.
 //!
-//! The choice has a file of its own and ends with `down`, so that no later start opens the network by surprise.
+//! The setting is stored in its own file, which `down` removes, so that a later start never exposes the
+//! network unexpectedly.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -13,25 +15,26 @@ use crate::ports;
 
 const FILE: &str = "listen.json";
 
-/// Where the nodes serve the RPC and the page.
+/// The setting that exposes the nodes' RPC and explorer on non-loopback addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listen {
-    /// `0.0.0.0` or `::`.
+    /// The wildcard address to listen on: `0.0.0.0` or `::`.
     pub ip: IpAddr,
-    /// Whether the nodes sign with the well-known accounts all the same.
+    /// True if the nodes sign with the well-known test accounts even though remote clients can reach them.
     pub unlock_test_accounts: bool,
 }
 
 impl Listen {
-    /// The choice for the network at `root`; `None` for loopback.
+    /// Reads the setting of the network in `root`. Returns `None` if the network listens only on loopback.
     pub fn read(root: &Path) -> Option<Self> {
         read_json(&root.join(FILE)).ok()
     }
 
-    /// Stores the choice for the nodes that start from now on.
+    /// Stores the setting, or removes it if `listen` is `None`. Only nodes that start afterwards are
+    /// affected.
     ///
     /// # Errors
-    /// When the file cannot be written or removed.
+    /// Fails if the file cannot be written or removed.
     pub fn store(root: &Path, listen: Option<Self>) -> Result<(), TestnetError> {
         match listen {
             Some(listen) => write_json(&Folder::lock(root)?.root().join(FILE), &listen),
@@ -39,7 +42,7 @@ impl Listen {
         }
     }
 
-    /// The arguments of `synod node` that apply the stored choice to a node.
+    /// Returns the `synod node` arguments that apply the stored listen address to a node.
     pub(crate) fn arguments(node: &Endpoint) -> Vec<String> {
         let stored = node.folder.parent().and_then(Self::read);
         let (Some(listen), [Some(rpc), _, Some(web), _]) = (stored, ports::of_node(node)) else {

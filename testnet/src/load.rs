@@ -1,8 +1,9 @@
-//! A steady load of signed transfers, and a record of the acknowledged ones.
+//! Generates a steady load of signed transfers, and records which of them were acknowledged.
 //!
-//! Each funded `devN` account pays small amounts to its own set of addresses, one transaction after another. A
-//! transfer counts as acknowledged once a node reports it in a block at least six deep or, under a committee, in a
-//! certified one (A5). From then on, in a run without partitions, no node may ever deny it.
+//! Each funded `devN` account pays small amounts to its own set of addresses, with consecutive nonces. A
+//! transfer counts as acknowledged once a node reports it in a block that is at least six deep or, under a
+//! committee, in a certified block (A5). From then on, in a run without partitions, every node must report
+//! the transfer as included.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -15,14 +16,14 @@ use crate::accounts;
 use crate::client::Client;
 use crate::error::TestnetError;
 
-/// The depth from which a transfer counts as acknowledged.
+/// The block depth at which a transfer counts as acknowledged under proof of work.
 pub const ACKNOWLEDGED_DEPTH: u64 = 6;
-/// When a transfer counts as acknowledged.
+/// The condition under which a transfer counts as acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Acknowledged {
-    /// [`ACKNOWLEDGED_DEPTH`] blocks deep, under proof of work.
+    /// The transfer's block is [`ACKNOWLEDGED_DEPTH`] blocks deep. Used under proof of work.
     Deep,
-    /// Certified, under a committee.
+    /// The transfer's block has a finality certificate. Used under a committee.
     Settled,
 }
 
@@ -31,7 +32,7 @@ const WINDOW: u64 = 16;
 /// The amount of each transfer, in wei.
 const VALUE: u128 = 1_000_000_000_000_000;
 
-/// An account that pays.
+/// A sending account and its unacknowledged transfers.
 #[derive(Debug)]
 struct Payer {
     key: SecretKey,
@@ -42,7 +43,7 @@ struct Payer {
     waiting: BTreeMap<u64, (TransactionId, Transaction)>,
 }
 
-/// The load.
+/// A generator of transfers that tracks which ones the network has acknowledged.
 #[derive(Debug)]
 pub struct Load {
     rule: Acknowledged,
@@ -51,21 +52,22 @@ pub struct Load {
     payers: Vec<Payer>,
     /// The acknowledged transfers, with the heights of their blocks.
     acknowledged: BTreeMap<TransactionId, u64>,
-    /// The same, in the order in which they were acknowledged.
+    /// The ids of the acknowledged transfers, in order of acknowledgement.
     order: Vec<TransactionId>,
-    /// Each time that the highest acknowledged height rose, with the new height.
+    /// The time and the new height of each increase in the highest acknowledged block height.
     told: Vec<(Instant, u64)>,
-    /// The heights of the first payer's transfers, by nonce.
+    /// The block heights of the first sending account's transfers, by nonce.
     first: BTreeMap<u64, u64>,
     submitted: u64,
 }
 
 impl Load {
-    /// A load from the first `payers` funded accounts, which continues at their present nonces. The last account
-    /// stays free for others: if they used a payer's next nonce, that payer's transfer could never be included.
+    /// Creates a load that sends from the first `payers` dev accounts, starting at their current nonces. The
+    /// last dev account is reserved for other commands, because a transfer could never be included if another
+    /// transaction used its nonce.
     ///
     /// # Errors
-    /// When the node does not answer.
+    /// Fails if the node does not respond.
     pub async fn new(client: &Client, payers: u8, rule: Acknowledged) -> Result<Self, TestnetError> {
         let status = client.status().await?;
         let mut list = Vec::new();
@@ -88,38 +90,39 @@ impl Load {
         })
     }
 
-    /// When a transfer of this load counts as acknowledged.
+    /// Returns the condition under which this load counts a transfer as acknowledged.
     pub fn rule(&self) -> Acknowledged {
         self.rule
     }
 
-    /// The number of submitted transfers.
+    /// Returns the number of transfers submitted so far.
     pub fn submitted(&self) -> u64 {
         self.submitted
     }
 
-    /// The acknowledged transfers.
+    /// Returns the acknowledged transfers, with the heights of their blocks.
     pub fn acknowledged(&self) -> &BTreeMap<TransactionId, u64> {
         &self.acknowledged
     }
 
-    /// The times at which heights were found to be final, in rising order.
+    /// Returns each new highest acknowledged block height with the time at which it was observed, in
+    /// ascending order.
     pub fn told(&self) -> &[(Instant, u64)] {
         &self.told
     }
 
-    /// The first payer, and the heights of its transfers by nonce.
+    /// Returns the first sending account's address, and the block heights of its transfers by nonce.
     pub fn first_payer(&self) -> (Address, &BTreeMap<u64, u64>) {
         (self.payers[0].address, &self.first)
     }
 
-    /// The number of transfers that are submitted but not acknowledged.
+    /// Returns the number of transfers that have been submitted but not acknowledged.
     pub fn waiting(&self) -> usize {
         self.payers.iter().map(|payer| payer.waiting.len()).sum()
     }
 
-    /// Submits transfers through `client` until every payer has a full window in flight. A refusal or a dead node is
-    /// not an error: the next call submits the same bytes again, which is safe.
+    /// Submits transfers through `client` until every account has a full window in flight. Rejections and
+    /// unreachable nodes are ignored, because the next call safely resubmits the same transactions.
     pub async fn submit(&mut self, client: &Client) {
         let Ok(fees) = client.fees().await else { return };
         let fee = fees.next_base_fee.max(fees.base_fee).saturating_mul(4).saturating_add(fees.suggested_tip);
@@ -138,16 +141,16 @@ impl Load {
         }
     }
 
-    /// Submits all waiting transfers again, and no new ones: a node may have died or lost its disk before it passed
-    /// them on.
+    /// Resubmits all pending transfers without creating new ones. A node may have crashed or lost its disk
+    /// before it gossiped them.
     pub async fn offer_again(&self, client: &Client) {
         for (_, transaction) in self.payers.iter().flat_map(|payer| payer.waiting.values()) {
-            // A node that already knows the transfer refuses or accepts it; either is fine.
+            // A node that already has the transfer may reject or accept it; either is fine.
             let _ = client.submit(transaction).await;
         }
     }
 
-    /// Asks `client` about all waiting transfers, and records those that are deep enough as acknowledged.
+    /// Queries the pending transfers, and records those that are now final or deep enough as acknowledged.
     pub async fn observe(&mut self, client: &Client) {
         for (index, payer) in self.payers.iter_mut().enumerate() {
             let Ok(account) = client.account(&payer.address).await else { return };
@@ -177,11 +180,12 @@ impl Load {
         }
     }
 
-    /// The transfers among the newest `count` acknowledged ones that `client` denies. A node that began at a snapshot
-    /// cannot know the transfers in earlier blocks; for those, the root of its state is the proof.
+    /// Checks the newest `count` acknowledged transfers, and returns those that the node does not report as
+    /// included. If the node started from a snapshot, earlier transfers are skipped, because only its state
+    /// root reflects them.
     ///
     /// # Errors
-    /// When the node does not answer.
+    /// Fails if the node does not respond.
     pub async fn denied(&self, client: &Client, count: usize) -> Result<Vec<TransactionId>, TestnetError> {
         let mut denied = Vec::new();
         let base = client.status().await?.base_height.0;
@@ -195,7 +199,8 @@ impl Load {
     }
 }
 
-/// A signed transfer of a small amount to one of the payer's own set of addresses, and its id.
+/// Signs a small transfer to one of 64 addresses derived from the sender's key. Returns the id and the
+/// transaction.
 pub fn transfer(
     key: &SecretKey,
     chain_id: u64,

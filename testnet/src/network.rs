@@ -1,4 +1,4 @@
-//! The commands on a whole local network: up, stop, start, down, reset, status.
+//! The operations on a whole test network: creating, starting, stopping, inspecting and deleting it.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -19,23 +19,23 @@ use crate::ports::{self, Moved};
 use crate::process::{self, State};
 use crate::proxy;
 
-/// A local network on this machine.
+/// A handle to a test network on this machine.
 #[derive(Debug)]
 pub struct Testnet {
     synod: PathBuf,
     root: PathBuf,
-    /// The file with the nodes' tokens, and the token for each node by its name.
+    /// The path of the RPC token file, and each node's token by node name.
     tokens: Option<(PathBuf, BTreeMap<String, Credentials>)>,
 }
 
-/// The result of `up`.
+/// The result of starting a test network.
 #[derive(Debug, Clone, Serialize)]
 pub struct Started {
     /// The addresses of the nodes.
     pub endpoints: Endpoints,
-    /// The nodes that were started; the others were already running.
+    /// The names of the nodes that this call started, which excludes nodes that were already running.
     pub started: Vec<String>,
-    /// Whether the network is new.
+    /// True if this call created the network.
     pub created: bool,
     /// The time from the start of the first process until the last node was ready, in milliseconds.
     pub ready_ms: u64,
@@ -44,44 +44,45 @@ pub struct Started {
     pub moved: Vec<Moved>,
 }
 
-/// How long `up` waits for the nodes to connect to each other.
+/// The time limit for newly started nodes to connect to each other.
 const ACQUAINTANCE: Duration = Duration::from_secs(5);
-/// How often to try new ports for a node whose port was taken while it started.
+/// The maximum number of attempts to start a node whose port is taken during startup.
 const PORT_ATTEMPTS: usize = 3;
 
-/// A node that did not get ready, and why.
+/// A node that failed to become ready, and its error.
 type Failed<'a> = (&'a Endpoint, TestnetError);
 
-/// One line of `status`.
+/// The process state of one node, as `synod testnet status` shows it.
 #[derive(Debug, Clone, Serialize)]
 pub struct NodeStatus {
-    /// Its addresses.
+    /// The node's name and addresses.
     #[serde(flatten)]
     pub endpoint: Endpoint,
-    /// `ready`, `starting`, `unresponsive` or `stopped`.
+    /// The node's state: `ready`, `starting`, `unresponsive` or `stopped`.
     pub state: &'static str,
-    /// The id of its process.
+    /// The node's process id, if known.
     pub pid: Option<i32>,
 }
 
 impl Testnet {
-    /// The network in `root`, whose nodes run the binary `synod`.
+    /// Returns a handle to the network in the directory `root`, whose nodes run the executable `synod`.
     pub fn new(synod: &Path, root: &Path) -> Self {
-        // This path is stored, and later commands may run in another working directory.
+        // Make the path absolute, because it is stored and later commands may run in another working
+        // directory.
         let root = std::path::absolute(root).unwrap_or_else(|_| root.to_owned());
         Self { synod: synod.to_owned(), root, tokens: None }
     }
 
-    /// The same for nodes that demand tokens. `by_name` has those of `file`.
+    /// Adds RPC tokens for nodes that require them. `by_name` maps node names to the tokens read from `file`.
     #[must_use]
     pub fn with_tokens(self, file: PathBuf, by_name: BTreeMap<String, Credentials>) -> Self {
         Self { tokens: Some((file, by_name)), ..self }
     }
 
-    /// The network's nodes, with their tokens.
+    /// Returns the network's endpoints, with each node's RPC token attached.
     ///
     /// # Errors
-    /// [`TestnetError::NoNetwork`], or a damaged file.
+    /// Fails if `endpoints.json` is missing ([`TestnetError::NoNetwork`]) or damaged.
     pub fn endpoints(&self) -> Result<Endpoints, TestnetError> {
         Ok(self.add_tokens(read_endpoints(&self.root)?))
     }
@@ -93,19 +94,20 @@ impl Testnet {
         endpoints
     }
 
-    /// Where the network's files are.
+    /// Returns the network's directory.
     pub fn root(&self) -> &Path {
         &self.root
     }
 
-    /// Locks the network's folder, and settles a restore that was interrupted.
+    /// Locks the network's directory, and cleans up after an interrupted snapshot restore.
     pub(crate) fn lock(&self) -> Result<Folder, TestnetError> {
         let folder = Folder::lock(&self.root)?;
         self.settle_restore(&folder)?;
         Ok(folder)
     }
 
-    /// The same before nodes are started. Nodes whose folder was moved are about to end, and must not count as running.
+    /// Locks the network's directory before nodes are started. If the directory was moved, kills its old
+    /// processes, which are about to exit and must not count as running.
     fn lock_to_start(&self) -> Result<Folder, TestnetError> {
         let folder = self.lock()?;
         if folder.has_moved() {
@@ -115,11 +117,11 @@ impl Testnet {
         Ok(folder)
     }
 
-    /// Gives the network the first ports of `wanted`, or gives its nodes back the ports that they once found taken. While a
-    /// node runs, it changes nothing and returns false.
+    /// Moves the network to the base ports in `wanted`, or returns displaced nodes to their original ports.
+    /// If any node is running, changes nothing and returns false.
     ///
     /// # Errors
-    /// When there is no network or no free port, or a file fails.
+    /// Fails if there is no network, no port is free, or a file cannot be read or written.
     pub fn set_ports(&self, wanted: &Options) -> Result<bool, TestnetError> {
         let folder = self.lock_to_start()?;
         let mut network = folder.network()?;
@@ -136,10 +138,11 @@ impl Testnet {
         Ok(true)
     }
 
-    /// Starts every node that is not running. If there is no network, makes one from `options` first.
+    /// Starts every node that is not running. If there is no network yet, creates one from `options` first.
     ///
     /// # Errors
-    /// [`TestnetError`]; nodes that were started keep running.
+    /// Returns a [`TestnetError`] if the network cannot be created or a node does not start. Nodes that did
+    /// start keep running.
     pub fn up(&self, options: &Options) -> Result<Started, TestnetError> {
         let folder = self.lock_to_start()?;
         let created = !folder.has_network();
@@ -150,10 +153,10 @@ impl Testnet {
         self.start_all(&folder, created, &[])
     }
 
-    /// Makes a network without starting it.
+    /// Creates a network without starting it.
     ///
     /// # Errors
-    /// When its files cannot be written.
+    /// Fails if the network's files cannot be written.
     pub fn make(&self, options: &Options) -> Result<Endpoints, TestnetError> {
         let folder = self.lock()?;
         if !folder.has_network() {
@@ -202,8 +205,8 @@ impl Testnet {
         Ok(Started { started, created, ready_ms: milliseconds(begun.elapsed()), moved, endpoints })
     }
 
-    /// Starts the nodes that are not running, and waits for all of them. Returns the names of those that are ready, and
-    /// the first that failed.
+    /// Starts the stopped nodes, and waits for all of them. Returns the names of the nodes that became ready,
+    /// and the first failure.
     fn start_stopped<'a>(
         &self,
         endpoints: &'a Endpoints,
@@ -239,7 +242,7 @@ impl Testnet {
         Ok(moved)
     }
 
-    /// Starts the proxy, if the network has one. Call this before its nodes start.
+    /// Starts the fault proxy if the network's links pass through it. Call this before starting any node.
     fn start_proxy(&self, folder: &Folder) -> Result<(), TestnetError> {
         let mut network = folder.network()?;
         if network.proxy(folder.root()).is_some_and(proxy::answers) {
@@ -249,7 +252,7 @@ impl Testnet {
         if network.links.is_empty() { Ok(()) } else { self.launch_proxy(folder, &mut network).map(drop) }
     }
 
-    /// Faults end with the process that keeps them, also if that was killed.
+    /// Clears the node faults that a killed fault proxy has left behind.
     fn end_orphaned_faults(folder: &Folder) -> Result<(), TestnetError> {
         let network = folder.network()?;
         if network.proxy_control.is_some() && !network.proxy(folder.root()).is_some_and(proxy::answers) {
@@ -266,11 +269,11 @@ impl Testnet {
         Ok(control)
     }
 
-    /// The address for commands to the process that keeps this network's faults. A network without proxied links has
-    /// such a process only once it has a fault, so this starts it.
+    /// Returns the fault proxy's control address. A network without proxied links needs the proxy only for
+    /// node faults, so this method starts it on demand.
     ///
     /// # Errors
-    /// [`TestnetError::NotRunning`], or the process cannot be started.
+    /// Fails if the network is stopped ([`TestnetError::NotRunning`]), or if the proxy cannot be started.
     pub fn fault_control(&self) -> Result<SocketAddr, TestnetError> {
         let folder = self.lock()?;
         let mut network = folder.network()?;
@@ -287,11 +290,11 @@ impl Testnet {
         self.launch_proxy(&folder, &mut network)
     }
 
-    /// Adds a node to the network and starts it. It follows the chain, and gets a vote only by a change of the
-    /// committee.
+    /// Adds a node to the network and starts it. The node follows the chain, and votes only once the
+    /// committee adds it as a member.
     ///
     /// # Errors
-    /// When there are too many nodes, or it does not become ready.
+    /// Fails if the network has too many nodes, or if the new node does not become ready.
     pub fn join(&self) -> Result<Endpoint, TestnetError> {
         let folder = self.lock_to_start()?;
         let node = folder.add_node()?;
@@ -300,10 +303,10 @@ impl Testnet {
         Ok(node)
     }
 
-    /// Starts one node.
+    /// Starts one node, unless it is already running.
     ///
     /// # Errors
-    /// When there is no such node, or it does not become ready.
+    /// Fails if the node does not exist or does not become ready.
     pub fn start(&self, name: &str) -> Result<Endpoint, TestnetError> {
         let folder = self.lock_to_start()?;
         self.start_proxy_if_any(&folder)?;
@@ -315,10 +318,10 @@ impl Testnet {
         Ok(node)
     }
 
-    /// Restarts one node as a member that lies. It lies until it is stopped.
+    /// Restarts one node as a Byzantine member, which runs `attack` until it is stopped.
     ///
     /// # Errors
-    /// When there is no such node, or it does not become ready.
+    /// Fails if the node does not exist or does not become ready.
     pub fn attack(&self, name: &str, attack: Attack) -> Result<Endpoint, TestnetError> {
         let folder = self.lock()?;
         self.start_proxy_if_any(&folder)?;
@@ -333,19 +336,20 @@ impl Testnet {
         if folder.has_network() { self.start_proxy(folder) } else { Ok(()) }
     }
 
-    /// Stops one node, with SIGKILL if `kill` is set. Returns false if it was not running.
+    /// Stops one node, with SIGKILL if `kill` is set. Returns false if the node was not running.
     ///
     /// # Errors
-    /// When there is no such node, or it does not stop.
+    /// Fails if the node does not exist or does not stop.
     pub fn stop(&self, name: &str, kill: bool) -> Result<bool, TestnetError> {
         let folder = self.lock()?;
         process::stop(&find(folder.endpoints()?, name)?, kill)
     }
 
-    /// Stops every node and the proxy, and keeps the files. Returns the names of the nodes that were running.
+    /// Stops every node and the fault proxy, but keeps all data. Returns the names of the nodes that were
+    /// running.
     ///
     /// # Errors
-    /// When a node does not stop.
+    /// Fails if a node does not stop.
     pub fn down(&self, kill: bool) -> Result<Vec<String>, TestnetError> {
         let folder = self.lock()?;
         folder.endpoints()?;
@@ -354,20 +358,20 @@ impl Testnet {
         Ok(stopped)
     }
 
-    /// Whether one of the nodes runs.
+    /// Returns true if any node of the network is running.
     pub fn is_running(&self) -> bool {
         self.endpoints().is_ok_and(|endpoints| endpoints.nodes.iter().any(|node| is_locked(&node.folder)))
     }
 
     /// Stops every node and the proxy. Returns the names of the nodes that were running.
     pub(crate) fn stop_all(&self, folder: &Folder, kill: bool) -> Result<Vec<String>, TestnetError> {
-        // If one node is out of reach, all stay as they are.
+        // Check every node first, so that nothing is stopped if any node cannot be stopped.
         let nodes = folder.nodes_at_hand();
         for node in &nodes {
             process::stoppable_pid(node)?;
         }
-        // The proxy goes first: at the end of a fault it would start a node again. If this file is damaged, the proxy is
-        // unknown; it must still be possible to delete the network.
+        // Stop the proxy first, because it restarts a node when a crash fault ends. Skip it if `network.json`
+        // is damaged, so that the network can still be deleted.
         if let Ok(mut network) = folder.network() {
             stop_proxy(folder, &mut network)?;
         }
@@ -385,10 +389,10 @@ impl Testnet {
         Ok(running.iter().map(|(node, _)| node.name.clone()).collect())
     }
 
-    /// Runs a command with this network's binary and home, and waits for its end.
+    /// Runs a `synod` command with this network's executable and home directory, and waits for it to exit.
     ///
     /// # Errors
-    /// [`TestnetError::Command`] with its error message.
+    /// Returns [`TestnetError::Command`] with the command's error output if it fails.
     pub fn synod(&self, arguments: &[&str]) -> Result<(), TestnetError> {
         let failed = |problem: String| TestnetError::Command { command: arguments.join(" "), problem };
         let mut command = std::process::Command::new(&self.synod);
@@ -404,18 +408,18 @@ impl Testnet {
         Err(failed(String::from_utf8_lossy(&output.stderr).into_owned()))
     }
 
-    /// The options that the network was made with.
+    /// Returns the options with which the network was created.
     ///
     /// # Errors
-    /// [`TestnetError::NoNetwork`], or a damaged file.
+    /// Fails if `network.json` is missing ([`TestnetError::NoNetwork`]) or damaged.
     pub fn options(&self) -> Result<Options, TestnetError> {
         Ok(Folder::read_network(&self.root)?.options)
     }
 
-    /// Stops the network and deletes it; the next `up` makes a new chain.
+    /// Stops and deletes the network. The next `up` creates a new chain.
     ///
     /// # Errors
-    /// When a node does not stop, or a file cannot be removed.
+    /// Fails if a node does not stop, or if a file cannot be removed.
     pub fn remove(&self) -> Result<(), TestnetError> {
         let folder = Folder::lock(&self.root)?;
         if !folder.has_network() && folder.nodes_at_hand().is_empty() {
@@ -425,10 +429,10 @@ impl Testnet {
         folder.clear()
     }
 
-    /// The state of every node. All are asked at once.
+    /// Queries the state of all nodes in parallel.
     ///
     /// # Errors
-    /// [`TestnetError::NoNetwork`].
+    /// Fails with [`TestnetError::NoNetwork`] if there is no network.
     pub fn status(&self) -> Result<Vec<NodeStatus>, TestnetError> {
         let nodes = self.endpoints()?.nodes;
         Ok(std::thread::scope(|scope| {
@@ -437,10 +441,10 @@ impl Testnet {
         }))
     }
 
-    /// The node called `name`: `node2` or just `2`.
+    /// Looks up a node by its name, such as `node2`, or by its number alone.
     ///
     /// # Errors
-    /// [`TestnetError::NoSuchNode`].
+    /// Fails with [`TestnetError::NoSuchNode`] if there is no such node.
     pub fn find(&self, name: &str) -> Result<Endpoint, TestnetError> {
         find(self.endpoints()?, name)
     }
@@ -457,12 +461,12 @@ fn wait_for_each_other(endpoints: &Endpoints, left_out: &[String]) {
         }
     };
     until(ACQUAINTANCE, process::is_ready);
-    // The last members connect a little later than the first quorum. A member that lost its votes is never calm, so
-    // this wait is short.
+    // The last members connect a little later than the first quorum. Keep this wait short, because a member
+    // that lost its vote journal reports a problem indefinitely.
     until(ACQUAINTANCE / 5, process::is_calm);
 }
 
-/// Ends the network's own proxy, if it runs.
+/// Stops this network's fault proxy, if it is running.
 fn stop_proxy(folder: &Folder, network: &mut Network) -> Result<(), TestnetError> {
     let control = network.proxy(folder.root());
     if network.proxy_control.take().is_none() {
@@ -471,7 +475,7 @@ fn stop_proxy(folder: &Folder, network: &mut Network) -> Result<(), TestnetError
     if let Some(control) = control {
         proxy::stop(control);
     }
-    // A proxy that was killed has left its faults behind.
+    // If the proxy was killed earlier, its node faults are still in effect.
     proxy::forget(folder.root());
     folder.write_network(network)
 }
@@ -489,7 +493,7 @@ fn find(endpoints: Endpoints, name: &str) -> Result<Endpoint, TestnetError> {
 
 fn node_status(endpoint: Endpoint) -> NodeStatus {
     let (state, pid) = match process::state(&endpoint) {
-        // The process is hidden from this one, as in another container.
+        // The node is running but its process is not visible, for example because it is in another container.
         State::Stopped if is_locked(&endpoint.folder) && process::is_ready(&endpoint) => ("ready", None),
         State::Unresponsive(pid) => ("unresponsive", Some(pid)),
         State::Stopped => ("stopped", None),

@@ -25,22 +25,22 @@ use crate::accounts;
 use crate::error::TestnetError;
 use crate::ports::Ports;
 
-/// The largest local network.
+/// The maximum number of nodes in a test network.
 pub const MOST_NODES: usize = 16;
 
-/// The options of a local network.
+/// The options for creating a test network.
 #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
 pub struct Options {
     /// The number of nodes.
     pub nodes: usize,
-    /// The ordering protocol.
+    /// The ordering (consensus protocol) set in the genesis.
     #[serde(default = "default_ordering")]
     pub ordering: Ordering,
-    /// The mining threads per node; 0 for nodes that do not mine.
+    /// The number of mining threads per node, or 0 to disable mining.
     pub mining_threads: usize,
-    /// The seed for the keys and the salt; random if there is none.
+    /// The seed from which the keys and the genesis salt are derived. If `None`, they are random.
     pub seed: Option<u64>,
-    /// The first RPC port to try; the other nodes use the next ones.
+    /// The first RPC port to try. Further nodes use the following ports.
     pub rpc_port: u16,
     /// The first peer port to try.
     pub p2p_port: u16,
@@ -55,86 +55,91 @@ pub struct Options {
     pub faults: bool,
     /// The measured hash rate of one thread on this machine, in hashes per second.
     pub hash_rate: f64,
-    /// Seconds between blocks.
+    /// The target time between blocks under proof of work, in seconds.
     pub spacing_seconds: u32,
-    /// Whether block limits are far above any load, for soaks and benchmarks.
+    /// True to raise the block gas limit and the gas target far above any load, for soak tests and
+    /// benchmarks.
     pub roomy: bool,
-    /// Under a committee: the time without a block after which an empty one is made; 0 for never.
+    /// The idle time after which a committee produces an empty block, or zero for never.
     #[serde(default)]
     pub heartbeat: Span,
-    /// The chain's id; derived from the salt if there is none.
+    /// The chain id. If `None`, it is derived from the genesis salt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chain_id: Option<u64>,
-    /// The fork; the newest if there is none. Under Cancun the network has no rule that earlier releases lack.
+    /// The EVM hard fork, or `None` for the newest. A Cancun network uses only chain rules that earlier
+    /// releases also support.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<ForkName>,
-    /// Whether the nodes get the setting `rpc.native_as_type_2`.
+    /// True if the nodes present native transactions to Ethereum tools as type 2 (`rpc.native_as_type_2`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub native_as_type_2: bool,
-    /// Under a committee: who may take part, and whether money is needed or made.
+    /// The rules of a permissioned network: who may take part, whether fees are charged, and whether coins
+    /// can be minted. They apply only under a committee.
     #[serde(default, skip_serializing_if = "Consortium::is_default")]
     pub consortium: Consortium,
 }
 
-/// The ordering of networks that were made when proof of work was the only one.
+/// Returns the consensus protocol for option files without that field, which date from when only proof of
+/// work was supported.
 fn default_ordering() -> Ordering {
     Ordering::Pow
 }
 
-/// minerd's default port.
+/// Returns the port to which `minerd` connects by default.
 fn default_getwork_port() -> u16 {
     9332
 }
 
-/// The user name and the password for miners. They can be fixed, since a test network listens on this machine only.
+/// The user name and password for getwork miners. Fixed values are acceptable, because a test network serves
+/// miners only on loopback.
 pub const MINERS: (&str, &str) = ("synod", "synod");
 
-/// One node of the plan.
+/// The planned keys, addresses and configuration of one node.
 #[derive(Debug, Clone)]
 pub struct NodePlan {
-    /// `node0`, `node1`, …
+    /// The node's name, such as `node0`.
     pub name: String,
-    /// Its network key's seed.
+    /// The seed of the key that authenticates the node's peer connections.
     pub key_seed: [u8; 32],
-    /// Its validator key's seed, under a committee.
+    /// The seed of the node's validator key, or `None` under proof of work.
     pub validator_seed: Option<[u8; 32]>,
-    /// Its peer name.
+    /// The node's peer id.
     pub peer: PeerName,
-    /// The address at which it listens for peers.
+    /// The address on which the node listens for peers.
     pub p2p: SocketAddr,
-    /// Its configuration, with its peers.
+    /// The node's configuration, including the addresses of its peers.
     pub config: Config,
 }
 
-/// A link through the proxy: connections to `listen` are forwarded to `target`.
+/// A directed peer link through the fault proxy, which forwards connections from `listen` to `target`.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Link {
     /// The number of the node that dials.
     pub from: usize,
     /// The number of the node that is dialled.
     pub to: usize,
-    /// The address at which the proxy listens for `from`.
+    /// The address on which the proxy accepts the dialling node's connections.
     pub listen: SocketAddr,
-    /// The address at which `to` listens.
+    /// The real peer address of the node that is dialled.
     pub target: SocketAddr,
 }
 
-/// A whole network.
+/// The plan of a whole test network, ready to be written to disk.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// Its genesis.
+    /// The network's genesis.
     pub genesis: Genesis,
-    /// Its nodes.
+    /// The plan of each node.
     pub nodes: Vec<NodePlan>,
-    /// The proxied links; empty without faults.
+    /// The links through the fault proxy. The list is empty unless `Options::faults` is set.
     pub links: Vec<Link>,
 }
 
 impl Plan {
-    /// Plans a network: makes the salt and the keys, and finds free ports.
+    /// Plans a network: generates the genesis and the keys, and finds free ports.
     ///
     /// # Errors
-    /// When the number of nodes is out of range, or there are no free ports or no random bytes.
+    /// Fails if the number of nodes is out of range, no ports are free, or no random bytes are available.
     pub fn new(options: &Options) -> Result<Self, TestnetError> {
         if !(1..=MOST_NODES).contains(&options.nodes) {
             return Err(TestnetError::NodeCount { wanted: options.nodes, most: MOST_NODES });
@@ -156,11 +161,11 @@ impl Plan {
 }
 
 impl NodePlan {
-    /// Plans one more node, with the number `index`, for the network of `genesis`. It dials `peers`, and has no vote
-    /// until the committee adds it.
+    /// Plans an additional node with the number `index` for the network of `genesis`. The node dials `peers`,
+    /// and does not vote until the committee adds it.
     ///
     /// # Errors
-    /// When there are too many nodes, or no free ports.
+    /// Fails if the network has too many nodes, or if no ports are free.
     pub fn joining(
         options: &Options,
         genesis: &Genesis,
@@ -185,7 +190,8 @@ fn salt(seed: Option<u64>) -> Result<B256, TestnetError> {
     Ok(B256::new(bytes))
 }
 
-/// A chain id from random bytes. MetaMask refuses the few highest ids that a genesis may have, so they are left out.
+/// Derives a chain id from random bytes. The few highest valid ids are excluded, because MetaMask rejects
+/// them.
 #[doc(hidden)]
 pub fn random_chain_id(bytes: [u8; 8]) -> u64 {
     const HIGHEST: u64 = 4_503_599_627_370_476;
@@ -232,7 +238,7 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
     }
 }
 
-/// The members: all first nodes of a network with a committee.
+/// Returns the genesis committee: all initial nodes, or nobody under proof of work.
 fn members(options: &Options, salt: B256) -> Vec<Member> {
     let member = |index| Member {
         name: format!("node{index}"),
@@ -242,18 +248,19 @@ fn members(options: &Options, salt: B256) -> Vec<Member> {
     (0..count).map(member).collect()
 }
 
-/// The seed of a node's key, derived from the network's salt and the kind of the key.
+/// Derives the seed of a node's key from the key's kind, the network's salt and the node's index.
 fn seed(kind: &[u8], salt: B256, index: usize) -> [u8; 32] {
     let number = u16::try_from(index).expect("at most 16 nodes");
     sha256(&[kind, salt.as_slice(), &number.to_be_bytes()]).0
 }
 
-/// How many times easier than at the start mining can become. With ASERT, a network that was down for a night finds
-/// blocks faster until it is back on schedule, and this limits how fast.
+/// The maximum factor by which mining can become easier than at the genesis. Under the ASERT difficulty
+/// algorithm, a network that was down overnight mines faster until it is back on schedule, and this factor
+/// limits that speed.
 const EASIEST: u64 = 32;
 
-/// The first target and the easiest one, both in compact form. With the first, the network's miners need
-/// `spacing_seconds` for a block, as far as this machine can run them at the same time.
+/// Returns the initial mining target and the easiest allowed target, both in compact form. The initial target
+/// yields one block per `spacing_seconds`, counting at most one mining thread per core.
 fn targets(options: &Options) -> (u32, u32) {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let threads = (options.nodes * options.mining_threads).clamp(1, cores);
@@ -308,15 +315,15 @@ fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Resul
     Ok(NodePlan { name: config.name.clone(), key_seed, validator_seed, peer, p2p, config })
 }
 
-/// The rewards of node `i` go to `dev<i>`.
+/// Returns the address of `dev<i>`, which receives the rewards of node `i`.
 fn reward_address(index: usize) -> Address {
     let mut accounts = accounts::dev_accounts();
     let index = index % accounts.len();
     accounts.swap_remove(index).1
 }
 
-/// Plans the links. They listen above the nodes' own ports, where the system does not give ports to outgoing
-/// connections while the network is down.
+/// Plans the fault proxy's links. Their ports follow the nodes' peer ports, outside the ephemeral range, so
+/// that outgoing connections do not take them while the network is down.
 fn links(options: &Options, nodes: &[NodePlan], ports: &mut Ports) -> Result<Vec<Link>, TestnetError> {
     let mut links = Vec::new();
     let mut number = u16::try_from(nodes.len()).unwrap_or(u16::MAX);
@@ -329,7 +336,7 @@ fn links(options: &Options, nodes: &[NodePlan], ports: &mut Ports) -> Result<Vec
     Ok(links)
 }
 
-/// Gives every node the addresses of all others: their own, or those of the proxy.
+/// Configures every node with the addresses of all other nodes, through the fault proxy if there is one.
 fn connect(nodes: &mut [NodePlan], links: &[Link]) {
     let peers: Vec<(PeerName, SocketAddr)> = nodes.iter().map(|node| (node.peer, node.p2p)).collect();
     for (from, node) in nodes.iter_mut().enumerate() {
@@ -341,7 +348,7 @@ fn connect(nodes: &mut [NodePlan], links: &[Link]) {
     }
 }
 
-/// A peer's address in the format of `node.toml`.
+/// Formats a peer's address as the multiaddress that `node.toml` expects.
 pub fn peer_address(address: SocketAddr, peer: &str) -> String {
     format!("/ip4/{}/tcp/{}/p2p/{peer}", address.ip(), address.port())
 }

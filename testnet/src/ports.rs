@@ -1,5 +1,7 @@
-//! The ports of a local network: finds free ones when it is made, and new ones for those that other programs have
-//! taken since. A stopped network returns to its own ports once they are free.
+//! Assigns the ports of a test network.
+//!
+//! Free ports are chosen when the network is created, and replaced if other programs take them later. A
+//! stopped network returns to its original ports once they are free again.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -12,10 +14,11 @@ use crate::folder::{Endpoint, Endpoints, Network, file_error, write_text};
 use crate::plan::Options;
 use crate::proxy;
 
-/// How many ports above the wanted one are tried.
+/// The number of ports above the preferred port that are tried.
 const REACH: u16 = 200;
 
-/// Finds free loopback ports, and keeps them open until the plan is complete, so that none is used twice.
+/// An allocator of free loopback ports. It keeps each port bound until it is dropped, so that no port is
+/// assigned twice.
 #[derive(Default)]
 pub(crate) struct Ports {
     held: Vec<TcpListener>,
@@ -33,7 +36,7 @@ pub struct Moved {
 }
 
 impl Ports {
-    /// `first + number` if it is free, else the next free port above it.
+    /// Reserves the port `first + number` if it is free, and otherwise the next free port above it.
     pub(crate) fn find(&mut self, first: u16, number: u16) -> Result<SocketAddr, TestnetError> {
         let start = first.checked_add(number).ok_or(TestnetError::NoPort(first))?;
         for port in start..=start.saturating_add(REACH) {
@@ -44,7 +47,7 @@ impl Ports {
         Err(TestnetError::NoPort(start))
     }
 
-    /// Holds exactly this address, if it is free.
+    /// Reserves exactly this address. Returns `None` if it is in use.
     pub(crate) fn hold(&mut self, address: SocketAddr) -> Option<SocketAddr> {
         let listener = TcpListener::bind(address).ok()?;
         let address = listener.local_addr().ok()?;
@@ -53,12 +56,12 @@ impl Ports {
     }
 }
 
-/// Whether another program uses an address of this stopped node.
+/// Returns true if another program is using any address of this stopped node.
 pub(crate) fn is_taken(node: &Endpoint, has_miners: bool) -> bool {
     addresses(node, has_miners).any(|address| TcpListener::bind(address).is_err())
 }
 
-/// The addresses at which a node listens; the one for miners only if the network has them.
+/// Returns a node's listen addresses. The getwork address is included only if `has_miners` is set.
 fn addresses(node: &Endpoint, has_miners: bool) -> impl Iterator<Item = SocketAddr> {
     let getwork = node.getwork.as_ref().filter(|_| has_miners);
     let urls = [Some(&node.rpc), Some(&node.web), getwork].into_iter().flatten();
@@ -69,21 +72,22 @@ fn of_url(url: &str) -> Option<SocketAddr> {
     url.split_once("://")?.1.parse().ok()
 }
 
-/// The first ports for RPC, peers, the web and miners.
+/// Returns the base ports for RPC, peers, the web server and getwork, in that order.
 pub fn first_ports(options: &Options) -> [u16; 4] {
     [options.rpc_port, options.p2p_port, options.web_port, options.getwork_port]
 }
 
-/// A node's addresses, in the order of [`first_ports`].
+/// Returns a node's listen addresses, in the order of [`first_ports`].
 pub fn of_node(node: &Endpoint) -> [Option<SocketAddr>; 4] {
     [of_url(&node.rpc), Some(node.p2p), of_url(&node.web), node.getwork.as_deref().and_then(of_url)]
 }
 
-/// Numbers the ports of a stopped network as those of a new one: each kind whose first port is another in `wanted`, and each
-/// kind of which more get their own port back. Returns whether anything has changed.
+/// Reassigns the ports of a stopped network as for a new network. A kind of port (RPC, peer, web or getwork)
+/// is reassigned if its base port differs in `wanted`, or if more nodes would then get their preferred port.
+/// Returns true if anything changed.
 ///
 /// # Errors
-/// When there is no free port, or a file fails.
+/// Fails if no port is free, or if a file cannot be read or written.
 pub(crate) fn renumber(
     root: &Path,
     endpoints: &mut Endpoints,
@@ -94,7 +98,7 @@ pub(crate) fn renumber(
     let firsts = first_ports(wanted);
     let mut present: [Vec<SocketAddr>; 4] =
         std::array::from_fn(|kind| endpoints.nodes.iter().filter_map(|node| of_node(node)[kind]).collect());
-    // The links come after the first nodes' peer ports, and before those of nodes that joined.
+    // The proxy's ports follow the initial nodes' peer ports, and precede those of nodes that joined later.
     let founders = network.options.nodes.min(endpoints.nodes.len());
     present[1].splice(founders..founders, network.links.iter().map(|link| link.listen));
     let mut places = BTreeMap::new();
@@ -102,7 +106,7 @@ pub(crate) fn renumber(
         let displaced = |all: &[SocketAddr]| {
             (usize::from(first)..).zip(all).filter(|(own, has)| *own != usize::from(has.port())).count()
         };
-        // A port that no search has reached is the user's own choice.
+        // A port outside the automatic search range must have been set by the user, so keep it.
         let is_chosen = |has: &SocketAddr| has.port().wrapping_sub(first) > 3 * REACH;
         if displaced(&present[kind]) == 0 || first == before[kind] && present[kind].iter().any(is_chosen) {
             continue;
@@ -129,11 +133,11 @@ pub(crate) fn renumber(
     Ok(before != firsts || !places.is_empty())
 }
 
-/// Gives new ports to stopped nodes, and to the links of a stopped proxy, if other programs use the old ones. Updates
-/// `endpoints`, `network` and the nodes' own files.
+/// Moves stopped nodes, and the links of a stopped proxy, to new ports if other programs use the old ones.
+/// Updates `endpoints`, `network` and the nodes' configuration files.
 ///
 /// # Errors
-/// When there is no free port, or a file fails.
+/// Fails if no port is free, or if a file cannot be read or written.
 pub(crate) fn move_taken(
     root: &Path,
     endpoints: &mut Endpoints,
@@ -147,7 +151,7 @@ pub(crate) fn move_taken(
         let not_free = addresses(node, has_miners).filter(|address| ports.hold(*address).is_none());
         taken.extend(not_free.map(|address| (node.name.clone(), address)));
     }
-    // Nobody listens for miners under a committee, but no other address may move there.
+    // The getwork ports are unused under a committee, but must not be given to another listener.
     for address in endpoints.nodes.iter().filter_map(|node| of_node(node)[3]) {
         ports.hold(address);
     }
@@ -170,7 +174,8 @@ pub(crate) fn move_taken(
     Ok(moved)
 }
 
-/// Replaces the addresses in every `node.toml`, and keeps the rest, since users edit these files.
+/// Replaces the moved addresses in every `node.toml`. All other text is preserved, because users edit these
+/// files.
 fn rewrite_files(
     root: &Path,
     endpoints: &Endpoints,
@@ -188,11 +193,11 @@ fn rewrite_files(
     Ok(())
 }
 
-/// A value of `node.toml` with its new address, if it is one at which the node listens or one that it dials.
+/// Returns a string value of `node.toml`, updated if it is a listen address or peer address that has moved.
 fn replaced(value: &str, places: &BTreeMap<SocketAddr, SocketAddr>) -> String {
     let dialled = |address: &SocketAddr| format!("/ip4/{}/tcp/{}/", address.ip(), address.port());
     let new = match value.parse::<SocketAddr>() {
-        // The user may have opened the port to other machines.
+        // Keep the IP address, because the user may have opened the port to other machines.
         Ok(own) => places
             .get(&(Ipv4Addr::LOCALHOST, own.port()).into())
             .map(|to| SocketAddr::new(own.ip(), to.port()).to_string()),

@@ -19,44 +19,48 @@ use crate::folder::{Endpoint, file_error};
 use crate::holder;
 use crate::listen::Listen;
 
-/// How long a node may take to become ready or to stop.
+/// The timeout for a node to become ready or to stop.
 pub const PATIENCE: Duration = Duration::from_secs(60);
-/// How long a running node may take to answer.
+/// The timeout for a running node to respond to a status or health request.
 pub const ANSWER: Duration = Duration::from_millis(2_500);
-/// How long a process that was killed may still hold its lock.
+/// The time for which a killed process may still hold its data directory's lock.
 const DYING: Duration = Duration::from_secs(10);
-/// The variables that would give all nodes one address. The nodes do not get them.
+/// The environment variables that override listen addresses. They are not passed to the nodes, which would
+/// otherwise all use the same address.
 pub const LISTEN_VARIABLES: [&str; 4] =
     ["SYNOD_RPC_LISTEN", "SYNOD_P2P_LISTEN", "SYNOD_WEB_LISTEN", "SYNOD_GETWORK_LISTEN"];
-/// The variables that would give all nodes the same peers or the same miner. The nodes do not get them either.
+/// The environment variables that override peers and mining. They are not passed to the nodes, which need
+/// individual values.
 pub const NODE_VARIABLES: [&str; 4] = ["SYNOD_PEERS", "SYNOD_P2P_ANNOUNCE", "SYNOD_MINE", "SYNOD_REWARD_TO"];
 const POLL: Duration = Duration::from_millis(3);
 
 /// The state of a node's process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// There is no process.
+    /// The node has no running process.
     Stopped,
-    /// The process runs but is not ready.
+    /// The process with this id is running, but the node is not ready yet.
     Starting(i32),
-    /// The process is ready.
+    /// The process with this id is running, and the node is ready.
     Ready(i32),
-    /// The process does not answer: it is paused, or hangs.
+    /// The process with this id does not respond, because it is paused or hung.
     Unresponsive(i32),
 }
 
-/// Starts the node of `endpoint` with the binary `synod`. It keeps running after this process ends.
+/// Starts the node of `endpoint` with the executable `synod`. The node keeps running after this process
+/// exits.
 ///
 /// # Errors
-/// [`TestnetError::Spawn`], or [`TestnetError::Damaged`] if the node's folder is incomplete.
+/// Fails with [`TestnetError::Spawn`] if the process cannot be started, or with [`TestnetError::Damaged`] if
+/// the data directory is incomplete.
 pub fn start(synod: &Path, endpoint: &Endpoint) -> Result<Child, TestnetError> {
     start_with(synod, endpoint, &[])
 }
 
-/// The same with more arguments for `synod node`.
+/// Starts a node, passing additional `arguments` to `synod node`.
 ///
 /// # Errors
-/// As [`start`].
+/// Fails in the same cases as [`start`].
 pub fn start_with(synod: &Path, endpoint: &Endpoint, arguments: &[&str]) -> Result<Child, TestnetError> {
     let files = ["node.toml", GENESIS_FILE].map(|file| endpoint.folder.join(file));
     if let Some(path) = files.into_iter().find(|path| !path.exists()) {
@@ -87,19 +91,20 @@ pub fn start_with(synod: &Path, endpoint: &Endpoint, arguments: &[&str]) -> Resu
         .map_err(|source| TestnetError::Spawn { name: endpoint.name.clone(), source })
 }
 
-/// A node's log file.
+/// Returns the path of a node's log file.
 pub fn log_file(endpoint: &Endpoint) -> PathBuf {
     endpoint.folder.join("logs").join("node.log")
 }
 
-/// Waits until the node that `child` runs is ready.
+/// Waits until the node in the process `child` is ready.
 ///
 /// # Errors
-/// When it ended, with the last lines of its log; or when it took too long.
+/// Fails on timeout, or with the last lines of the node's log if the process exits.
 pub fn wait_ready(child: &mut Child, endpoint: &Endpoint) -> Result<(), TestnetError> {
     let begun = Instant::now();
     loop {
-        // The node writes its pid once it listens. Until then, another program may answer at its address.
+        // The node writes its pid file once it listens. Until then, a response at its address may come from
+        // another program.
         let listens =
             holder::listening(&endpoint.folder).is_some_and(|pid| u32::try_from(pid) == Ok(child.id()));
         if listens && is_up(endpoint) {
@@ -115,7 +120,7 @@ pub fn wait_ready(child: &mut Child, endpoint: &Endpoint) -> Result<(), TestnetE
     }
 }
 
-/// The state of the node's process.
+/// Determines the state of the node's process.
 pub fn state(endpoint: &Endpoint) -> State {
     let Some(pid) = running_pid(endpoint) else { return State::Stopped };
     let begun = Instant::now();
@@ -130,15 +135,17 @@ pub fn state(endpoint: &Endpoint) -> State {
     }
 }
 
-/// The id of the node's process, if it runs.
+/// Returns the node's process id, if the node is running.
 pub fn running_pid(endpoint: &Endpoint) -> Option<i32> {
     holder::find(&endpoint.folder)
 }
 
-/// The same for a command that must stop the node. `None` means that no process uses its folder.
+/// Returns the node's process id, after checking that the process can be signalled. `None` means that no
+/// process uses the data directory.
 ///
 /// # Errors
-/// [`TestnetError::NotStopped`], or the lock cannot be read.
+/// Fails if the lock file is unreadable, or with [`TestnetError::NotStopped`] if its holder cannot be
+/// stopped.
 pub(crate) fn stoppable_pid(endpoint: &Endpoint) -> Result<Option<i32>, TestnetError> {
     let lock = endpoint.folder.join(LOCK_FILE);
     let begun = Instant::now();
@@ -166,10 +173,11 @@ pub(crate) fn stoppable_pid(endpoint: &Endpoint) -> Result<Option<i32>, TestnetE
     Err(TestnetError::NotStopped { name: endpoint.name.clone(), problem })
 }
 
-/// Whether the node must be started. A process that does not listen yet is killed: the command that started it has ended.
+/// Returns true if the node must be started. A process that is not listening yet is killed first, because it
+/// is left over from an interrupted command.
 ///
 /// # Errors
-/// [`TestnetError::Paused`], and as [`stop`].
+/// Fails with [`TestnetError::Paused`] if the node is suspended, or if [`stop`] fails.
 pub(crate) fn needs_start(endpoint: &Endpoint) -> Result<bool, TestnetError> {
     match holder::listening(&endpoint.folder) {
         Some(pid) if is_paused(pid) => Err(TestnetError::Paused { name: endpoint.name.clone(), pid }),
@@ -178,10 +186,12 @@ pub(crate) fn needs_start(endpoint: &Endpoint) -> Result<bool, TestnetError> {
     }
 }
 
-/// Stops the node, with SIGKILL if `kill` is set, and waits until it is gone. Returns false if it was not running.
+/// Stops the node, with SIGKILL if `kill` is set, and waits until it has exited. Returns false if the node
+/// was not running.
 ///
 /// # Errors
-/// [`TestnetError::NotStopped`], [`TestnetError::Slow`].
+/// Fails with [`TestnetError::NotStopped`] if the process cannot be signalled, or with [`TestnetError::Slow`]
+/// on timeout.
 pub fn stop(endpoint: &Endpoint, kill: bool) -> Result<bool, TestnetError> {
     let Some(pid) = stoppable_pid(endpoint)? else { return Ok(false) };
     end(pid, kill);
@@ -189,34 +199,35 @@ pub fn stop(endpoint: &Endpoint, kill: bool) -> Result<bool, TestnetError> {
     Ok(true)
 }
 
-/// Asks a process to end, or kills it. A process that is stopped continues first, to hear the request.
+/// Sends SIGTERM to a process, or SIGKILL if `kill` is set. SIGCONT follows, so that a suspended process can
+/// handle the signal.
 pub fn end(pid: i32, kill: bool) {
     signal(pid, if kill { Signal::KILL } else { Signal::TERM });
     signal(pid, Signal::CONT);
 }
 
-/// Asks a child process to end.
+/// Sends SIGTERM to a child process.
 pub fn terminate(child: &Child) {
     signal(i32::try_from(child.id()).unwrap_or_default(), Signal::TERM);
 }
 
-/// Sends a signal. If the process has just ended, that is not an error.
+/// Sends a signal to a process. Errors are ignored, because the process may have just exited.
 pub fn signal(pid: i32, signal: Signal) {
     if let Some(pid) = Pid::from_raw(pid) {
-        // ESRCH means that it has already ended, which is fine for a stop.
+        // ESRCH means that the process has already exited.
         let _ = kill_process(pid, signal);
     }
 }
 
-/// Waits until the process is gone and the folder's lock is free. While a process dies, its first thread may be gone
-/// already while the others still hold its open files.
+/// Waits until the process has exited and the data directory's lock is free. Both are checked, because a
+/// dying process's main thread can exit while other threads still hold its files open.
 ///
 /// # Errors
-/// [`TestnetError::Slow`].
+/// Fails with [`TestnetError::Slow`] on timeout.
 pub fn wait_gone(endpoint: &Endpoint, pid: i32) -> Result<(), TestnetError> {
     let begun = Instant::now();
-    // A soak starts and kills hundreds of nodes. Without this, each would leave an entry in the process table. And where
-    // there is no `/proc` to tell a zombie by, a child would seem to run for ever.
+    // Reap the process if it is our child. A soak test kills hundreds of nodes, and each would otherwise
+    // remain a zombie. Without `/proc`, a zombie would also seem to run forever.
     let reap = || {
         let _ = Pid::from_raw(pid).map(|pid| waitpid(Some(pid), WaitOptions::NOHANG));
     };
@@ -235,12 +246,12 @@ fn exists(pid: i32) -> bool {
     holder::probe(pid).is_ok()
 }
 
-/// Whether a process has ended but has not been reaped by its parent yet (in tests, this process).
+/// Returns true if a process has exited, but its parent (in tests, this process) has not reaped it yet.
 fn is_zombie(pid: i32) -> bool {
     is_in_state(pid, 'Z')
 }
 
-/// Whether a signal has stopped the process.
+/// Returns true if the process is suspended by a signal.
 pub fn is_paused(pid: i32) -> bool {
     is_in_state(pid, 'T')
 }
@@ -250,7 +261,7 @@ fn is_in_state(pid: i32, letter: char) -> bool {
     stat.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with(letter))
 }
 
-/// The processor time that a process has used, in user and system mode; none if there is no such process.
+/// Returns a process's user plus system CPU time, or `None` if there is no such process.
 pub fn cpu_time(pid: i32) -> Option<Duration> {
     // Linux reports these times in hundredths of a second, whatever its internal clock rate is.
     const TICK_MS: u64 = 10;
@@ -261,22 +272,23 @@ pub fn cpu_time(pid: i32) -> Option<Duration> {
     Some(Duration::from_millis((ticks(11)? + ticks(12)?) * TICK_MS))
 }
 
-/// The most memory that a process has used so far, in bytes; none if there is no such process.
+/// Returns a process's peak resident memory in bytes, or `None` if there is no such process.
 pub fn peak_memory(pid: i32) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
     Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1024)
 }
 
-/// Whether `/ready` answers 200: the node accepts transactions, and they become final.
+/// Returns true if `/ready` responds with status 200, which means that the node accepts transactions and they
+/// become final.
 pub fn is_ready(endpoint: &Endpoint) -> bool {
     let address = endpoint.web.strip_prefix("http://").and_then(|text| text.parse().ok());
     let response = address.and_then(|address| http_get(address, "/ready").ok());
     response.is_some_and(|response| response.starts_with("HTTP/1.1 200"))
 }
 
-/// Whether the node itself is up: it is ready, or only waits for the other members. A node that waits for room on its
-/// disk is not.
+/// Returns true if the node is ready, or is only waiting for other members. A node that waits for disk space
+/// does not count.
 fn is_up(endpoint: &Endpoint) -> bool {
     let begun = Instant::now();
     is_ready(endpoint)
@@ -288,21 +300,21 @@ fn is_up(endpoint: &Endpoint) -> bool {
         })
 }
 
-/// Whether the node is ready and reports no problem with itself or its committee. Its peers may be stopped on
-/// purpose, so isolation does not count.
+/// Returns true if the node is ready and reports no problem with itself or its committee. Isolation is
+/// ignored, because the node's peers may have been stopped on purpose.
 pub fn is_calm(endpoint: &Endpoint) -> bool {
     status(endpoint, ANSWER)
         .is_some_and(|status| status.ready && status.concerns.iter().all(|concern| concern.code == ISOLATED))
 }
 
-/// The node's answer to `synod_status`.
+/// Calls `synod_status`, and returns `None` on an error or a timeout.
 fn status(endpoint: &Endpoint, within: Duration) -> Option<StatusView> {
     let call = client::request(1, "synod_status", serde_json::json!([]));
     let body = http::post(&endpoint.with_token(&endpoint.rpc).ok()?, &call, Patience::of(within)).ok()?;
     client::answer(&body).ok()?.ok()
 }
 
-/// The whole answer of a node on this machine to an HTTP GET.
+/// Sends an HTTP GET request to a local node, and returns the whole response, including its headers.
 pub fn http_get(address: SocketAddr, path: &str) -> std::io::Result<String> {
     http::get(&Url::at(address, path), Patience::of(ANSWER)).map_err(|error| match error {
         HttpError::Connect(error) | HttpError::Broken(error) => error,
@@ -319,7 +331,8 @@ fn slow(endpoint: &Endpoint, what: &'static str) -> TestnetError {
     }
 }
 
-/// The error for a node that ended, with its last lines on standard error, or else in its log.
+/// Builds the error for a node that exited, with the last lines of its standard error or, if that is empty,
+/// of its log.
 fn died(endpoint: &Endpoint) -> TestnetError {
     let errors = endpoint.folder.join("logs").join("stderr.log");
     let (log, tail) = match last_lines(&errors, 10) {
@@ -329,7 +342,7 @@ fn died(endpoint: &Endpoint) -> TestnetError {
     TestnetError::Died { name: endpoint.name.clone(), log, tail }
 }
 
-/// The last lines of a text file; empty if it cannot be read.
+/// Returns the last `count` lines of a text file, or an empty string if the file cannot be read.
 pub fn last_lines(path: &Path, count: usize) -> String {
     let text = std::fs::read(path).unwrap_or_default();
     let text = String::from_utf8_lossy(&text[text.len().saturating_sub(256 * 1024)..]);

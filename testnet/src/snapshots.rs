@@ -1,17 +1,20 @@
-//! Snapshots of a whole network: copies of all nodes' folders, made while no node runs.
+//! Saves and restores snapshots of a whole test network. A snapshot is a copy of all data directories, taken
+//! while no node is running.
 //!
 //! ```text
 //! snapshots/NAME/
-//!   snapshot.json   what it is a snapshot of
-//!   testnet/        the network's files, and the folders of all nodes
-//!   wallet/ …       other files of the home that belong to the chain
+//!   snapshot.json   the snapshot's metadata
+//!   testnet/        the network's files, and the data directories of all nodes
+//!   wallet/ …       other files in the home directory that belong to the chain
 //! ```
 //!
-//! All nodes go back together, and never one alone. A member that went back alone would have forgotten votes that the
-//! others remember, and could contradict them. Members that went back together share one past.
+//! All nodes are always restored together. A member that was restored alone would have forgotten votes that
+//! the other members remember, and could contradict them. Members that are restored together share a
+//! consistent history.
 //!
-//! A snapshot gets its name when it is complete. A restore deletes the present chain only after all nodes have
-//! started on the snapshot. If it ends before that, the next command on the network puts that chain back.
+//! A snapshot is renamed into place only once it is complete. A restore deletes the current chain only after
+//! all nodes have started from the snapshot. If the restore is interrupted before that, the next command on
+//! the network rolls it back.
 
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -31,27 +34,27 @@ use crate::plan::MOST_NODES;
 use crate::process;
 
 const DESCRIPTION: &str = "snapshot.json";
-/// The version of the snapshots' form. Nodes check the form of their own files when they start.
+/// The version of the snapshot layout. Nodes check the format of their own files at startup.
 const FORMAT: u32 = 1;
-/// The longest name.
+/// The maximum length of a snapshot's name.
 const NAME_LIMIT: usize = 64;
 
-/// A saved network.
+/// The metadata of a test network snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// Its name.
+    /// The snapshot's name.
     pub name: String,
-    /// The height of its chain; none if no node's log could be read.
+    /// The chain height in the snapshot, or `None` if no node's block log could be read.
     pub height: Option<u64>,
-    /// Its nodes.
+    /// The names of the nodes in the snapshot.
     pub nodes: Vec<String>,
-    /// When it was made, in milliseconds since 1970.
+    /// The snapshot's creation time, in milliseconds since the Unix epoch.
     pub created_at: u64,
-    /// The space that it takes, in bytes.
+    /// The disk space that the snapshot uses, in bytes.
     pub bytes: u64,
 }
 
-/// `snapshot.json`.
+/// The contents of `snapshot.json`.
 #[derive(Serialize, Deserialize)]
 struct Description {
     format: u32,
@@ -60,20 +63,22 @@ struct Description {
     snapshot: Snapshot,
 }
 
-/// The other files of the home that belong to the chain, and whether the user has interrupted the command.
+/// The options for saving or restoring a snapshot: extra paths to include, and a cancellation check.
 pub struct Scope<'a> {
-    /// Paths inside the home. They need not exist.
+    /// Extra paths that belong to the chain, such as the wallet's payment journals, relative to the home
+    /// directory. They need not exist.
     pub beside: &'a [PathBuf],
-    /// Asked between any two files.
+    /// A callback that returns true if the user has cancelled. It is called before each file is copied.
     pub is_interrupted: &'a dyn Fn() -> bool,
 }
 
 impl Testnet {
-    /// Saves the whole network under a name. The nodes stop for the copy, and those that were running start again.
+    /// Saves a snapshot of the whole network under `name`. Running nodes are stopped for the copy and then
+    /// restarted.
     ///
     /// # Errors
-    /// When the name is taken or not valid, a file cannot be copied, or a node does not stop or start. Without the
-    /// whole copy, nothing remains of it.
+    /// Fails if the name is taken or invalid, a file cannot be copied, or a node does not stop or start. An
+    /// incomplete copy is removed.
     pub fn save(&self, name: &str, scope: &Scope<'_>) -> Result<Snapshot, TestnetError> {
         let place = self.snapshot_folder(name)?;
         let folder = self.lock()?;
@@ -93,14 +98,14 @@ impl Testnet {
                 sync(&snapshots)?;
                 Ok(snapshot)
             });
-        // Removes an incomplete copy.
+        // Remove the staging directory in case the copy was incomplete.
         let cleared = Exchange::of(self.root()).undo();
         self.start_again(&folder, &endpoints, &stopped)?;
         cleared?;
         saved
     }
 
-    /// Collects the copy in the folder for incoming files.
+    /// Copies the network into the staging directory, and writes the snapshot's metadata there.
     fn copy_out(
         &self,
         name: &str,
@@ -127,12 +132,12 @@ impl Testnet {
         Ok(description.snapshot)
     }
 
-    /// Puts the whole network back to a snapshot, and starts all nodes. If they do not start, the present chain comes
-    /// back.
+    /// Restores the whole network from a snapshot, and starts all nodes. If they fail to start, the restore
+    /// is rolled back.
     ///
     /// # Errors
-    /// When there is no such snapshot, or it is of another network or version, or incomplete; when the disk is full;
-    /// and [`TestnetError::NotRestored`] if the nodes do not start on it.
+    /// Fails if the snapshot is missing, incomplete, or from another network or format version, or if the
+    /// disk is full. Fails with [`TestnetError::NotRestored`] if the nodes do not start from the snapshot.
     pub fn restore(&self, name: &str, scope: &Scope<'_>) -> Result<(Snapshot, Started), TestnetError> {
         let place = self.snapshot_folder(name)?;
         let folder = self.lock()?;
@@ -143,7 +148,7 @@ impl Testnet {
         endpoints.nodes.iter().try_for_each(|node| process::stoppable_pid(node).map(drop))?;
         demand_space(&place)?;
 
-        // The present chain goes on until the copy is complete.
+        // The nodes keep running on the current chain until the copy is complete.
         let exchange = Exchange::of(self.root());
         let incoming = exchange.incoming();
         let copied = new
@@ -179,11 +184,11 @@ impl Testnet {
         }
     }
 
-    /// Stops one node, and puts it alone back to a snapshot. This is an attack: the member will contradict its votes
-    /// since then.
+    /// Stops one node, and restores only that node from a snapshot. This is meant for attacks: the member
+    /// forgets its later votes, and may contradict them.
     ///
     /// # Errors
-    /// When there is no such snapshot or node, or a file cannot be copied.
+    /// Fails if the snapshot or the node does not exist, or if a file cannot be copied.
     pub fn make_forget(&self, node: &str, name: &str) -> Result<(), TestnetError> {
         let node = self.find(node)?;
         let saved = self.snapshot_folder(name)?.join(self.folder_name()).join(&node.name);
@@ -194,11 +199,12 @@ impl Testnet {
         copy(&saved, &node.folder, Zeros::Write, &|| false)
     }
 
-    /// Settles a restore that was interrupted. Once all nodes had started on the snapshot, people may have used it, so
-    /// it stays. Before that, the chain that it was replacing comes back.
+    /// Completes or rolls back an interrupted restore. If all nodes have started from the snapshot, the
+    /// restore is completed, because users may already have used the restored chain. Otherwise, the previous
+    /// chain is put back.
     ///
     /// # Errors
-    /// When a node does not stop, or a file cannot be moved.
+    /// Fails if a node does not stop, or if a file cannot be moved.
     pub(crate) fn settle_restore(&self, folder: &Folder) -> Result<(), TestnetError> {
         let exchange = Exchange::of(self.root());
         if exchange.is_open() {
@@ -210,10 +216,11 @@ impl Testnet {
         exchange.undo()
     }
 
-    /// All snapshots, the oldest first. Those that this version cannot read come as errors, after the others.
+    /// Lists all snapshots, oldest first. Snapshots that this version cannot read appear as errors at the
+    /// end.
     ///
     /// # Errors
-    /// When there is no network, or the folder cannot be read.
+    /// Fails if there is no network, or if the snapshot directory cannot be read.
     pub fn snapshots(&self) -> Result<Vec<Result<Snapshot, TestnetError>>, TestnetError> {
         Folder::read_network(self.root())?;
         let names = self.snapshot_names()?;
@@ -225,12 +232,12 @@ impl Testnet {
     /// Deletes a snapshot.
     ///
     /// # Errors
-    /// When there is none of this name, or a file cannot be removed.
+    /// Fails if there is no snapshot with this name, or if a file cannot be removed.
     pub fn forget(&self, name: &str) -> Result<(), TestnetError> {
         let place = self.snapshot_folder(name)?;
         let _folder = self.lock()?;
         self.demand_snapshot(name)?;
-        // Half a snapshot must not keep its name.
+        // Rename first, so that an interruption cannot leave a partly deleted snapshot under its name.
         let exchange = Exchange::of(self.root());
         std::fs::rename(&place, exchange.incoming()).map_err(|source| file_error(&place, source))?;
         exchange.undo()
@@ -248,7 +255,7 @@ impl Testnet {
         self.start_all(folder, false, stopped).map(drop)
     }
 
-    /// The folder of a snapshot with this name.
+    /// Validates a snapshot's name, and returns the path of its directory.
     fn snapshot_folder(&self, name: &str) -> Result<PathBuf, TestnetError> {
         let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_".contains(&byte);
         if name.is_empty() || name.len() > NAME_LIMIT || name.starts_with('-') || !name.bytes().all(is_plain)
@@ -288,7 +295,7 @@ impl Testnet {
         Err(TestnetError::NoSnapshot { wanted: name.to_owned(), known })
     }
 
-    /// Reads what a snapshot says of itself. With `genesis_hash`, refuses one of another network.
+    /// Reads a snapshot's metadata. If `genesis_hash` is given, rejects a snapshot of a different network.
     fn described(&self, name: &str, genesis_hash: Option<&str>) -> Result<Snapshot, TestnetError> {
         #[derive(Deserialize)]
         struct Format {
@@ -308,26 +315,27 @@ impl Testnet {
         let description: Description = read_json(&path).map_err(unreadable)?;
         match genesis_hash {
             Some(own) if own != description.genesis_hash => Err(unusable(format!(
-                "it is of another network, with the genesis {}",
+                "it belongs to another network, with the genesis {}",
                 description.genesis_hash
             ))),
             _ => Ok(Snapshot { name: name.to_owned(), ..description.snapshot }),
         }
     }
 
-    /// Refuses a snapshot without one of its nodes or of the network's files.
+    /// Rejects a snapshot that lacks any of its nodes or any of the network's files.
     fn demand_whole(&self, snapshot: &Snapshot, paths: &[PathBuf]) -> Result<(), TestnetError> {
         let needed = NETWORK_FILES.into_iter().chain(snapshot.nodes.iter().map(String::as_str));
         for name in needed {
             if !paths.contains(&self.folder_name().join(name)) {
-                let problem = format!("{name} is missing in it, and only the whole network can go back");
+                let problem =
+                    format!("{name} is missing from it, and only the whole network can be restored");
                 return Err(TestnetError::SnapshotUnusable { name: snapshot.name.clone(), problem });
             }
         }
         Ok(())
     }
 
-    /// The paths below `base` that make up the network, relative to it.
+    /// Returns the existing paths below `base` that a snapshot covers, relative to `base`.
     fn paths_in(&self, base: &Path, beside: &[PathBuf]) -> Vec<PathBuf> {
         let nodes = (0..MOST_NODES).map(|index| format!("node{index}"));
         let own =
@@ -336,13 +344,13 @@ impl Testnet {
         own.chain(beside.iter().cloned()).filter(|path| base.join(path).exists()).collect()
     }
 
-    /// The name of the network's folder in the home.
+    /// Returns the name of the network's directory within the home directory.
     fn folder_name(&self) -> &Path {
         self.root().file_name().map_or(Path::new("testnet"), Path::new)
     }
 }
 
-/// The network's own files.
+/// The files that describe the network as a whole, which every snapshot must contain.
 const NETWORK_FILES: [&str; 3] = [GENESIS_FILE, "endpoints.json", "network.json"];
 
 fn stopped_nodes(endpoints: &Endpoints) -> Vec<String> {
@@ -350,8 +358,8 @@ fn stopped_nodes(endpoints: &Endpoints) -> Vec<String> {
     stopped.map(|node| node.name.clone()).collect()
 }
 
-/// The height of the chain in the copy of a node's folder. Opening its log changes the copy as the node's next start
-/// would.
+/// Returns the chain height in a copied data directory. Opening the block log modifies the copy, in the same
+/// way as the node's next start would.
 fn height(folder: &Path) -> Option<u64> {
     let blocks = folder.join("blocks");
     if !blocks.is_dir() {

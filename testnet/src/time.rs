@@ -1,4 +1,5 @@
-//! Moves the time of a whole network forward. The time belongs to the chain: it is saved and deleted with it.
+//! Moves the time of a whole test network forward. The time offset is part of the chain's state, so it is
+//! included in snapshots and deleted with the network.
 
 use std::time::Duration;
 
@@ -10,16 +11,17 @@ use crate::folder::{Folder, read_json, write_json};
 use crate::network::{Testnet, milliseconds};
 use crate::plan::now;
 
-/// The nodes get this long to read of a move before it takes effect.
+/// The delay before a time jump takes effect, which lets all nodes read the new offset first.
 const NOTICE: Duration = Duration::from_millis(500);
-/// How far a network can be ahead. A header's time ends in the year 2106.
+/// The maximum number of years by which a network can be ahead. Block header timestamps overflow in the year
+/// 2106.
 const MOST_YEARS: u64 = 50;
 
 impl Testnet {
-    /// How far the network's time is ahead of this machine's.
+    /// Returns the offset by which the network's time is ahead of this machine's clock.
     ///
     /// # Errors
-    /// [`TestnetError::NoNetwork`], or a damaged file.
+    /// Fails if there is no network ([`TestnetError::NoNetwork`]), or if a file is damaged.
     pub fn ahead(&self) -> Result<Duration, TestnetError> {
         Folder::read_network(self.root())?;
         let path = self.root().join(FILE);
@@ -27,10 +29,11 @@ impl Testnet {
         Ok(Duration::from_millis(jump.ahead_ms))
     }
 
-    /// Moves the time of all nodes forward, whether they run or not.
+    /// Moves the time of all nodes forward, whether or not they are running.
     ///
     /// # Errors
-    /// [`TestnetError::TooFar`], and as [`Testnet::ahead`].
+    /// Fails with [`TestnetError::TooFar`] if the total offset would exceed the maximum, or if
+    /// [`Testnet::ahead`] fails.
     pub fn advance(&self, by: Duration) -> Result<(), TestnetError> {
         let _folder = self.lock()?;
         let before_ms = milliseconds(self.ahead()?);

@@ -1,4 +1,4 @@
-//! How the command proves itself to nodes, and how they prove themselves to it: tokens and certificates.
+//! Authentication between the CLI and nodes: the CLI's RPC tokens, and the TLS certificates that it trusts.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -12,19 +12,20 @@ use zeroize::Zeroizing;
 
 use crate::failure::{Failure, Outcome};
 
-/// The most bytes of a file of tokens, and of one of certificates. Debian's has 200 KiB of those.
+/// The maximum size of an RPC token file, in bytes.
 const TOKENS_LIMIT: usize = 64 * 1024;
+// For comparison, Debian's bundle of CA certificates has 200 KiB.
 const CERTIFICATES_LIMIT: usize = 1024 * 1024;
 
-/// The options for nodes that demand a token, or stand behind TLS. Their files are read when a node is asked, and only
-/// once: they may be pipes.
+/// The options for nodes that require a token or use TLS. Each file is read on first use and only once,
+/// because it may be a pipe.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Access {
-    /// The file with the token for the node; for several nodes, a line `URL TOKEN` for each
+    /// File with the node's RPC token; for several nodes, one `URL TOKEN` line per node
     #[arg(long, global = true, env = "SYNOD_RPC_TOKEN_FILE", hide_env_values = true, value_name = "FILE")]
     #[arg(display_order = 100)]
     rpc_token_file: Option<OsString>,
-    /// The certificates (PEM) to trust for https://, instead of the system's
+    /// PEM file with the certificates to trust for https://, instead of the system's certificates
     #[arg(long, global = true, env = "SYNOD_RPC_CA", value_name = "FILE", display_order = 101)]
     rpc_ca: Option<OsString>,
     #[arg(skip)]
@@ -33,24 +34,25 @@ pub(crate) struct Access {
     roots: OnceLock<Outcome<Roots>>,
 }
 
-/// A token, and the node that it is for; `None` for every node.
+/// A line of the token file: the node's URL and its token. A token without a URL applies to every node.
 type Line = (Option<Url>, Credentials);
 
 impl Access {
-    /// Whether a file with a token was named.
+    /// Returns true if the user specified a token file.
     pub(crate) fn has_token_file(&self) -> bool {
         given(self.rpc_token_file.as_ref()).is_some()
     }
 
-    /// That file.
+    /// Returns the path of the token file, if the user specified one.
     pub(crate) fn token_file(&self) -> Option<PathBuf> {
         given(self.rpc_token_file.as_ref())
     }
 
-    /// The URL with its token and its authorities. A token in the URL wins over the file.
+    /// Adds the token and the trusted certificates to `url`. A token in the URL takes precedence over the
+    /// token file.
     ///
     /// # Errors
-    /// When a file cannot be used, or the token would cross a network unencrypted.
+    /// Fails if either file is unreadable or invalid, or if the token would cross a network unencrypted.
     pub(crate) fn apply(&self, mut url: Url) -> Outcome<Url> {
         if let Some(path) = given(self.rpc_ca.as_ref()).filter(|_| url.is_secure()) {
             url = url.with_roots(self.roots.get_or_init(|| read_roots(&path)).clone()?);
@@ -73,15 +75,18 @@ impl synod_client::node::Authorize for Access {
     }
 }
 
-/// Containers and shells pass an unset variable as an empty one.
+/// Returns an option's value as a path, or `None` if it is empty. Containers and shells often pass an unset
+/// variable as an empty string.
 fn given(value: Option<&OsString>) -> Option<PathBuf> {
     value.filter(|value| !value.is_empty()).map(PathBuf::from)
 }
 
 fn read_roots(path: &Path) -> Outcome<Roots> {
     let failure = |message: String| {
-        Failure::usage("bad_rpc_ca", message)
-            .hint("--rpc-ca and SYNOD_RPC_CA name the proxy's certificate, or that of its authority, in PEM")
+        Failure::usage("bad_rpc_ca", message).hint(
+            "set --rpc-ca or SYNOD_RPC_CA to a PEM file with the proxy's certificate or its CA's \
+                 certificate",
+        )
     };
     let text = files::read_text(path, CERTIFICATES_LIMIT).map_err(|error| failure(error.to_string()))?;
     Roots::from_pem(&text).map_err(|problem| failure(format!("{} {problem}", path.display())))
@@ -90,8 +95,8 @@ fn read_roots(path: &Path) -> Outcome<Roots> {
 fn read_tokens(path: &Path) -> Outcome<Vec<Line>> {
     let failure = |message: String| {
         Failure::usage("bad_token_file", message).hint(
-            "--rpc-token-file and SYNOD_RPC_TOKEN_FILE name a file with what `synod node token` printed; \
-             the node's own file has only hashes",
+            "set --rpc-token-file or SYNOD_RPC_TOKEN_FILE to a file with the token that `synod node \
+             token` printed; the node's own file has only hashes",
         )
     };
     let text =

@@ -1,4 +1,4 @@
-//! The flags `--checked` and `--unchecked`, and the words for the outcome of a check.
+//! The `--checked` and `--unchecked` flags, and the text that tells the user whether a result was verified.
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use synod_client::Check;
@@ -11,12 +11,12 @@ pub(crate) struct CheckFlags {
     /// Fail unless the committee's signatures prove the result
     #[arg(long, conflicts_with = "unchecked")]
     checked: bool,
-    /// Believe the node, and ask for no proofs
+    /// Trust the node and request no proofs
     #[arg(long)]
     unchecked: bool,
 }
 
-/// What the [`CheckFlags`] of the running command say.
+/// The verification mode that the [`CheckFlags`] of the running command select.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Checking {
     Required,
@@ -25,7 +25,7 @@ pub(crate) enum Checking {
 }
 
 impl Checking {
-    /// Fails under `--checked` for a result that is not proven.
+    /// Fails if `--checked` was given and the result is not proven.
     pub(crate) fn admit(self, check: &Check) -> Outcome<()> {
         if self == Self::Required { check.require() } else { Ok(()) }
     }
@@ -57,7 +57,8 @@ impl Args for Checking {
     }
 }
 
-/// The last line of a result, after a line end: what its proof assumes, or why it has none.
+/// Returns a line to append to a result, with a leading newline: the assumption behind the proof, or the
+/// reason why there is no proof. The string is empty if there is nothing to report.
 pub(crate) fn remark(check: &Check) -> String {
     match check {
         Check::Proven(Some(weakest)) => {
@@ -71,7 +72,7 @@ pub(crate) fn remark(check: &Check) -> String {
     }
 }
 
-/// The words for a block's `finality`, unless its check has failed.
+/// Returns the description `finality` unchanged, or "not checked" if the block could not be verified.
 pub(crate) fn or_not_checked(finality: String, check: &Check) -> String {
     if matches!(check, Check::Unproven(_)) { "not checked".to_owned() } else { finality }
 }

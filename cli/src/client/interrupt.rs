@@ -14,12 +14,12 @@ use crate::failure::Exit;
 
 static ARMED: Once = Once::new();
 
-/// The flag; true after a signal.
+/// Returns the interrupt flag, which becomes true once a signal has been caught.
 pub(crate) fn flag() -> &'static AtomicBool {
     &INTERRUPTED
 }
 
-/// Begins to catch the signals.
+/// Starts catching SIGINT, SIGTERM and SIGHUP. Later calls have no effect.
 pub(crate) fn arm() {
     ARMED.call_once(|| {
         let listener = std::thread::Builder::new().name("interrupt".to_owned()).spawn(listen);
@@ -48,7 +48,7 @@ fn listen() {
     });
 }
 
-/// Whether this process was started with a signal ignored, as `nohup` does.
+/// Returns true if this process inherited the signal as ignored, as happens to SIGHUP under `nohup`.
 fn ignores(kind: SignalKind) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

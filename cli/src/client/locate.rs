@@ -1,5 +1,8 @@
-//! Finds the node to ask: `--rpc`, else `SYNOD_RPC`, else the local test network's nodes, else 127.0.0.1:8545. Of
-//! several nodes, the first that listens is asked; a miner keeps the others to fall back on.
+//! Selects the node to query.
+//!
+//! The order of precedence is `--rpc`, `SYNOD_RPC`, the local test network's nodes, and 127.0.0.1:8545. If
+//! there are several nodes, the CLI queries the first one that is listening. A miner keeps the remaining
+//! nodes as fallbacks.
 
 use serde::Deserialize;
 
@@ -9,21 +12,22 @@ use crate::home::Home;
 use synod_api::client::Url;
 pub(crate) use synod_client::node::Located;
 
-/// The node to ask when nothing names one.
+/// The RPC address to use when no node is specified and there is no test network.
 const DEFAULT_URL: &str = "http://127.0.0.1:8545";
 
-/// The hint when nothing names a node, and none listens at the default address.
+/// The hint shown when no node is specified and nothing is listening at the default address.
 pub(crate) const START_ANY_NODE: &str = "start a local network with `synod testnet up`, start one node with `synod node --config node.toml`, or name a running node with --rpc";
-/// The same in a home directory that has a test network.
+/// The hint shown when the home directory has a test network, but none of its nodes is listening.
 pub(crate) const START_TESTNET: &str = "the local network is not running; start it with `synod testnet up`";
 
-/// Numbers from here on are ports of this machine; smaller ones are numbers of local nodes.
+/// The smallest bare number that is read as a local port. A smaller number selects a node of the test
+/// network.
 const FIRST_PORT: u16 = 1024;
 
-/// The part of the test network's `endpoints.json` that this command reads.
+/// The fields of the test network's `endpoints.json` that are needed to locate its nodes.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Endpoints {
-    /// The network's genesis hash, `0x` hex.
+    /// The network's genesis hash, as `0x`-prefixed hex.
     pub(crate) genesis_hash: String,
     nodes: Vec<Endpoint>,
 }
@@ -36,12 +40,12 @@ struct Endpoint {
 }
 
 impl Endpoints {
-    /// Whether one of the network's nodes answers at this address when it runs.
+    /// Returns true if `url` is the RPC address of one of the test network's nodes.
     pub(crate) fn lists(&self, url: &Url) -> bool {
         self.nodes.iter().any(|node| Url::parse(&node.rpc).is_ok_and(|own| own.is_same_place(url)))
     }
 
-    /// The nodes' names and addresses.
+    /// Returns the name and RPC address of each node.
     pub(crate) fn located(&self) -> impl Iterator<Item = (String, Located)> {
         self.nodes.iter().filter_map(|node| {
             let url = Url::parse(&node.rpc).ok()?;
@@ -53,20 +57,20 @@ impl Endpoints {
     }
 }
 
-/// Finds the node to ask: the first that listens, or simply the first when none does.
+/// Returns the first candidate node that is listening, or the first candidate if none is.
 ///
 /// # Errors
-/// As [`locate_all`].
+/// Fails in the same cases as [`locate_all`].
 pub(crate) fn locate(given: &[String], home: &Home, access: &Access) -> Outcome<Located> {
     let mut all = locate_all(given, home, access)?;
     let first = if all.len() > 1 { all.iter().position(|one| one.url.answers()) } else { None };
     Ok(all.swap_remove(first.unwrap_or(0)))
 }
 
-/// Finds every node that may be asked, in the order of preference; at least one.
+/// Returns all candidate nodes in order of preference. The list is never empty.
 ///
 /// # Errors
-/// When a given address is not valid, `endpoints.json` is damaged, or as [`Access::apply`].
+/// Fails if a given address is invalid, `endpoints.json` is damaged, or [`Access::apply`] fails.
 pub(crate) fn locate_all(given: &[String], home: &Home, access: &Access) -> Outcome<Vec<Located>> {
     candidates(given, home)?.into_iter().map(|node| node.with(access)).collect()
 }
@@ -83,7 +87,7 @@ fn candidates(given: &[String], home: &Home) -> Outcome<Vec<Located>> {
     };
     let urls = endpoints.nodes.iter().filter_map(|node| Url::parse(&node.rpc).ok());
     let all: Vec<_> = urls.map(|url| Located { url, how_to_start: START_TESTNET.to_owned() }).collect();
-    if all.is_empty() { Err(damaged(home, "it names no node")) } else { Ok(all) }
+    if all.is_empty() { Err(damaged(home, "the file lists no nodes")) } else { Ok(all) }
 }
 
 fn named(text: &str) -> Outcome<Located> {
@@ -91,15 +95,17 @@ fn named(text: &str) -> Outcome<Located> {
         Failure::usage("bad_rpc", format!("--rpc or SYNOD_RPC says {:?}: {problem}", without_user(text)))
     })?;
     let how_to_start =
-        "check --rpc and SYNOD_RPC, and that the node runs: its log says where its RPC listens".to_owned();
+        "check --rpc and SYNOD_RPC, and that the node is running; the node's log shows its RPC \
+         address"
+            .to_owned();
     Ok(Located { url, how_to_start })
 }
 
-/// Finds a node by name: one of the local test network (`node2` or just `2`), or any node by its address. Also
-/// returns the name to show for it.
+/// Resolves the name of a test network node (`node2` or just `2`), or the address of any node. Returns a
+/// display name and the node.
 ///
 /// # Errors
-/// When `text` is neither, or `endpoints.json` is damaged.
+/// Fails if `text` is neither a known name nor an address, or if `endpoints.json` is damaged.
 pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<(String, Located)> {
     let full =
         if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("node{text}") } else { text.to_owned() };
@@ -114,24 +120,24 @@ pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<
         let known: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
         let known = if known.is_empty() { "there is no local network".to_owned() } else { known.join(", ") };
         return Err(Failure::usage("no_such_node", format!("there is no node {text:?}"))
-            .hint(format!("{known}; any other node is http://HOST:PORT")));
+            .hint(format!("{known}; specify any other node as http://HOST:PORT")));
     }
     let url = Url::parse(text)
         .map_err(|problem| Failure::usage("bad_rpc", format!("{:?}: {problem}", without_user(text))))?;
-    let how_to_start = "check the address, and that the node runs".to_owned();
+    let how_to_start = "check the address, and that the node is running".to_owned();
     Ok((without_user(text), Located { url, how_to_start }.with(access)?))
 }
 
-/// An address as it was typed, but without its `user:token@`.
+/// Removes the `user:token@` part from an address, so that the address is safe to print.
 fn without_user(text: &str) -> String {
     let Some((user, host)) = text.rsplit_once('@') else { return text.to_owned() };
     user.split_once("://").map_or_else(|| host.to_owned(), |(scheme, _)| format!("{scheme}://{host}"))
 }
 
-/// The local test network's endpoints, if there is such a network.
+/// Reads the local test network's `endpoints.json`. Returns `None` if there is no test network.
 ///
 /// # Errors
-/// When the file is damaged.
+/// Fails if the file is unreadable or damaged.
 pub(crate) fn endpoints(home: &Home) -> Outcome<Option<Endpoints>> {
     let path = home.testnet().join("endpoints.json");
     let text = match std::fs::read_to_string(&path) {
@@ -145,5 +151,5 @@ pub(crate) fn endpoints(home: &Home) -> Outcome<Option<Endpoints>> {
 fn damaged(home: &Home, problem: &str) -> Failure {
     let path = home.testnet().join("endpoints.json");
     Failure::failed("endpoints_damaged", format!("{}: {problem}", path.display()))
-        .hint("`synod testnet up` writes the file again; or name a node with --rpc")
+        .hint("run `synod testnet up` to rewrite the file, or specify a node with --rpc")
 }

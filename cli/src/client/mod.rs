@@ -1,8 +1,9 @@
-//! The command's side of [`synod_client`].
+//! Connects the CLI's flags and signals to [`synod_client`].
 //!
-//! - [`locate`]: which node is asked. [`access`]: its token and its certificate.
-//! - [`checks`]: whether its answers must be proven.
-//! - [`interrupt`]: Ctrl-C, seen in the middle of a call.
+//! - [`locate`] selects the node to query.
+//! - [`access`] supplies the node's token and trusted certificates.
+//! - [`checks`] decides whether responses must be proven.
+//! - [`interrupt`] lets Ctrl-C cancel a call in progress.
 
 pub(crate) mod access;
 pub(crate) mod checks;

@@ -1,6 +1,7 @@
-//! `synod bench`: measures the parts of synod on this machine.
+//! `synod bench`: benchmarks Synod's components on this machine.
 //!
-//! Every figure comes from the shipped code. Figures that depend on the disk come with the disk's own sync time.
+//! Every benchmark runs the production code. Results that depend on the disk are reported together with the
+//! disk's raw sync time.
 
 mod attacks;
 mod ethereum;
@@ -31,7 +32,7 @@ use crate::failure::{Failure, Outcome};
     after_help = "Examples:\n  synod bench mine\n  synod bench apply --accounts 100000 --json\n  synod bench transfers --rate 10000 --for 60"
 )]
 pub(crate) enum Bench {
-    /// Measure signature checks in batches
+    /// Measure batch verification of signatures
     #[command(after_help = "Example:\n  synod bench verify --batch 4096")]
     Verify {
         /// Transactions per batch
@@ -69,12 +70,12 @@ pub(crate) enum Bench {
         /// Number of commits
         #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
         commits: u32,
-        /// Where to write [default: a temporary folder]
+        /// Directory for the benchmark's files [default: a temporary directory]
         #[arg(long, value_name = "FOLDER")]
         folder: Option<PathBuf>,
     },
     Vm(vm::VmBench),
-    /// Measure a token's transfers through the ledger, and where the time goes
+    /// Measure token transfers through the ledger, with the time spent in each stage
     #[command(after_help = "Example:\n  synod bench contracts --holders 10000")]
     Contracts(ContractBench),
     Mine(mine::MineBench),
@@ -91,7 +92,7 @@ pub(crate) enum Bench {
 
 #[derive(Debug, Args)]
 pub(crate) struct Apply {
-    /// Accounts that exist before the measured blocks
+    /// Number of accounts to create before the measured blocks
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     accounts: u64,
     /// Blocks to measure
@@ -106,14 +107,14 @@ pub(crate) struct Apply {
     /// Do not write index checkpoints
     #[arg(long)]
     no_index: bool,
-    /// Where to write [default: a temporary folder]
+    /// Directory for the benchmark's files [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ContractBench {
-    /// Accounts that hold the token
+    /// Number of accounts that hold the token
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     holders: u64,
     /// Blocks to measure
@@ -125,16 +126,16 @@ pub(crate) struct ContractBench {
     /// Do not sync to disk
     #[arg(long)]
     no_sync: bool,
-    /// Where to write [default: a temporary folder]
+    /// Directory for the benchmark's files [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
 }
 
 impl Bench {
-    /// Runs the benchmark and prints its figures.
+    /// Runs the benchmark and prints its results.
     ///
     /// # Errors
-    /// When the disk fails, or a network does not start.
+    /// Fails on a disk error, or if a network does not start.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("measuring");
         let result = match self {
@@ -184,7 +185,7 @@ impl Bench {
     }
 }
 
-/// Figures as JSON, and as text.
+/// The results of a benchmark, both as JSON and as text.
 #[derive(Serialize)]
 #[serde(transparent)]
 struct Figures {
@@ -205,7 +206,7 @@ impl Display for Figures {
     }
 }
 
-/// A folder that is removed afterwards unless the user named it.
+/// A benchmark's working directory. It is deleted on drop unless the user specified it.
 struct Scratch {
     path: PathBuf,
     ours: bool,
@@ -220,7 +221,7 @@ impl Scratch {
         Ok(Self { path, ours })
     }
 
-    /// A disk in a folder of its own.
+    /// Creates the subdirectory `name` and opens it as log storage.
     fn disk(&self, name: &str) -> Outcome<RealDisk> {
         let path = self.path.join(name);
         std::fs::create_dir_all(&path).map_err(|error| Failure::file(&path, &error))?;
@@ -231,13 +232,13 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         if self.ours {
-            // Files that cannot be removed stay in the system's temporary folder.
+            // Cleanup is best effort: leftovers stay in the system's temporary directory.
             let _ = std::fs::remove_dir_all(&self.path);
         }
     }
 }
 
-/// How long the disk itself takes for a sync, in the benchmark's folder.
+/// The raw sync latency of the disk that holds the benchmark's directory.
 #[derive(Serialize)]
 struct DiskSync {
     bytes: usize,
@@ -252,7 +253,7 @@ impl DiskSync {
         let measured = synod_ledger::log::bench::measure(scratch.disk("disk-log")?, &raw, load)
             .map_err(|error| Failure::failed("bench", error.to_string()))?;
         for name in ["disk-alone", "disk-log"] {
-            // Files that cannot be removed do no harm beside the network's files.
+            // Cleanup is best effort: leftovers do not affect the benchmark.
             let _ = std::fs::remove_dir_all(scratch.path.join(name));
         }
         Ok(Self {
@@ -293,7 +294,8 @@ impl ContractBench {
             format!("{milliseconds:.2} ms ({:.0} %)", 100.0 * milliseconds / figures.block_ms)
         };
         let text = format!(
-            "{:.0} token transfers a second: {:.2} ms for a block of {} over {} holders, {} gas, {}\n  machine {}, state and books {}, root {}, commit {} (medians)",
+            "{:.0} token transfers a second: {:.2} ms for a block of {} over {} holders, {} gas, \
+             {}\n  VM {}, state and bookkeeping {}, root {}, commit {} (medians)",
             figures.transfers_per_second,
             figures.block_ms,
             figures.transfers,

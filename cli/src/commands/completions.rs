@@ -1,4 +1,4 @@
-//! `synod completions`: prints a script that makes a shell complete commands.
+//! `synod completions`: prints a shell completion script.
 
 use clap::{Args, Command};
 use clap_complete::Shell;
@@ -12,16 +12,16 @@ use crate::failure::Outcome;
     after_help = "Examples:\n  source <(synod completions bash)\n  synod completions fish > ~/.config/fish/completions/synod.fish"
 )]
 pub(crate) struct Completions {
-    /// The shell
+    /// Shell to generate the script for
     #[arg(ignore_case = true)]
     shell: Shell,
 }
 
 impl Completions {
-    /// Prints the script.
+    /// Prints the completion script.
     ///
     /// # Errors
-    /// None at present.
+    /// Never fails at present.
     pub(crate) fn run(self, mut command: Command, context: &Context) -> Outcome<()> {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut command, "synod", &mut script);

@@ -1,4 +1,4 @@
-//! `synod invite`: prints the word with which others join a node's network.
+//! `synod invite`: prints an invitation code with which other nodes can join this node's network.
 
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
@@ -22,15 +22,16 @@ use crate::failure::{Failure, Outcome};
 use crate::reach::nat_advice;
 use crate::wallet::password::PasswordSource;
 
-/// How many of the node's own addresses are picked, beside one for IPv6. The rest of an invitation is for other peers.
+/// The maximum number of the node's own addresses in an invitation, not counting one extra IPv6 address. The
+/// remaining entries are left for other peers.
 const OWN_ADDRESSES: usize = 2;
 const MAPPING_TIMEOUT: Duration = Duration::from_secs(15);
 const MAPPING_POLL: Duration = Duration::from_millis(200);
 
-/// Print an invitation to a node's network
+/// Print an invitation code for a node's network
 ///
-/// The invitation is one word for `synod join`. It holds the genesis hash and up to four peers, and no secret. Any node
-/// can invite. If the node is not running, this asks for its password.
+/// Pass the code to `synod join`. It contains the genesis hash and up to four peer addresses, and is not
+/// secret. Any node can invite. If the node is not running, this command asks for its password.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod invite --config ours/node.toml\n  synod invite --config ours/node.toml --address paris.example:30300"
@@ -39,7 +40,8 @@ pub(crate) struct Invite {
     /// The node's configuration file
     #[arg(long, value_name = "FILE", default_value = "node.toml")]
     config: PathBuf,
-    /// Where others reach this node; may be given again [default: the mapped address and p2p.announce, or this machine's addresses]
+    /// Address at which others can reach this node; can be repeated [default: the mapped address and
+    /// p2p.announce, or this machine's addresses]
     #[arg(long, value_name = "HOST:PORT")]
     address: Vec<Endpoint>,
     #[command(flatten)]
@@ -51,7 +53,7 @@ struct Invited {
     invitation: String,
     genesis_hash: B256,
     peers: Vec<String>,
-    /// `loopback`, `private` or `public`: from where this node's address can be reached.
+    /// The widest scope of this node's addresses: `loopback`, `private` or `public`.
     scope: &'static str,
 }
 
@@ -61,15 +63,17 @@ struct Running {
 }
 
 impl Invite {
-    /// Prints the invitation, and for whom it works.
+    /// Prints the invitation code, and explains from which networks it can be used.
     ///
     /// # Errors
-    /// When the node's files cannot be read, or it has no address.
+    /// Fails if the node's files cannot be read, or if the node has no usable address.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let (mut config, genesis) = node::read(&self.config)?;
         super::init::invited::refuse_testnet(&genesis)?;
         let mut others = discovery::read_book(&config.folder, genesis.hash()).reachable();
-        // They become configured peers. So no key may buy a place, and strangers get only a quarter of the outbound ones.
+        // The invited node keeps these as configured peers. Shuffle them so that a chosen key cannot secure a
+        // place, and take only two so that untrusted peers fill at most a quarter of the outbound
+        // connections.
         let random = RandomState::new();
         others.sort_by_cached_key(|peer| random.hash_one(peer.name));
         others.truncate(2);
@@ -79,19 +83,25 @@ impl Invite {
             others.splice(0..0, members(&node));
             if !genesis.ordering.has_committee() && status.base_height.0 > 0 {
                 context.output.warning(
-                    "this node has pruned blocks; newcomers must also reach a node that keeps everything",
+                    "this node has pruned blocks; new nodes must also reach a node that keeps \
+                     everything",
                 );
             }
-            // Flags may have changed the file's addresses.
+            // Use the running node's addresses, because flags may have overridden the configuration file.
             if let Some(reach) = reach_once_mapped(&node, status) {
                 nat = reach.nat;
                 config.p2p.listen = reach.listen;
                 config.p2p.announce = reach.announce;
             }
         } else if home::is_locked(&config.folder) {
-            context.output.warning("the node runs with other settings than its file's; name it with --rpc");
+            context.output.warning(
+                "the node is running with settings that differ from its configuration file; name it with \
+                 --rpc",
+            );
         } else {
-            context.output.warning("the node does not answer; it must run when somebody joins");
+            context
+                .output
+                .warning("the node does not answer; it must be running when the invitation is used");
         }
         let own = self.own_addresses(&config)?;
         let Some(scope) = own.iter().filter_map(Endpoint::scope).max() else {
@@ -100,6 +110,7 @@ impl Invite {
         };
         warn_of_missing_families(context, &own, &config.p2p.listen);
         let mut peers: Vec<_> = own.into_iter().map(|endpoint| PeerAddress { name, endpoint }).collect();
+        // Fill the remaining entries with peers that are reachable at least as widely as this node.
         for other in
             others.into_iter().filter(|other| config.p2p.learn && other.endpoint.scope() >= Some(scope))
         {
@@ -127,9 +138,10 @@ impl Invite {
                     "this network segment; for the internet, forward TCP port {port} and give --address HOST:{port}"
                 ),
             ),
-            Scope::Public => {
-                ("public", format!("the internet, if firewalls and routers pass it on to TCP port {port}"))
-            }
+            Scope::Public => (
+                "public",
+                format!("the internet, if firewalls and routers forward connections to TCP port {port}"),
+            ),
         };
         context.output.result(&Invited {
             invitation: Invitation { genesis: genesis.hash(), peers: peers.clone() }.to_string(),
@@ -146,14 +158,16 @@ impl Invite {
             context.output.note(format_args!("Note: {advice}."));
         }
         if genesis.consortium.closed {
-            context
-                .output
-                .note("The network was made closed. If it still is, give them a copy of genesis.json, too.");
+            context.output.note(
+                "The network was created as a closed network. If it is still closed, also share a \
+                     copy of genesis.json.",
+            );
         }
         Ok(())
     }
 
-    /// What to do about the router, unless the operator has named an address.
+    /// Returns advice on port forwarding, if any applies. A router needs no mention if the operator has
+    /// specified an address.
     fn router_advice(&self, nat: &NatView, config: &Config) -> Option<String> {
         match nat {
             NatView::BehindRouter if !self.address.is_empty() || !config.p2p.announce.is_empty() => None,
@@ -165,7 +179,8 @@ impl Invite {
         }
     }
 
-    /// The name of the folder's key, and its node, if that answers at the file's address or at `--rpc`.
+    /// Returns the peer id of the data directory's node key. Also returns the running node, if it responds at
+    /// the configured RPC address or at `--rpc`.
     fn find_node(
         &self,
         context: &Context,
@@ -186,14 +201,18 @@ impl Invite {
         Ok((name, all.find(|one| one.status.peer_id == name.to_string())))
     }
 
-    /// The given addresses, else the announced ones, else this machine's with the widest scope.
+    /// Returns this node's addresses for the invitation: `--address` if given, otherwise `p2p.announce`,
+    /// otherwise the local addresses with the widest scope.
     fn own_addresses(&self, config: &Config) -> Outcome<Vec<Endpoint>> {
         if self.address.len() > Invitation::PEERS || self.address.iter().any(|one| one.scope().is_none()) {
             return Err(Failure::usage(
                 "bad_address",
                 "--address takes up to four addresses that others can dial",
             )
-            .hint("0.0.0.0, link-local addresses and port 0 are none; write for example 203.0.113.5:30300"));
+            .hint(
+                "0.0.0.0, link-local addresses and port 0 cannot be dialled; use an address such as \
+                 203.0.113.5:30300",
+            ));
         }
         if !self.address.is_empty() {
             return Ok(self.address.clone());
@@ -208,7 +227,8 @@ impl Invite {
     }
 }
 
-/// The node's addresses. A node that has just started gets time to finish its first request for a port mapping.
+/// Returns the node's addresses. If the node has just started, waits for its first port mapping request to
+/// finish.
 fn reach_once_mapped(node: &Node, status: StatusView) -> Option<ReachView> {
     let began = Instant::now();
     let mut reach = status.reach?;
@@ -219,7 +239,8 @@ fn reach_once_mapped(node: &Node, status: StatusView) -> Option<ReachView> {
     Some(reach)
 }
 
-/// Picks the addresses with the widest scope. Many guests have no IPv6, so private IPv4 addresses stay beside a public IPv6 one.
+/// Picks the local addresses with the widest scope. Many invited nodes have no IPv6, so private IPv4
+/// addresses are kept even if there is a public IPv6 address.
 fn pick_addresses(local: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let scope = |socket: &SocketAddr| Scope::of(socket.ip());
     let Some(widest) = local.iter().filter_map(scope).max() else { return Vec::new() };
@@ -232,7 +253,8 @@ fn pick_addresses(local: Vec<SocketAddr>) -> Vec<SocketAddr> {
     picked
 }
 
-/// Warns of an address whose family has no listener, and notes if only guests with IPv6 can use the public address.
+/// Warns about each address whose IP version the node does not listen on, and notes if all public addresses
+/// are IPv6.
 fn warn_of_missing_families(context: &Context, own: &[Endpoint], listeners: &[SocketAddr]) {
     for socket in own.iter().filter_map(Endpoint::socket) {
         let family = listen::family_name(socket);
@@ -252,14 +274,17 @@ fn warn_of_missing_families(context: &Context, own: &[Endpoint], listeners: &[So
     if !public.is_empty()
         && public.iter().all(|endpoint| endpoint.socket().is_some_and(|socket| socket.is_ipv6()))
     {
-        context
-            .output
-            .note("Guests on the internet need IPv6 to reach this node: it names no public IPv4 address.");
+        context.output.note(
+            "Nodes on the internet need IPv6 to reach this node: the invitation has no public IPv4 \
+                 address.",
+        );
     }
 }
 
-/// The connected members of an open network. A newcomer dials them without checks. So their host names are resolved here, and a
-/// public member names no private address.
+/// Returns the addresses of the connected committee members, or nothing if the network is closed.
+///
+/// An invited node dials these addresses without further checks. Host names are therefore resolved here, and
+/// a member that is connected over a public address may not advertise a private one.
 fn members(node: &Node) -> Vec<PeerAddress> {
     let is_open = node.rules(None, None).is_ok_and(|rules| !rules.settings.closed);
     let peers = node.peers().unwrap_or_default();

@@ -2,12 +2,12 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-/// Where this machine reaches its own server.
+/// Returns the address at which a local client reaches a server that listens on `listen`.
 pub(super) fn local(listen: SocketAddr) -> SocketAddr {
     if listen.ip().is_unspecified() { (Ipv4Addr::LOCALHOST, listen.port()).into() } else { listen }
 }
 
-/// The same as a URL.
+/// Returns the HTTP URL at which a local client reaches a server that listens on `listen`.
 pub(super) fn local_url(listen: SocketAddr) -> String {
     format!("http://{}", local(listen))
 }

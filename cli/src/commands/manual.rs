@@ -13,7 +13,7 @@ use crate::failure::{Failure, Outcome};
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod manual ~/.local/share/man/man1\n  man synod-wallet-pay")]
 pub(crate) struct Manual {
-    /// The folder for the pages
+    /// Directory to write the pages to
     folder: PathBuf,
 }
 
@@ -23,10 +23,10 @@ struct Written {
 }
 
 impl Manual {
-    /// Writes the pages.
+    /// Writes the manual pages.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the files cannot be written.
     pub(crate) fn run(self, command: Command, context: &Context) -> Outcome<()> {
         let written = std::fs::create_dir_all(&self.folder)
             .and_then(|()| clap_mangen::generate_to(command, &self.folder));

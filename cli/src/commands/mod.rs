@@ -1,4 +1,4 @@
-//! The subcommands, each in its own file or folder.
+//! The subcommands of `synod`, each in its own module.
 
 pub(crate) mod bench;
 pub(crate) mod chain;

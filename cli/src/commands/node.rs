@@ -31,36 +31,40 @@ use crate::wallet::password::{Password, PasswordSource};
 
 /// Run a node
 ///
-/// Runs until SIGINT or SIGTERM, then writes everything to disk and exits with 0; a second signal ends it at once.
-/// After a fork it exits with 8, and a restart does not help.
-/// Settings come from the file that `synod init` makes. Environment variables (SYNOD_RPC_LISTEN, SYNOD_P2P_LISTEN,
-/// SYNOD_WEB_LISTEN, SYNOD_PEERS, SYNOD_P2P_ANNOUNCE, SYNOD_RPC_HOSTS, SYNOD_MINE, SYNOD_REWARD_TO, SYNOD_LOG)
-/// override the file, and flags override both.
+/// The node runs until SIGINT or SIGTERM, then flushes its data to disk and exits with code 0. A second
+/// signal ends it immediately. If the node detects a fork, it exits with code 8, and restarting does not
+/// help.
+///
+/// Settings come from the configuration file that `synod init` creates. Environment variables
+/// (SYNOD_RPC_LISTEN, SYNOD_P2P_LISTEN, SYNOD_WEB_LISTEN, SYNOD_PEERS, SYNOD_P2P_ANNOUNCE, SYNOD_RPC_HOSTS,
+/// SYNOD_MINE, SYNOD_REWARD_TO, SYNOD_LOG) override the file, and flags override both.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod node --config node.toml --check\n  synod node --config node.toml --probe\n  synod node --config node.toml --mine 2 --reward-to alice\n  synod node --config node.toml --password-file /run/secrets/node --log-format json",
     args_conflicts_with_subcommands = true
 )]
 pub(crate) struct NodeCommand {
-    /// The node's configuration file; relative paths in it start at its folder
+    /// The node's configuration file; relative paths in it are resolved from the file's directory
     #[arg(long, value_name = "FILE", default_value = "node.toml")]
     config: PathBuf,
-    /// Only check whether the node would start
+    /// Check whether the node would start, without starting it
     #[arg(long)]
     check: bool,
-    /// Only ask the running node whether it is ready; exits with 0 if it is, 1 if not, and 4 without an answer
+    /// Check whether the running node is ready; exits with 0 if it is, 1 if it is not, and 4 if it does not
+    /// respond
     #[arg(long, conflicts_with = "check")]
     probe: bool,
-    /// Serve the page beyond loopback; only `synod testnet up` uses this
+    /// Serve the explorer on non-loopback addresses too (internal, for `synod testnet up`)
     #[arg(long, hide = true)]
     page: bool,
-    /// Sign with a test network's well-known accounts beyond loopback; only `synod testnet up` uses this
+    /// Sign with a test network's well-known accounts on non-loopback addresses too (internal, for `synod
+    /// testnet up`)
     #[arg(long, hide = true)]
     unlock_test_accounts: bool,
     /// Log to this file instead of standard error; it is rotated at 10 MiB, and the last five files are kept
     #[arg(long, value_name = "FILE")]
     log_file: Option<PathBuf>,
-    /// Lie to the other members of a local test network; only `synod testnet attack` uses this
+    /// Act as a Byzantine member of a local test network (internal, for `synod testnet attack`)
     #[arg(long, hide = true, value_name = "KIND", value_parser = kinds())]
     attack: Option<Attack>,
     #[command(flatten)]
@@ -71,14 +75,14 @@ pub(crate) struct NodeCommand {
     other: Option<Other>,
 }
 
-/// The commands about a node that do not run it.
+/// The subcommands of `synod node`, which manage a node without running it.
 #[derive(Debug, Subcommand)]
 enum Other {
     Password(super::node_password::ChangePassword),
     Token(super::node_token::Token),
 }
 
-/// The hint for a mistake in the configuration.
+/// The hint shown after a configuration error.
 const CHECK: &str =
     "after a change, check the file without starting the node: synod node --check --config FILE";
 
@@ -95,10 +99,10 @@ struct Checked {
 }
 
 impl NodeCommand {
-    /// Runs or checks the node.
+    /// Runs the node, or checks or probes it, depending on the flags.
     ///
     /// # Errors
-    /// When the node cannot start, or had to stop.
+    /// Fails if the node cannot start, or stops because of an error.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self.other {
             Some(Other::Password(command)) => return command.run(context),
@@ -119,7 +123,7 @@ impl NodeCommand {
             .map_err(|failure| if check { failure.without_hint(CHECK) } else { failure })?;
         let mut settings = self.settings.resolve(context, genesis.testnet)?;
         if context.output.is_json() {
-            // The log goes to standard error, where a program expects nothing but JSON.
+            // The log goes to standard error, where a caller that passed --json expects only JSON.
             settings.log_format.get_or_insert(LogFormat::Json);
         }
         super::settings::reward_variable(context, genesis.testnet)?;
@@ -143,9 +147,11 @@ impl NodeCommand {
         if self.check {
             let mut checked = Checked::new(&self.config, &config, &genesis);
             if home::is_locked(&config.folder) {
-                checked
-                    .warnings
-                    .push("a node is running in this folder, so its addresses were not tried".to_owned());
+                checked.warnings.push(
+                    "a node is running in this data directory, so its listen addresses were not \
+                         checked"
+                        .to_owned(),
+                );
             } else {
                 config.check_addresses().map_err(|error| {
                     with_testnet_hint(Failure::failed("cannot_listen", error.to_string()), &config)
@@ -162,6 +168,7 @@ impl NodeCommand {
         let password =
             sealed.then(|| self.password.ask(&format!("{}'s node.key", shown(&config.name)))).transpose()?;
         keeping_owner(&config.folder, || {
+            // Test network nodes run in the background, and must not outlive their data directory.
             if genesis.testnet {
                 run::end_with_folder(&config.folder).map_err(|error| failure(&error))?;
             }
@@ -179,13 +186,13 @@ pub(super) fn read(path: &Path) -> Outcome<(Config, Genesis)> {
     Ok((config, genesis))
 }
 
-/// The name in the sealed key of a real network's node.
+/// Decrypts the node key of a production node, and returns its peer id.
 pub(super) fn peer_name(config: &Config, password: &Password) -> Outcome<PeerName> {
     let key = identity::open(&config.folder, false, &[0; 32], Some(password));
     Ok(PeerName::from_bytes(key.map_err(|error| failure(&NodeError::from(error).into()))?.public().0))
 }
 
-/// Asks a node's `/ready`, which needs no token.
+/// Queries a node's `/ready` endpoint, which requires no token.
 fn probe(context: &Context, web: SocketAddr) -> Outcome<()> {
     let answer = http_get(local(web), "/ready").map_err(|error| {
         Failure::new(
@@ -202,18 +209,18 @@ fn probe(context: &Context, web: SocketAddr) -> Outcome<()> {
     Ok(())
 }
 
-/// Turns a node's error into a failure with a stable code. A mistake in the configuration is a usage error: a retry
-/// without a change is useless.
+/// Converts a node error into a CLI failure with a stable code. Configuration errors are usage errors,
+/// because retrying without a change cannot succeed.
 pub(super) fn failure(error: &RunError) -> Failure {
     let message = error.to_string();
     let start = match error {
         RunError::Config(ConfigError::File(FileError::Read { .. })) => {
             let step = match super::joined_node::joined_config() {
-                Some(file) => format!("the joined node's is {}", shell_word(file.display())),
-                None => "`synod init FOLDER` makes one".to_owned(),
+                Some(file) => format!("the joined node's file is {}", shell_word(file.display())),
+                None => "`synod init FOLDER` creates one".to_owned(),
             };
             return Failure::usage("config", message)
-                .hint(format!("name the node's file with --config FILE; {step}"));
+                .hint(format!("specify the node's configuration file with --config FILE; {step}"));
         }
         RunError::Config(_) | RunError::Logging(_) => return misconfigured(message),
         RunError::System(_) | RunError::Stopped(_) => return Failure::failed("node", message),
@@ -228,12 +235,16 @@ pub(super) fn failure(error: &RunError) -> Failure {
         | NodeError::Rules(_) => Failure::usage("genesis", message)
             .hint("all nodes of a network have the same genesis.json: copy it from another node"),
         NodeError::Home(HomeError::File { source, .. }) if source.kind() == ErrorKind::NotFound => {
-            Failure::failed("file", message)
-                .hint("make a node's folder, with genesis.json and node.toml, with `synod init FOLDER`")
+            Failure::failed("file", message).hint(
+                "create a data directory, including genesis.json and node.toml, with `synod init \
+                     FOLDER`",
+            )
         }
         NodeError::Home(HomeError::File { .. }) | NodeError::Folder { .. } => {
-            Failure::failed("file", message)
-                .hint("check that the node's user can write to its folder, and that the disk is not full")
+            Failure::failed("file", message).hint(
+                "check that the node's user can write to the data directory, and that the disk is \
+                     not full",
+            )
         }
         NodeError::Home(HomeError::Locked(_)) => Failure::failed("node_running", message),
         NodeError::Identity(IdentityError::Sealed { source: KeyFileError::Password, .. }) => {
@@ -251,7 +262,8 @@ pub(super) fn failure(error: &RunError) -> Failure {
     }
 }
 
-/// Names the local test network in a failure to listen, if one of its running nodes has a port of `config`.
+/// Adds a hint to a `cannot_listen` failure if a running node of the local test network occupies one of the
+/// ports in `config`.
 pub(super) fn with_testnet_hint(failure: Failure, config: &Config) -> Failure {
     if failure.code() != "cannot_listen" {
         return failure;

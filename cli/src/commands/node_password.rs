@@ -1,8 +1,9 @@
-//! `synod node password`: changes the password of the keys in a node's folder.
+//! `synod node password`: changes the password of the keys in a node's data directory.
 //!
-//! A node has several key files and one password. So all keys are first written under the new password beside their
-//! files, and only then moved into place. A node also tries the key beside a file, so at every moment one of the two
-//! passwords starts it. The same command finishes an interrupted change.
+//! A node has several key files but one password. All keys are therefore first re-encrypted into staging
+//! files next to the originals, and only then renamed into place. A starting node also tries the staging
+//! files, so at every moment either the old or the new password starts it. Running the command again finishes
+//! an interrupted change.
 
 use std::fmt;
 use std::fs::File;
@@ -23,22 +24,22 @@ use crate::ownership::copy_owner;
 use crate::wallet::keystore::seal;
 use crate::wallet::password::PasswordChange;
 
-/// The keys that a node opens. Its folder may also hold keys that were replaced.
+/// The key files that a node opens. The data directory may also contain retired keys.
 const IN_USE: [&str; 3] = [NODE_KEY_FILE, VALIDATOR_KEY_FILE, NEXT_VALIDATOR_KEY_FILE];
-/// Key files are far smaller.
+/// The maximum size of a key file, in bytes. Real key files are far smaller.
 const LENGTH_LIMIT: usize = 16 * 1024;
 const KEYS: &str = "the node's keys";
 
 /// Change the password of a node's keys
 ///
-/// Stop the node first. After a crash, either the old password starts the node or the new one, and the same command
-/// finishes the change. Backups keep the old password.
+/// Stop the node first. If the change is interrupted, either the old or the new password starts the node; run
+/// the command again to finish the change. Backups keep the old password.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod node password acme/paris\n  synod node password /var/lib/synod --password-file old.txt --new-password-file new.txt"
 )]
 pub(crate) struct ChangePassword {
-    /// The node's folder
+    /// The node's data directory
     folder: PathBuf,
     #[command(flatten)]
     passwords: PasswordChange,
@@ -54,7 +55,8 @@ impl ChangePassword {
         let sealed = self.sealed_files()?;
         self.demand_stopped()?;
         let old = self.passwords.old.ask(KEYS)?;
-        // A wrong password is told before a new one is asked for, unless an earlier run has moved on to the new one.
+        // Report a wrong password before prompting for a new one. With a file for the new password, continue
+        // instead, because an interrupted run may already have re-encrypted the keys.
         let opened: Vec<_> =
             sealed.iter().map(|(path, file)| open(path, file, &old)).collect::<Outcome<_>>()?;
         let new = match opened.iter().any(Option::is_some) || self.passwords.has_new_file() {
@@ -68,10 +70,11 @@ impl ChangePassword {
                 None if IN_USE.iter().any(|name| path.ends_with(name)) => return Err(wrong_password(path)),
                 None => context
                     .output
-                    .warning(format_args!("{} has another password, and keeps it", path.display())),
+                    .warning(format_args!("{} has another password and was left unchanged", path.display())),
             }
         }
         self.demand_stopped()?;
+        // Stage every key before replacing any, so that one password opens all keys after a crash.
         keys.iter().try_for_each(|(path, key)| write_beside(path, key, &new))?;
         keys.iter().try_for_each(|(path, _)| move_into_place(path))?;
         context.output.result(&Changed {
@@ -80,10 +83,11 @@ impl ChangePassword {
         Ok(())
     }
 
-    /// The folder's encrypted keys; at least one.
+    /// Reads the encrypted key files in the data directory. Fails if there are none.
     fn sealed_files(&self) -> Outcome<Vec<(PathBuf, KeyFile)>> {
-        let failed =
-            |error: std::io::Error| Failure::file(&self.folder, &error).hint("name the node's folder");
+        let failed = |error: std::io::Error| {
+            Failure::file(&self.folder, &error).hint("specify the node's data directory")
+        };
         let mut sealed = Vec::new();
         for entry in std::fs::read_dir(&self.folder).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
@@ -103,22 +107,24 @@ impl ChangePassword {
                 "no_password",
                 format!("{} has no key with a password", self.folder.display()),
             )
-            .hint("name a node's folder; the keys of test networks have no password"));
+            .hint("specify a node's data directory; the keys of test networks have no password"));
         }
         Ok(sealed)
     }
 
-    /// A running node opens its next key with the password of its start, and may rename its keys at any time.
+    /// Fails if the node is running. A running node decrypts its next validator key with the password that it
+    /// was started with, and may rename its key files at any time.
     fn demand_stopped(&self) -> Outcome<()> {
         match self.folder.join("lock").exists() && home::is_locked(&self.folder) {
             true => Err(Failure::failed("locked", format!("a node is running in {}", self.folder.display()))
-                .hint("stop it, change the password, and start it with the new one")),
+                .hint("stop the node, change the password, and start the node with the new password")),
             false => Ok(()),
         }
     }
 }
 
-/// Opens a key; `None` for another password. If only the key beside the file opens, an earlier change is finished.
+/// Decrypts a key, or returns `None` if the password is wrong. If the password opens only the staging file of
+/// an interrupted change, that file is moved into place.
 fn open(path: &Path, file: &KeyFile, password: &Password) -> Outcome<Option<SecretKey>> {
     match file.open_with(password) {
         Err(KeyFileError::Password) => identity::open_resealed(path, file, password)
@@ -128,7 +134,8 @@ fn open(path: &Path, file: &KeyFile, password: &Password) -> Outcome<Option<Secr
     }
 }
 
-/// The new file belongs to the old one's owner, so that the node can read it after `sudo synod node password`.
+/// Writes the re-encrypted key to its staging file. The file gets the original's owner, so that the node can
+/// read it after `sudo synod node password`.
 fn write_beside(path: &Path, key: &SecretKey, password: &Password) -> Outcome<()> {
     let text = seal(&key.seed(), password)?.to_json();
     let beside = identity::resealed_path(path);
@@ -137,7 +144,7 @@ fn write_beside(path: &Path, key: &SecretKey, password: &Password) -> Outcome<()
         write_private(&beside, text.as_bytes(), Existing::Replace)?;
         copy_owner(&File::open(&beside)?, &old)
     };
-    write().map_err(|error| Failure::file(&beside, &error).hint("the old password still holds"))
+    write().map_err(|error| Failure::file(&beside, &error).hint("the old password is still valid"))
 }
 
 fn move_into_place(path: &Path) -> Outcome<()> {
@@ -163,7 +170,8 @@ impl fmt::Display for Changed {
         self.key_files.iter().try_for_each(|file| writeln!(formatter, "  {file}"))?;
         write!(
             formatter,
-            "Start the node with the new password, and back the keys up again: copies keep the old one."
+            "Start the node with the new password, and back the keys up again: existing backups keep \
+             the old password."
         )
     }
 }

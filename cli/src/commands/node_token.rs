@@ -1,4 +1,4 @@
-//! `synod node token`: makes, replaces, withdraws and lists the tokens of a node's callers.
+//! `synod node token`: creates, replaces, revokes and lists the access tokens of a node's RPC callers.
 
 use std::fmt;
 use std::fs::{File, Permissions};
@@ -20,13 +20,14 @@ use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
 use crate::ownership::copy_owner;
 
-/// The file of a node whose settings name none yet.
+/// The default name of the tokens file, used when `rpc.tokens_file` is not set yet.
 const USUAL_FILE: &str = "tokens.txt";
 
-/// Make a token with which a caller may use the node's RPC and page, or withdraw one
+/// Create or revoke an access token for the node's RPC and explorer
 ///
-/// The token is shown once; the node keeps only its hash. The first token sets rpc.tokens_file in node.toml, and from
-/// its next start on the node admits nobody without a token. Later changes need no restart.
+/// The token is shown only once; the node stores only its hash. Creating the first token sets rpc.tokens_file
+/// in node.toml, and the node requires a token after its next restart. Later changes take effect without a
+/// restart.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod node token alice --config acme/paris/node.toml --out alice.token\n  synod node token alice --withdraw\n  synod node token --list"
@@ -38,16 +39,16 @@ pub(crate) struct Token {
     /// The node's configuration file
     #[arg(long, value_name = "FILE", default_value = "node.toml")]
     config: PathBuf,
-    /// Write the token to this file, which only you can read, instead of showing it
+    /// Write the token to this file, readable only by you, instead of printing it
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Withdraw the caller's token, and make a new one; --out may then name the file of the old one
+    /// Revoke the caller's token and create a new one; --out may overwrite the old token's file
     #[arg(long)]
     replace: bool,
-    /// Withdraw the caller's token; its open WebSockets end
+    /// Revoke the caller's token and close its open WebSocket connections
     #[arg(long, conflicts_with_all = ["out", "replace"])]
     withdraw: bool,
-    /// Name the callers that have a token
+    /// List the callers that have a token
     #[arg(long, conflicts_with_all = ["name", "out", "replace", "withdraw"])]
     list: bool,
 }
@@ -55,11 +56,12 @@ pub(crate) struct Token {
 #[derive(Serialize)]
 struct Made<'a> {
     name: &'a str,
-    /// `null` with `--out`.
+    /// The new token, or `null` if it was written to the `--out` file.
     token: Option<&'a str>,
     out: Option<&'a Path>,
     tokens_file: &'a Path,
-    /// Whether a node runs that was started without `rpc.tokens_file`.
+    /// True if the running node was started without `rpc.tokens_file`, and must be restarted to require
+    /// tokens.
     restart_needed: bool,
 }
 
@@ -80,7 +82,7 @@ fn name(text: &str) -> Result<String, &'static str> {
 
 impl Token {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        // Of two commands at once, neither may undo the other's change.
+        // Lock the directory, so that concurrent commands cannot overwrite each other's changes.
         let _alone = File::open(self.config.with_file_name("."))
             .and_then(|folder| folder.lock().map(|()| folder))
             .map_err(|error| misconfigured(format!("{}: {error}", self.config.display())))?;
@@ -103,7 +105,7 @@ impl Token {
             Some(name) if self.withdraw => {
                 if !file.names().any(|known| known == name) {
                     return Err(Failure::failed("no_such_caller", format!("{name} has no token"))
-                        .hint("`synod node token --list` names those that have one"));
+                        .hint("`synod node token --list` shows the callers that have a token"));
                 }
                 file.withdraw(name);
                 rewrite(&path, file.text(), &config.folder)?;
@@ -125,13 +127,13 @@ impl Token {
     ) -> Outcome<()> {
         if !self.replace && file.names().any(|known| known == name) {
             return Err(Failure::failed("caller_exists", format!("{name} has a token already"))
-                .hint("--replace withdraws it, and makes a new one"));
+                .hint("add --replace to revoke that token and create a new one"));
         }
         file.withdraw(name);
         let token = file.add(name).map_err(|error| Failure::failed("randomness", error.to_string()))?;
         if file.text().len() > tokens::LIMIT {
             return Err(Failure::failed("too_many_tokens", format!("{} is full", path.display()))
-                .hint("withdraw tokens that nobody uses: `synod node token NAME --withdraw`"));
+                .hint("revoke unused tokens with `synod node token NAME --withdraw`"));
         }
         let settings = config.rpc.tokens_file.is_none().then(|| self.with_setting()).transpose()?;
         if let Some(out) = &self.out {
@@ -160,16 +162,17 @@ impl Token {
         let place = |path: &Path| Some(path.with_file_name(".").canonicalize().ok()?.join(path.file_name()?));
         if place(out).is_some_and(|out| Some(out) == place(tokens_file)) {
             return Err(Failure::usage("usage", "--out names the node's own file of hashes")
-                .hint("name a file for the caller, such as alice.token"));
+                .hint("specify a separate file for the caller, such as alice.token"));
         }
+        // Even with --replace, overwrite only a file that holds nothing but a token.
         let is_token = |text: String| text.starts_with(PREFIX) && text.lines().count() == 1;
         let is_old = self.replace && out.is_file() && read_text(out, 1024).is_ok_and(is_token);
         let existing = if is_old { Existing::Replace } else { Existing::Keep };
         write_private(out, zeroize::Zeroizing::new([token, "\n"].concat()).as_bytes(), existing)
-            .map_err(|error| Failure::file(out, &error).hint("name another file with --out"))
+            .map_err(|error| Failure::file(out, &error).hint("specify another file with --out"))
     }
 
-    /// The text of `node.toml` with `rpc.tokens_file`.
+    /// Returns the text of `node.toml` with `rpc.tokens_file` added.
     fn with_setting(&self) -> Outcome<String> {
         Config::with_tokens_file(&self.config, USUAL_FILE).map_err(|error| {
             Failure::usage("config", format!("cannot set rpc.tokens_file: {error}"))
@@ -179,11 +182,11 @@ impl Token {
 }
 
 fn misconfigured(message: String) -> Failure {
-    Failure::usage("config", message).hint("name the node's node.toml with --config FILE")
+    Failure::usage("config", message).hint("specify the node's node.toml with --config FILE")
 }
 
-/// Replaces a file, which keeps its owner and its mode. Root gives a new one to the owner of the node's `folder`. So
-/// the node can read it after `sudo synod node token`.
+/// Replaces a file atomically, keeping its owner and mode. If root creates a new file, the file gets the
+/// owner of the data directory `folder`, so that the node can read it after `sudo synod node token`.
 fn rewrite(path: &Path, text: &str, folder: &Path) -> Outcome<()> {
     let fill = |mut file: &File| {
         let old = path.metadata().ok();
@@ -201,15 +204,16 @@ fn rewrite(path: &Path, text: &str, folder: &Path) -> Outcome<()> {
         }
         file.write_all(text.as_bytes())
     };
-    // A link stays a link.
+    // Replace the target of a symbolic link, not the link itself.
     let target = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     replace_with(&target, Durability::Synced, fill).map(drop).map_err(|error| {
-        Failure::file(path, &error).hint("run this as the node's user, and check the folder")
+        Failure::file(path, &error)
+            .hint("run this command as the node's user, and check that the directory is writable")
     })
 }
 
 impl fmt::Display for Made<'_> {
-    /// The token alone, so that the output can be saved as its file.
+    /// Without `--out`, prints only the token, so that the output can be redirected into a token file.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(out) = self.out else { return formatter.write_str(self.token.unwrap_or_default()) };
         write!(

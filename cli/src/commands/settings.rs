@@ -13,45 +13,44 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::names::{Names, address_in};
 
-/// The settings of one node.
+/// The flags that override a node's configuration.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "The node")]
 pub(crate) struct SettingsOptions {
     /// The node's name
     #[arg(long, value_parser = new_name)]
     pub(crate) name: Option<String>,
-    /// The address to serve JSON-RPC on
+    /// Address to serve JSON-RPC on
     #[arg(long, value_name = "IP:PORT")]
     rpc_listen: Option<SocketAddr>,
-    /// A web origin whose pages may call the RPC; may be given again
+    /// Web origin that may call the RPC (CORS); can be repeated
     #[arg(long, value_name = "ORIGIN")]
     rpc_cors: Vec<String>,
-    /// A host name that clients may use to call the RPC, such as a container's; may be given again
+    /// Host name that clients may use to reach the RPC, such as a container's name; can be repeated
     #[arg(long = "rpc-host", value_name = "NAME")]
     rpc_hosts: Vec<String>,
-    /// The address to accept peers on; may be given again
+    /// Address to accept peer connections on; can be repeated
     #[arg(long, value_name = "IP:PORT")]
     pub(crate) p2p_listen: Vec<SocketAddr>,
-    /// A peer to connect to: /ip4/ADDRESS/tcp/PORT/p2p/PEER; may be given again
+    /// Peer to connect to, as /ip4/ADDRESS/tcp/PORT/p2p/PEER; can be repeated
     #[arg(long = "peer", visible_alias = "bootstrap", value_name = "ADDRESS")]
     pub(crate) peers: Vec<PeerAddress>,
-    /// The address at which other nodes reach this node, if it differs from the one where it listens; may be given
-    /// again
+    /// Address to advertise to other nodes, if it differs from the listen address; can be repeated
     #[arg(long, value_name = "HOST:PORT")]
     p2p_announce: Vec<String>,
-    /// Have the router forward the peer port, by UPnP, NAT-PMP or PCP
+    /// Ask the router to forward the peer port, using UPnP, NAT-PMP or PCP
     #[arg(long)]
     map_port: bool,
-    /// The address to serve metrics and health checks on
+    /// Address to serve metrics and health checks on
     #[arg(long, value_name = "IP:PORT")]
     pub(crate) web_listen: Option<SocketAddr>,
     /// Number of mining threads; 0 turns mining off
     #[arg(long, value_name = "THREADS")]
     pub(crate) mine: Option<usize>,
-    /// The account that gets the mining rewards or, under a committee, the tips: a name or an address
+    /// Name or address of the account that receives mining rewards, or tips under a committee
     #[arg(long, value_name = "ACCOUNT")]
     reward_to: Option<String>,
-    /// The address to serve getwork miners on; their password is in SYNOD_GETWORK_PASSWORD or node.toml
+    /// Address to serve getwork miners on; set their password in SYNOD_GETWORK_PASSWORD or node.toml
     #[arg(long, value_name = "IP:PORT")]
     getwork_listen: Option<SocketAddr>,
     /// The format of log lines
@@ -62,10 +61,10 @@ pub(crate) struct SettingsOptions {
     log_level: Option<String>,
 }
 
-/// Checks a new name for a node or a member. Stored names are not checked.
+/// Validates a new name for a node or a member. Names that are already stored are not validated.
 ///
 /// # Errors
-/// When it has a control character, or would be a flag in a printed command.
+/// Fails if the name contains a control character, or begins with `-` and would be mistaken for a flag.
 pub(crate) fn new_name(text: &str) -> Result<String, &'static str> {
     if text.contains(char::is_control) {
         return Err("a name cannot hold a line break or another control character");
@@ -84,15 +83,16 @@ fn log_format() -> Choice<LogFormat> {
 }
 
 impl SettingsOptions {
-    /// The flags for mined networks only, and whether they were given.
+    /// Returns the flags that apply only to proof-of-work networks, each with whether it was given.
     pub(crate) fn of_mining(&self) -> [(&'static str, bool); 2] {
         [("--mine", self.mine.is_some()), ("--getwork-listen", self.getwork_listen.is_some())]
     }
 
-    /// Resolves the flags to settings. Names like `dev0` are valid only if `testnet` is set.
+    /// Converts the flags into node settings. Account names such as `dev0` are valid only if `testnet` is
+    /// set.
     ///
     /// # Errors
-    /// For an account that does not exist, or that must not get rewards.
+    /// Fails if the reward account does not exist, or is not allowed on this network.
     pub(crate) fn resolve(self, context: &Context, testnet: bool) -> Outcome<Settings> {
         let reward_to = self.reward_to.map(|text| recipient(context, &text, testnet)).transpose()?;
         Ok(Settings {
@@ -114,12 +114,13 @@ impl SettingsOptions {
     }
 }
 
-/// The address of an account that will get money. Outside test networks, accounts with public keys are refused.
+/// Resolves the name or address of an account that will receive funds.
 ///
 /// # Errors
-/// When `text` names no account, or one with a public key.
+/// Fails if `text` names no account. Outside test networks, also fails for a test account whose private key
+/// is publicly known.
 pub(crate) fn recipient(context: &Context, text: &str, testnet: bool) -> Outcome<Address> {
-    // An address is valid without a home folder.
+    // A literal address must work even without a home directory.
     let address = match address_in(text)? {
         Some(address) => address,
         None => Names::new(context.home()?, testnet).account(text)?.address,
@@ -129,12 +130,12 @@ pub(crate) fn recipient(context: &Context, text: &str, testnet: bool) -> Outcome
             "dev_account",
             format!("the key of {text} is public, and this is not a test network"),
         )
-        .hint("make an account of your own with `synod wallet new NAME`"));
+        .hint("create your own account with `synod wallet new NAME`"));
     }
     Ok(address)
 }
 
-/// The account of `SYNOD_REWARD_TO`, held to the same rule as `--reward-to`.
+/// Returns the account in `SYNOD_REWARD_TO`, validated in the same way as `--reward-to`.
 pub(super) fn reward_variable(context: &Context, testnet: bool) -> Outcome<Option<Address>> {
     let text = std::env::var("SYNOD_REWARD_TO").unwrap_or_default();
     Some(text.trim())

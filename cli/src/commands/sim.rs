@@ -25,13 +25,13 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 
-/// The longest report that is read; one of a million findings is shorter.
+/// The maximum size of a `--report` file, in bytes. A report with a million findings fits.
 const REPORT_LIMIT: usize = 256 << 20;
 
-/// Simulate whole networks in virtual time, with all kinds of faults
+/// Simulate whole networks in virtual time, with injected faults
 ///
-/// A seed determines the whole run, so it can be repeated exactly. A range of seeds searches for a run that breaks a
-/// rule; each violation is printed with the command that replays it.
+/// A seed determines the whole run, so the run can be repeated exactly. With a range of seeds, the simulator
+/// searches for runs that violate a rule, and prints each violation with the command that replays it.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 #[command(
@@ -40,16 +40,17 @@ const REPORT_LIMIT: usize = 256 << 20;
 pub(crate) struct Sim {
     #[command(subcommand)]
     lesson: Option<Lesson>,
-    /// The ordering protocol; `switching` changes it and the members while the chain runs
+    /// Ordering (consensus protocol) to simulate; `switching` changes the protocol and the members during the
+    /// run
     #[arg(long, default_value = "pow", value_parser = one_of(Subject::ALL.iter().copied(), Subject::name))]
     protocol: Subject,
     /// Run this seed
     #[arg(long, conflicts_with = "seeds", required_unless_present_any = ["seeds", "mutants", "twins", "figures"])]
     seed: Option<u64>,
-    /// Run a range of seeds: 0..1000
+    /// Run a range of seeds, such as 0..1000
     #[arg(long, value_parser = parse_range)]
     seeds: Option<(u64, u64)>,
-    /// Stop after this time: 90s, 30m, 2h; the time of earlier runs in the report counts
+    /// Stop after this time, such as 90s, 30m or 2h; includes the time already recorded in --report
     #[arg(long = "for", value_parser = crate::duration::any, requires = "seeds", value_name = "TIME")]
     duration: Option<Duration>,
     /// Number of threads
@@ -61,13 +62,14 @@ pub(crate) struct Sim {
     /// Number of honest nodes (pow) or of members (under a committee) [default: drawn from the seed]
     #[arg(long)]
     nodes: Option<usize>,
-    /// Number of members that lie (pbft, bpcon) [default: drawn from the seed, at most as many as the committee tolerates]
+    /// Number of Byzantine members (pbft, bpcon) [default: drawn from the seed, at most as many as the
+    /// committee tolerates]
     #[arg(long)]
     byzantine: Option<usize>,
     /// The timing assumption for a committee's network
     #[arg(long, value_parser = one_of(Timing::ALL.iter().copied(), Timing::name))]
     timing: Option<Timing>,
-    /// The height at which faults end; further blocks then show that the network heals [default: 24]
+    /// Height at which fault injection ends; later blocks check that the network recovers [default: 24]
     #[arg(long)]
     blocks: Option<u64>,
     /// The storage to simulate: a fast model, or the real ledger and block log on simulated disks
@@ -84,16 +86,17 @@ pub(crate) struct Sim {
     trace: bool,
     #[command(flatten)]
     pictures: show::Pictures,
-    /// If the run breaks a rule, search for a shorter run that does
+    /// If the run violates a rule, search for a shorter run with a violation
     #[arg(long, requires = "seed")]
     shrink: bool,
     /// Run with this mutant, a deliberate bug (needs a binary built with the feature `mutants`)
     #[arg(long, value_name = "ID")]
     mutant: Option<String>,
-    /// Run every mutant until it is caught, and print a table (needs the same feature)
+    /// Run every mutant until it is caught, and print a table (needs a binary built with the feature
+    /// `mutants`)
     #[arg(long, conflicts_with_all = ["seed", "seeds"])]
     mutants: bool,
-    /// Run one of four members twice, over every way to split the network in two rounds (pbft, bpcon)
+    /// Run two copies of one of four members, under every network partition over two rounds (pbft, bpcon)
     #[arg(long, conflicts_with_all = ["seed", "seeds", "mutants"])]
     twins: bool,
     /// Run only this case of `--twins`
@@ -104,14 +107,14 @@ pub(crate) struct Sim {
     figures: bool,
 }
 
-/// A class of faults, or `none`.
+/// A fault class given to `--only`, where `None` stands for the word `none`.
 type NamedFault = Option<Fault>;
 
 fn fault_or_none() -> Choice<NamedFault> {
     one_of(Fault::ALL.iter().copied().map(Some).chain([None]), |fault| fault.map_or("none", Fault::name))
 }
 
-/// What can be learnt from the simulator.
+/// The teaching subcommands of `synod sim`.
 #[derive(Debug, Subcommand)]
 enum Lesson {
     Show(show::Show),
@@ -120,7 +123,8 @@ enum Lesson {
     Regions(regions::Regions),
 }
 
-/// The contents of a `--report` file: the search, its time so far, and one report per worker.
+/// The contents of a `--report` file: the search parameters, the time spent so far, and each worker's
+/// progress.
 #[derive(Debug, Serialize, Deserialize)]
 struct Saved {
     from: u64,
@@ -135,7 +139,7 @@ impl Sim {
     /// Runs the simulator.
     ///
     /// # Errors
-    /// Exit code 7 for a violation.
+    /// Fails with exit code 7 if a run violates a rule.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self.lesson {
             Some(Lesson::Show(show)) => return show.run(context),
@@ -165,7 +169,8 @@ impl Sim {
                 (Subject::Bpcon, true) => self.try_twins(twins::run_bpcon_case, context),
                 (Subject::Switching, _) => Err(Failure::usage(
                     "protocol",
-                    "this needs one ordering, and `switching` runs all of them in turn",
+                    "--twins and --figures need one ordering, but `switching` runs all of them in \
+                     turn",
                 )),
                 (Subject::Pow, _) => Err(Failure::usage(
                     "protocol",
@@ -173,7 +178,8 @@ impl Sim {
                 )),
                 (_, true) => Err(Failure::usage(
                     "protocol",
-                    "twins lie, but this protocol assumes that members do not: give --protocol pbft or bpcon",
+                    "twins are Byzantine, but this protocol tolerates only crashes: give --protocol \
+                     pbft or bpcon",
                 )),
                 (protocol, false) => {
                     context.output.result(&Costs { rows: figures::table(protocol).unwrap_or_default() });
@@ -193,7 +199,8 @@ impl Sim {
 
     fn check_switching(&self) -> Outcome<()> {
         if self.ledger == "real" {
-            let told = "the real ledger is simulated with one ordering alone: leave out --ledger real";
+            let told =
+                "the real ledger can only be simulated with a single ordering: leave out --ledger real";
             return Err(Failure::usage("ledger", told));
         }
         match self.nodes {
@@ -205,7 +212,7 @@ impl Sim {
         }
     }
 
-    /// One sentence for each flag that this kind of run does not read.
+    /// Returns a warning for each given flag that has no effect on this kind of run.
     fn idle_flags(&self) -> Vec<String> {
         let fixed = [(self.mutants, "--mutants"), (self.twins, "--twins"), (self.figures, "--figures")];
         let fixed = fixed.into_iter().find_map(|(given, flag)| given.then_some(flag));
@@ -235,7 +242,8 @@ impl Sim {
         idle.collect()
     }
 
-    /// The options that a run can follow, and one sentence for each flag that it cannot.
+    /// Returns the simulator options for `seed`, and a warning for each flag that the simulator cannot
+    /// honour.
     fn options(&self, seed: u64) -> (Options, Vec<String>) {
         let asked = Options {
             subject: self.protocol,
@@ -301,7 +309,7 @@ impl Sim {
     fn many(&self, from: u64, to: u64, context: &Context) -> Outcome<()> {
         let mut saved = self.resume(from, to)?;
         let (_, warnings) = self.options(from);
-        // A search may take hours, so its warnings come first, too.
+        // A search may take hours, so print the warnings now as well as in the result.
         warnings.iter().for_each(|warning| context.output.warning(warning));
         let progress = context.output.progress("simulating");
         let before = saved.elapsed_ms;
@@ -321,6 +329,7 @@ impl Sim {
         }
         drop(progress);
         let mut whole = RangeReport::starting_at(from);
+        // The workers take interleaved seeds, so the range is complete only up to the slowest worker.
         let next_seed = saved.workers.iter().map(|report| report.next_seed).min().unwrap_or(from);
         for worker in saved.workers {
             whole.merge(worker);
@@ -343,7 +352,7 @@ impl Sim {
         }
     }
 
-    /// Lets each worker run seeds for the time `slice`. Returns their processor time in milliseconds.
+    /// Runs seeds on all workers for the duration `slice`. Returns their total CPU time in milliseconds.
     fn work_for(&self, slice: Duration, workers: &mut [RangeReport], to: u64) -> u64 {
         let end = Instant::now() + slice;
         let stride = workers.len() as u64;
@@ -446,7 +455,7 @@ fn violated(found: usize, first: &str) -> Failure {
     Failure::new(Exit::Violation, "violation", format!("{}{which} {first}", count(found as u64, "violation")))
 }
 
-/// A warning if a run is far longer or shorter than `--blocks` suggests.
+/// Returns a warning if a run was shorter, or much longer, than `--blocks` suggests.
 fn other_length(report: &Report) -> Option<String> {
     let asked = report.options.blocks;
     let made = report.blocks;
@@ -464,7 +473,7 @@ fn other_length(report: &Report) -> Option<String> {
     }
 }
 
-/// Lists the flags that could not apply, beside the verdict.
+/// Writes a `WARNING` line for each warning, with the label padded to `width`.
 fn warn(formatter: &mut fmt::Formatter<'_>, width: usize, warnings: &[String]) -> fmt::Result {
     warnings.iter().try_for_each(|warning| writeln!(formatter, "{:width$}{warning}", "WARNING"))
 }
@@ -500,7 +509,7 @@ fn mutant_table(subject: Subject, context: &Context) -> Outcome<()> {
 struct One {
     #[serde(flatten)]
     report: Report,
-    /// How the run differs from the one that was asked for.
+    /// The ways in which the actual run differs from the requested run.
     warnings: Vec<String>,
 }
 
@@ -552,7 +561,7 @@ struct Many {
     processor_seconds: f64,
     events_per_second_and_core: f64,
     jobs: u16,
-    /// How the runs differ from those that were asked for.
+    /// The ways in which the actual runs differ from the requested runs.
     warnings: Vec<String>,
 }
 
@@ -594,7 +603,7 @@ impl fmt::Display for Many {
 }
 
 fn parse_range(text: &str) -> Result<(u64, u64), String> {
-    let wrong = || "write a range of seeds: 0..1000".to_owned();
+    let wrong = || "expected a range of seeds, such as 0..1000".to_owned();
     let (from, to) = text.split_once("..").ok_or_else(wrong)?;
     let range: (u64, u64) = (from.parse().map_err(|_| wrong())?, to.parse().map_err(|_| wrong())?);
     if range.0 < range.1 { Ok(range) } else { Err("the range is empty".to_owned()) }

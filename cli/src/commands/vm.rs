@@ -1,4 +1,4 @@
-//! `synod vm`: runs the official state tests on the virtual machine for contracts.
+//! `synod vm`: runs Ethereum's official state tests on Synod's EVM implementation.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -16,34 +16,34 @@ use crate::choice::forks;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// The most files that are read below a folder.
+/// The maximum number of test files collected from a directory tree.
 const MOST_FILES: usize = 200_000;
 
-/// Test the virtual machine for contracts
+/// Test the virtual machine that runs contracts
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Example:\n  synod vm test vectors/evm")]
 pub(crate) enum VmCommand {
-    /// Run official state tests: all cases of one fork in the JSON files below a folder
+    /// Run Ethereum's official state tests for one fork, from all JSON files in a directory tree
     #[command(
         after_help = "Examples:\n  synod vm test vectors/evm --jobs 2\n  synod vm test vectors/evm --fork osaka"
     )]
     Test {
-        /// A folder of state tests, or one file
+        /// Directory of state tests, or a single file
         path: PathBuf,
         /// Number of threads [default: one per core]
         #[arg(long)]
         jobs: Option<usize>,
-        /// The fork whose cases run
+        /// EVM hard fork whose test cases to run
         #[arg(long, value_parser = forks(), default_value = "cancun")]
         fork: ForkName,
     },
 }
 
 impl VmCommand {
-    /// Runs the tests.
+    /// Runs the state tests and prints a summary.
     ///
     /// # Errors
-    /// Exit code 6 when a case fails.
+    /// Fails with exit code 6 if any test case fails.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let Self::Test { path, jobs, fork } = self;
         let mut files = Vec::new();
@@ -88,7 +88,7 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
     Ok(())
 }
 
-/// The results of all threads.
+/// The test results accumulated by one or more worker threads.
 #[derive(Default)]
 struct All {
     summary: Summary,
@@ -149,7 +149,7 @@ struct Folder {
     failed: usize,
 }
 
-/// The result.
+/// The output of `synod vm test`.
 #[derive(Serialize)]
 struct Tested {
     passed: usize,

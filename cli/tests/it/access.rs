@@ -1,4 +1,4 @@
-//! A node that demands tokens, and the command that reaches it through TLS.
+//! Tests nodes that require RPC tokens, and the CLI's access to them through TLS.
 
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! A member of a real network lies. The others go on, prove it where there is proof, and readmit it only when asked.
+//! Tests a Byzantine member on a real network. The honest members continue, collect evidence where possible,
+//! and readmit the member only on request.
 
 use serde_json::{Value, json};
 

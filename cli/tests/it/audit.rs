@@ -1,4 +1,5 @@
-//! `synod chain audit` on prepared folders of a committee whose chain forked. No node runs.
+//! Tests `synod chain audit` on prepared data directories of a committee whose chain has forked. No node
+//! runs.
 
 use std::collections::BTreeMap;
 use std::path::Path;

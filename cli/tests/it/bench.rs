@@ -1,5 +1,5 @@
-//! `synod bench` with small loads on real processes. The results are counted again in the chain, or in the members'
-//! logs.
+//! Tests `synod bench` with small loads on real processes. The results are recounted from the chain or the
+//! members' logs.
 
 use serde_json::{Value, json};
 use synod_api::client::{self, Patience, Url, http};

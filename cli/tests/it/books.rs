@@ -1,4 +1,4 @@
-//! Lists, tokens and statements on networks of real nodes.
+//! Tests payment lists, tokens and account statements on networks of real nodes.
 
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};

@@ -1,4 +1,5 @@
-//! BPCon with real processes: payments go on without the primary, the members change, and so does the ordering.
+//! Tests BPCon with real processes: payments continue without the primary, and both the members and the
+//! consensus protocol can change.
 
 use serde_json::{Value, json};
 use synod_api::types::{ContradictionView, EvidenceView};

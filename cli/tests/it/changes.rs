@@ -1,4 +1,5 @@
-//! Real processes, and changes that travel as files: what became of one, and what its signers are told.
+//! Tests committee changes that are passed around as files for signing: the status of a change, and what its
+//! signers are shown.
 
 use serde_json::Value;
 

@@ -1,5 +1,5 @@
-//! A committee of real processes under PBFT. Payments are final at once, with proofs. It survives the loss of its
-//! primary, and of one member's votes or blocks.
+//! Tests a PBFT committee of real processes. Payments are final immediately, with proofs. The committee
+//! survives the loss of its primary, and of one member's vote journal or blocks.
 
 use std::path::Path;
 

@@ -1,4 +1,5 @@
-//! Real processes under rules that change: closed networks, listed accounts, no fees, and minted money.
+//! Tests changes to the chain rules with real processes: closed networks, account allowlists, free
+//! transactions and minting.
 
 use serde_json::{Value, json};
 

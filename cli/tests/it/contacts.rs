@@ -1,4 +1,4 @@
-//! Contacts, and accounts that are renamed and removed.
+//! Tests the wallet's contacts, and renaming and removing accounts.
 
 use synod_types::amount::SYN;
 

@@ -1,9 +1,10 @@
-//! A seeded matrix on real folders: each kind of node, each kind of file, each kind of harm, then a start beside an honest
-//! peer. Each answer must be the recorded one or a refusal, all must come back, no kept block may leave the disk, and an
-//! export must import.
+//! Tests recovery from damaged data directories with a seeded matrix of node kinds, file kinds and types of
+//! damage. Each damaged node is started next to an honest peer. Every response must match the recorded
+//! response or be an error, and all recorded responses must eventually return. No retained block may be
+//! deleted, and an export must be importable.
 //!
-//! `SYNOD_DAMAGE` names the cells by any part of their names (`all` for every one), and `SYNOD_DAMAGE_SEED` chooses other
-//! files and bytes. Without them a sample runs.
+//! `SYNOD_DAMAGE` selects cells by any part of their names (`all` selects every cell), and
+//! `SYNOD_DAMAGE_SEED` chooses other files and bytes. By default, a sample runs.
 
 #![allow(clippy::print_stdout)]
 

@@ -1,4 +1,5 @@
-//! What contract developers do on a test network: they move its time, and ask why a transaction failed.
+//! Tests contract developers' workflows on a test network: moving the time, and finding out why a transaction
+//! failed.
 
 use serde_json::{Value, json};
 

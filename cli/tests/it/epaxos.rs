@@ -1,5 +1,5 @@
-//! EPaxos with real processes: each member gets its own clients' payments decided, two of three go on without the third,
-//! and the committee grows and changes its ordering.
+//! Tests EPaxos with real processes. Each member proposes its own clients' payments, two of three members
+//! continue without the third, and the committee grows and changes its consensus protocol.
 
 use serde_json::json;
 

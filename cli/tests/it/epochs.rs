@@ -1,5 +1,5 @@
-//! Real processes change their committee: members join, leave, and return after they lost their disk. Proofs hold from
-//! the genesis through all epochs.
+//! Tests committee changes with real processes: members join, leave, and return after losing their disks.
+//! Proofs remain valid from the genesis through all epochs.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
-//! Each mistake on the command line has its exit code, a stable error code and a next step. The help texts are compared
-//! with `snapshots/help.txt`.
+//! Tests that each command-line mistake has the right exit code, a stable error code and a hint. The help
+//! texts are compared with `snapshots/help.txt`.
 
 use std::path::Path;
 

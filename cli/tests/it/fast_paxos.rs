@@ -1,5 +1,5 @@
-//! Fast Paxos with real processes: any member gets its client's payment decided without the leader, and payments whose
-//! member or leader dies are taken up by others.
+//! Tests Fast Paxos with real processes. Any member can get its client's payment decided without the leader,
+//! and other members take over a payment if its proposer or the leader crashes.
 
 use serde_json::json;
 

@@ -1,4 +1,5 @@
-//! Real nodes with faults that `synod testnet fault` makes: `synod doctor` names them, and they end.
+//! Tests the faults that `synod testnet fault` injects into real nodes: `synod doctor` diagnoses them, and
+//! they can be ended.
 
 use serde_json::json;
 

@@ -1,5 +1,6 @@
-//! `synod init` makes real networks, with keys under a password, and other nodes join them and see payments. Mistakes
-//! are reported before anything is written, and existing files are never replaced.
+//! Tests that `synod init` creates production networks with encrypted keys, and that other nodes can join
+//! them and see payments. Mistakes are reported before anything is written, and existing files are never
+//! replaced.
 
 use std::net::TcpListener;
 

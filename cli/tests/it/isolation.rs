@@ -1,4 +1,4 @@
-//! A node of a mined network that loses its peers says so, and reports what a reorganisation has cost it.
+//! Tests that a proof-of-work node reports the loss of its peers, and what it lost in a reorganisation.
 
 use crate::init::{Node, start};
 use crate::join::{Person, SHOP, printed, words};

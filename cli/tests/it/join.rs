@@ -1,4 +1,5 @@
-//! Nodes join by invitation and outlive the inviter; a test network runs as in a container.
+//! Tests that nodes can join by invitation and keep running without the inviter, and that a test network runs
+//! with the container flags.
 
 use std::io::{BufRead, BufReader};
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! The wallet's keys are made, listed, exported and imported. They are never replaced and never leaked.
+//! Tests creating, listing, exporting and importing the wallet's keys. Keys are never overwritten or leaked.
 
 use crate::support;
 use crate::support::Home;

@@ -1,4 +1,5 @@
-//! Strangers' contracts, huge values and awkward names: the command stays quick, short and safe to paste.
+//! Tests untrusted contracts, huge values and awkward names. The CLI must stay fast, and its output short and
+//! safe to paste.
 
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;

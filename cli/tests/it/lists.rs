@@ -1,6 +1,7 @@
-//! Lists of payments despite kills, edits, other commands, reorganisations and pruning: no row is paid twice.
+//! Tests that no row of a payment list is paid twice, despite killed processes, edits, concurrent commands,
+//! reorganisations and pruning.
 //!
-//! Each row has an amount of its own, so the fake node's payments tell which rows were paid, and how often.
+//! Each row has a unique amount, so the fake node's payments show which rows were paid, and how often.
 
 use serde_json::{Value, json};
 use synod_types::amount::SYN;

@@ -1,4 +1,4 @@
-//! The command, as its users run it.
+//! Integration tests that run the `synod` binary as its users do.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Real processes, and mistakes of operators that could stop a committee for good, or fork it.
+//! Tests operator mistakes that could halt a committee permanently or fork its chain, with real processes.
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! Real processes with the problems of an operator: lost members and votes, ports in use, copied homes, incomplete
-//! networks. `synod doctor` names the problem.
+//! Tests that `synod doctor` diagnoses operational problems on real processes: lost members and vote
+//! journals, ports in use, copied home directories, and incomplete networks.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! The page that a node shows, against a network of real nodes: the WebSocket that it reads, and a browser that clicks
-//! through it.
+//! Tests the explorer against a network of real nodes, both through its WebSocket feed and by clicking
+//! through it in a browser.
 
 use std::io::Write;
 

@@ -1,4 +1,4 @@
-//! Changing the passwords of a wallet's and a node's keys.
+//! Tests changing the passwords of wallet keys and node keys.
 
 use std::path::Path;
 

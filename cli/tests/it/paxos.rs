@@ -1,4 +1,5 @@
-//! Multi-Paxos with real processes: a majority orders transactions, and its certificates say what they assume.
+//! Tests Multi-Paxos with real processes: a majority orders transactions, and certificates state their fault
+//! assumption.
 
 use crate::support::majority;
 use crate::support::net::Net;

@@ -1,7 +1,8 @@
-//! Payments despite lost answers, timeouts, killed processes, simultaneous commands and reorganisations: none is made
-//! twice.
+//! Tests that no payment is made twice, despite lost responses, timeouts, killed processes, concurrent
+//! commands and reorganisations.
 //!
-//! The fake node checks nonces and signatures itself, and the tests count the payments that it has at the end.
+//! The fake node checks nonces and signatures itself, and the tests count the payments that it holds at the
+//! end.
 
 use std::io::{BufRead, BufReader};
 use std::process::Child;

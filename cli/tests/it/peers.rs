@@ -1,4 +1,4 @@
-//! A committee of real processes whose members do not know all others' addresses at first.
+//! Tests a committee of real processes whose members do not initially know all of each other's addresses.
 
 use serde_json::json;
 use synod_node::config::Config;

@@ -1,5 +1,5 @@
-//! A node as a process under difficult conditions: nobody reads its log, it may open few files, its settings are
-//! unusual, or it must end at once.
+//! Tests a node process under difficult conditions: an unread log pipe, a low limit on open files, unusual
+//! settings, and immediate shutdown.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};

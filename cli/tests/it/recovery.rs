@@ -1,4 +1,5 @@
-//! Commands on the data directories of real nodes: restored copies, lost blocks and full disks.
+//! Tests the commands that work on real nodes' data directories, with restored backups, lost blocks and full
+//! disks.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! The release archive, on a machine without Rust.
+//! Tests the release archive in an environment without Rust.
 
 use std::process::Command;
 use std::time::{Duration, Instant};

@@ -1,4 +1,5 @@
-//! Test networks as people use them who know anvil: test money, blocks on demand, and going back to a saved chain.
+//! Tests the test network features that anvil users expect: a faucet, blocks on demand, and restoring
+//! snapshots.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `synod sim show`: scripts as people save them, the pictures, and the player in a browser.
+//! Tests `synod sim show`: user-written scripts, the diagrams, and the player in a browser.
 
 use std::io::Write;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The simulator's lessons: the story of the generals, and the table of models.
+//! Tests the simulator's teaching commands, `sim generals` and `sim table`.
 
 use crate::support::Home;
 

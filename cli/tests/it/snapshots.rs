@@ -1,5 +1,5 @@
-//! Real processes that join late. They start from a snapshot of the state instead of executing all blocks, and report
-//! which blocks they do not have.
+//! Tests real nodes that join late. They start from a state snapshot instead of executing all blocks, and
+//! report which blocks they lack.
 
 use serde_json::{Value, json};
 

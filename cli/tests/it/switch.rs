@@ -1,7 +1,8 @@
-//! A running chain changes its ordering: real processes under load, with members and followers that are down meanwhile.
+//! Tests switching a running chain's consensus protocol, with real processes under load, while some members
+//! and followers are down.
 //!
-//! `SYNOD_SWITCHES=60` makes every change from one ordering to another, first with all members up, then without the
-//! member that is the first leader under PBFT.
+//! `SYNOD_SWITCHES=60` runs every switch between two protocols, first with all members up, and then without
+//! the member that is PBFT's first leader.
 
 #![allow(clippy::print_stdout)]
 

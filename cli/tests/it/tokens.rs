@@ -1,4 +1,5 @@
-//! Odd tokens, dangerous recipients and contracts that pay, on a real network: the wallet says what happened.
+//! Tests that the wallet reports accurately on non-standard tokens, dangerous recipients and contracts that
+//! make payments, on a real network.
 
 use serde_json::{Value, json};
 use synod_types::Address;

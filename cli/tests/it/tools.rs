@@ -1,4 +1,4 @@
-//! A committee of real processes, as Ethereum's development tools use it.
+//! Tests the requests that Ethereum development tools make, against a committee of real processes.
 
 use std::collections::BTreeSet;
 use std::time::Instant;

@@ -1,7 +1,8 @@
-//! A seeded treasurer pays months of lists that overlap, on a real ledger. Things go wrong, and the treasurer runs each
-//! command that the wallet advises.
+//! Simulates a treasurer who pays months of overlapping payment lists on a real ledger. Seeded failures
+//! occur, and the treasurer runs each command that the wallet suggests.
 //!
-//! Nobody gets more than the runs ask for, nobody gets less without being told, and the statements agree with the ledger.
+//! No recipient may get more than the runs specify, no shortfall may go unreported, and the account
+//! statements must agree with the ledger.
 
 #![allow(clippy::print_stderr, reason = "a failure shows its seed and its commands")]
 

@@ -1,4 +1,4 @@
-//! A node lies to the wallet.
+//! Tests the wallet against a node that sends false responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::sync_channel;

@@ -1,4 +1,5 @@
-//! `synod chain verify` checks proofs without a node. A valid proof holds, and any change to it gives exit code 6.
+//! Tests that `synod chain verify` checks proofs without a node. A valid proof is accepted, and any change to
+//! it gives exit code 6.
 
 use serde_json::Value;
 use synod_api::types::ProofView;

@@ -1,7 +1,9 @@
-//! A seeded walk over the `testnet` commands, with kills, taken ports and awkward paths. After each step, what the commands
-//! said must be so: which processes run, on which ports, with which options and which time.
+//! Runs a seeded random sequence of `testnet` commands, with killed processes, occupied ports and awkward
+//! paths. After each step, the commands' output must match reality: the running processes, their ports, their
+//! options and their time.
 //!
-//! The walk knows its processes by their working directory, which the commands do not use.
+//! The test identifies its processes by their working directory, independently of how the commands track
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{TcpListener, TcpStream};

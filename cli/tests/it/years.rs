@@ -1,4 +1,4 @@
-//! Real nodes with a past: old state, pruning, archives, and an old segment that is damaged.
+//! Tests real nodes with a long history: historical state, pruning, archives, and a damaged old segment.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};

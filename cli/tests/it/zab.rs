@@ -1,5 +1,5 @@
-//! Zab with real processes: a majority orders transactions, and its certificates say what they assume. The status of a
-//! node shows phases, epochs and zxids.
+//! Tests Zab with real processes: a majority orders transactions, and certificates state their fault
+//! assumption. A node's status shows phases, epochs and zxids.
 
 use crate::support::majority;
 use crate::support::net::{Net, PAY};

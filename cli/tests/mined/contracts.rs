@@ -1,4 +1,5 @@
-//! `synod contract` on a real node, with the example contracts: deploy, call, send, follow events, trace.
+//! Tests `synod contract` on a real node with the example contracts: deploying, calling, sending, following
+//! events and tracing.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! A mined network that `synod init` has made: another node joins it, and sees a payment.
+//! Tests that a second node can join a proof-of-work network created by `synod init`, and sees a payment.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
-//! The command beside real miners. Miners get only the time that other processes leave, so these tests do not run
-//! beside the busy committees of the program `it`.
+//! Integration tests with real miners. Mining threads run at the lowest priority, so these tests are a
+//! separate program from `it`, whose busy committees would starve them.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,5 @@
-//! `synod mine` works for a fake node that checks every solution, and reports what a real chain took.
+//! Tests `synod mine` against a fake node that checks every solution, and tests its report of the blocks that
+//! a real chain accepted.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};

@@ -1,4 +1,5 @@
-//! A small mined network of real processes. Its nodes are killed, split from each other and damaged, and lose nothing.
+//! Tests a small proof-of-work network of real processes. Its nodes are killed, partitioned and damaged, and
+//! must lose nothing.
 
 use std::io::Write as _;
 

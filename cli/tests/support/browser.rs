@@ -1,4 +1,5 @@
-//! Headless Chromium, controlled over two pipes with Chrome's DevTools protocol. Its messages end with a zero byte.
+//! Controls headless Chromium over two pipes, using the Chrome DevTools protocol. Each message ends with a
+//! zero byte.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};

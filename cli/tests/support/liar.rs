@@ -1,4 +1,4 @@
-//! A proxy that changes the answers of a real node.
+//! A proxy that falsifies the responses of a real node.
 
 use std::io::Write;
 use std::net::TcpListener;

@@ -1,4 +1,5 @@
-//! The test of every ordering that tolerates crashes but no lies: two of three members continue without their leader.
+//! The shared test for all crash-tolerant consensus protocols: two of three members continue without their
+//! leader.
 
 use serde_json::{Value, json};
 

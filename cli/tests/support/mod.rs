@@ -1,4 +1,5 @@
-//! Shared by the tests of the command: a temporary home for each test, and a fake node that misbehaves on request.
+//! Helpers for the CLI's tests: a temporary home directory for each test, and a fake node that misbehaves on
+//! request.
 
 #![allow(dead_code, missing_docs, unreachable_pub)]
 

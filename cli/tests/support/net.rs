@@ -1,4 +1,4 @@
-//! A local network of real processes, in a folder of its own.
+//! Runs a test network of real processes in its own directory.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

@@ -1,7 +1,7 @@
-//! A fake node: a chain without block contents, a pool, and the faults that a test asks for.
+//! A fake node with a chain of contentless blocks, a mempool, and faults that tests can enable.
 //!
-//! It checks nonces, signatures and replacements by its own rules, so that it notices a wallet that breaks them. It
-//! answers with the types of the real server.
+//! The node checks nonces, signatures and replacements with its own implementation, so that it catches a
+//! wallet that breaks these rules. Its responses use the real server's types.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{Read, Write};

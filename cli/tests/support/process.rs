@@ -1,4 +1,4 @@
-//! Nodes that `synod init` has made, as child processes of a test.
+//! Runs nodes created by `synod init` as child processes of a test.
 
 use std::process::{Child, Command};
 use std::time::Duration;

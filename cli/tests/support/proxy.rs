@@ -1,4 +1,5 @@
-//! A proxy in front of a real node. It refuses large requests, and holds transactions back when a test says so.
+//! A proxy in front of a real node. It rejects large requests, and holds transactions back when a test tells
+//! it to.
 
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};

@@ -1,4 +1,4 @@
-//! A WebSocket that speaks JSON, and a subscriber that uses it.
+//! A JSON WebSocket client for tests, and a subscriber built on it.
 
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;

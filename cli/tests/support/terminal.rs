@@ -1,4 +1,4 @@
-//! A terminal for the command, and the user's end of it.
+//! A pseudo-terminal through which tests interact with the CLI as a user would.
 
 use std::fs::File;
 use std::io::{Read, Write};

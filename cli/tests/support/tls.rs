@@ -1,4 +1,4 @@
-//! A proxy that speaks TLS as `localhost`, and passes one call on each connection to a node.
+//! A TLS proxy for `localhost` that forwards one request per connection to a node.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};

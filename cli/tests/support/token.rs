@@ -1,4 +1,5 @@
-//! Tokens with the odd habits of deployed ones. They tell no decimals and no symbol, and their answers are too long.
+//! Test tokens that imitate the quirks of deployed ERC-20 contracts. They report no decimals or symbol, and
+//! their return data is too long.
 
 use serde_json::json;
 use synod_types::{Address, U256};

@@ -1,12 +1,13 @@
-//! The wallet: keys under passwords, names for accounts, and payments that are never made twice by accident. Under a committee it
-//! believes no single node. It neither prints nor prompts.
+//! Synod's wallet library. It manages password-protected keys and account names, and ensures that a payment
+//! is never made twice by accident. On a network with a committee (validator set), it verifies responses
+//! instead of trusting any single node. The library never prints or prompts.
 //!
 //! ```
 #![doc = include_str!("example.rs")]
 //! ```
 //!
 //! Every call blocks. Threads can share one [`Wallet`] in an `Arc`. From tokio, call it inside `tokio::task::spawn_blocking`. A
-//! payment goes on when its future is dropped.
+//! payment continues even if its future is dropped.
 
 // The hidden modules serve the CLI. Each one imports only from those before it in this list:
 // - `text`: amounts, dates and names as people write them.

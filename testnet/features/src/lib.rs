@@ -1,5 +1,6 @@
-//! Has no code. It makes `cargo test -p CRATE` reuse what `cargo test --workspace` has built.
+//! An empty crate that lets `cargo test -p CRATE` reuse the build of `cargo test --workspace`.
 //!
-//! Cargo gives a library only the features that the selected crates ask for, and compiles it again for each set. Every
-//! crate has this one as a dev-dependency, and this one depends on the libraries that turn on features of others. So
-//! the set is always the same. `cli/tests/it/architecture.rs` says when a library is missing here.
+//! Cargo enables only the features that the selected crates request, and recompiles a library for each
+//! distinct feature set. Every workspace crate has this crate as a dev-dependency, and this crate depends on
+//! the libraries that enable features of other libraries. The feature set is therefore always the same.
+//! `cli/tests/it/architecture.rs` fails if a library is missing here.

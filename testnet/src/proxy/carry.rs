@@ -1,7 +1,7 @@
-//! Carries the connections between the nodes, under the conditions of their link.
+//! Forwards the TCP connections between nodes, and applies each link's faults to them.
 //!
-//! Each ordered pair of nodes has its own listener. Data keeps its order, as TCP guarantees it: whatever waits, all
-//! data behind it waits, too.
+//! Each ordered pair of nodes has its own listener. As in TCP, data is never reordered, so delayed data also
+//! holds up everything behind it.
 
 use std::hash::{BuildHasher, RandomState};
 use std::io;
@@ -19,28 +19,28 @@ use tokio::time::Instant;
 use super::table::{Conditions, Links};
 use crate::plan::Link;
 
-/// The most bytes to read at a time from one direction of a link. Together with [`QUEUE`], it limits how much data a
-/// delay can hold.
+/// The maximum number of bytes per read from one direction of a link. Together with [`QUEUE`], this limits
+/// how much data a delayed link buffers.
 const CHUNK: usize = 64 * 1024;
 const QUEUE: usize = 256;
-/// The data in one packet.
+/// The payload size of a TCP packet on Ethernet, in bytes.
 const PACKET: usize = 1_448;
-/// When TCP sends a lost packet again. The wait doubles each time.
+/// TCP's initial retransmission timeout, which doubles with each further loss of the packet.
 const RETRANSMISSION: Duration = Duration::from_millis(200);
-/// No packet is lost more often than this in a row.
+/// The maximum number of consecutive simulated losses of one packet.
 const RETRIES: u32 = 8;
-/// How many pieces a second a narrow link carries.
+/// The number of chunks per second in which a bandwidth-limited link forwards its data.
 const PIECES: u64 = 20;
-/// The smallest such piece.
+/// The minimum chunk size on a bandwidth-limited link, in bytes.
 const LEAST: usize = 256;
 
-/// How much the system takes from a node before the proxy reads it. On loopback it would otherwise take megabytes, and
-/// the node would not notice for a minute that a link is narrow.
+/// The receive buffer size of the proxy's sockets. By default, loopback buffers megabytes, so a node would
+/// not notice a bandwidth limit for a minute.
 const WINDOW: usize = 64 * 1024;
 
-/// Makes a socket on loopback take data as one on an Ethernet does.
+/// Sets a loopback socket's segment size and receive buffer to values typical of Ethernet.
 fn as_on_ethernet(socket: &SockRef<'_>) -> io::Result<()> {
-    // The node's own buffer is as large as some packets.
+    // The kernel sizes the node's send buffer in segments, so smaller segments keep that buffer small too.
     socket.set_tcp_mss(PACKET as u32)?;
     socket.set_recv_buffer_size(WINDOW)
 }
@@ -85,7 +85,8 @@ pub(super) async fn accept(listener: TcpListener, link: Link, links: watch::Rece
     }
 }
 
-/// Leaves a connection without an answer while the link is held in one direction: TCP needs both to connect.
+/// Leaves a new connection unanswered while either direction of the link is held, because a TCP handshake
+/// needs both directions.
 async fn starve(mut near: TcpStream, link: &Link, mut links: watch::Receiver<Links>) {
     let is_held = |links: &Links, from, to| links.get(&(from, to)).is_some_and(|one| one.held);
     let works =
@@ -100,10 +101,10 @@ async fn starve(mut near: TcpStream, link: &Link, mut links: watch::Receiver<Lin
     }
 }
 
-/// Connects one accepted connection with its target, until either side ends or the link is cut.
+/// Forwards an accepted connection to its target, until either end closes it or the link is cut.
 async fn carry(near: TcpStream, link: Arc<Link>, links: watch::Receiver<Links>) {
     let Ok(far) = connect(link.target).await else { return };
-    // Small consensus messages must not wait for more bytes.
+    // Disable Nagle's algorithm, so that small consensus messages are not delayed.
     let _ = (near.set_nodelay(true), far.set_nodelay(true));
     let (near_read, near_write) = near.into_split();
     let (far_read, far_write) = far.into_split();
@@ -116,8 +117,8 @@ async fn carry(near: TcpStream, link: Arc<Link>, links: watch::Receiver<Links>) 
     }
 }
 
-/// Moves data in one direction. Reading continues during a delay, so that a delay adds latency but does not limit the
-/// bandwidth.
+/// Forwards data in one direction. Reading continues during a delay, so that the delay adds latency without
+/// limiting the bandwidth.
 async fn pump(
     reader: OwnedReadHalf,
     mut writer: OwnedWriteHalf,
@@ -131,7 +132,8 @@ async fn pump(
         let mut buffer = vec![0; CHUNK];
         let mut rng = Rng::default();
         loop {
-            // The link can become narrow while it is silent, so the size is chosen when data is there.
+            // A bandwidth limit may start while the link is idle, so choose the read size only once data has
+            // arrived.
             if reader.readable().await.is_err() {
                 return;
             }
@@ -148,7 +150,7 @@ async fn pump(
                 bytes[place] ^= 1 << rng.below(8);
             }
             if let Some(speed) = now.bytes_per_second {
-                // Not reading any further puts back-pressure on the sender, as a narrow link does.
+                // Pausing the reads puts back-pressure on the sender, as a slow link does.
                 tokio::time::sleep(Duration::from_secs_f64(read as f64 / speed.get() as f64)).await;
             }
             let late = now.delay + rng.retransmissions(now.loss, read);
@@ -169,7 +171,7 @@ async fn pump(
                 return;
             }
         }
-        // The end of a connection is data, too: it does not pass while the link is held.
+        // A held link also holds back the connection's close.
         let _ = write_links.wait_for(is_open).await;
     };
     let mut cut_links = links;
@@ -180,14 +182,14 @@ async fn pump(
     }
 }
 
-/// How many bytes to read at a time.
+/// Returns the number of bytes to read at a time, which is smaller under a bandwidth limit.
 fn piece(conditions: Conditions) -> usize {
     let narrow =
         conditions.bytes_per_second.map(|speed| usize::try_from(speed.get() / PIECES).unwrap_or(CHUNK));
     narrow.map_or(CHUNK, |narrow| narrow.clamp(LEAST, CHUNK))
 }
 
-/// Random numbers. They need not be secret.
+/// A non-cryptographic random number generator for packet loss and corruption.
 #[derive(Default)]
 pub(super) struct Rng {
     seed: RandomState,
@@ -208,7 +210,7 @@ impl Rng {
         self.draw() % 100 < u64::from(percent)
     }
 
-    /// How much later data arrives because some of its packets are lost and sent again.
+    /// Draws the delay that retransmissions add to `bytes` of data when `loss` percent of packets are lost.
     pub(super) fn retransmissions(&mut self, loss: u8, bytes: usize) -> Duration {
         if loss == 0 {
             return Duration::ZERO;

@@ -1,4 +1,5 @@
-//! The proxy's own loop: takes commands, ends faults when their time is over, and tells links and nodes.
+//! The fault proxy's main loop. It accepts commands, expires timed faults, and applies the active faults to
+//! links and nodes.
 
 use std::future::pending;
 use std::net::SocketAddr;
@@ -15,25 +16,27 @@ use super::table::{Links, Table};
 use super::{Answer, Order};
 use crate::plan::Link;
 
-/// The longest command line.
+/// The maximum length of a control command, in bytes.
 const LINE_LIMIT: usize = 64 * 1024;
-/// How long a client may take to send its command.
+/// The timeout for a client to send its command.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// How often the proxy checks that the network's folder is there.
+/// The interval at which the proxy checks that the network's directory still exists.
 const FOLDER_PAUSE: Duration = Duration::from_millis(200);
 
-/// Everything that can have a fault.
+/// The fault proxy's state: the active faults, and the links and nodes to which they apply.
 struct Controller {
     table: Table,
     links: watch::Sender<Links>,
-    /// None in tests of links, and while a task works on them.
+    /// The controller of the node processes. `None` in tests that use only links, and while a blocking task
+    /// has taken it.
     nodes: Option<Nodes>,
 }
 
-/// Runs the proxy until it gets the command to stop, or its folder is gone. `listening` gets its address for commands.
+/// Runs the fault proxy until it is told to stop, or the network's directory disappears. `listening` is
+/// called with the control address.
 ///
 /// # Errors
-/// When a port is taken.
+/// Fails if a port is in use.
 pub async fn serve(
     links: Vec<Link>,
     nodes: Option<Nodes>,
@@ -58,7 +61,7 @@ pub async fn serve(
         tokio::select! {
             accepted = control.accept() => {
                 let (stream, _) = accepted?;
-                // If a client goes away, its command still counts.
+                // A command takes effect even if its client disconnects before the response.
                 if controller.handle_command(stream).await.unwrap_or(false) {
                     return Ok(());
                 }
@@ -68,7 +71,7 @@ pub async fn serve(
                     return Ok(());
                 }
             }
-            // A node that does not start again is seen by the user as down.
+            // No client awaits an error here. A node that fails to restart shows up as stopped.
             () = over => {
                 controller.notice();
                 drop(controller.settle().await);
@@ -78,12 +81,12 @@ pub async fn serve(
 }
 
 impl Controller {
-    /// Carries out one command; returns true if it was [`Order::Stop`].
+    /// Reads and executes one command. Returns true if the command was [`Order::Stop`].
     async fn handle_command(&mut self, stream: TcpStream) -> std::io::Result<bool> {
         let (reader, mut writer) = stream.into_split();
         let mut line = String::new();
         let mut limited = BufReader::new(reader.take(LINE_LIMIT as u64));
-        // A silent client must not block the others.
+        // A silent client must not block other clients.
         if timeout(PATIENCE, limited.read_line(&mut line)).await.is_err() {
             return Ok(false);
         }
@@ -96,7 +99,7 @@ impl Controller {
         Ok(stops)
     }
 
-    /// Takes note of nodes that were started or killed by others.
+    /// Removes the pause and crash faults of nodes that the user has meanwhile killed or restarted.
     fn notice(&mut self) {
         for (effect, node) in self.nodes.as_mut().map(Nodes::take_ended).unwrap_or_default() {
             self.table.release(effect, node);
@@ -111,7 +114,7 @@ impl Controller {
                 self.table.heal(&names);
                 Ok(())
             }
-            // The nodes that were killed stay down: the whole network is being stopped.
+            // Do not restart killed nodes, because the whole network is being stopped.
             Order::Stop => {
                 if let Some(nodes) = self.nodes.take() {
                     nodes.forget();
@@ -124,13 +127,13 @@ impl Controller {
         self.table.answer(Instant::now(), begun.and(settled).err())
     }
 
-    /// Ends what is over, and brings links and nodes into their states.
+    /// Removes expired faults, and applies the remaining faults to the links and nodes.
     async fn settle(&mut self) -> Result<(), String> {
         self.table.expire(Instant::now());
         self.links.send_replace(self.table.links());
         let Some(mut nodes) = self.nodes.take() else { return Ok(()) };
         let wanted = self.table.nodes();
-        // Killing a node takes a moment, and the links must go on.
+        // Killing a node blocks for a moment, and the links must keep forwarding meanwhile.
         let settled = tokio::task::spawn_blocking(move || {
             let settled = nodes.settle(&wanted).map_err(|error| error.to_string());
             (nodes, settled)

@@ -1,11 +1,12 @@
-//! The fault proxy: one process that keeps a network's faults. Nothing here needs root.
+//! The fault proxy: a process that injects faults into a test network. It does not need root privileges.
 //!
-//! All links between the nodes go through it, if the network was made with `--faults`. So it can cut, hold, delay and
-//! damage them ([`carry`]). It also stops, kills and restarts nodes, and writes the switches that a node reads from its
-//! own folder ([`nodes`]). [`table`] lists the active faults. Each ends after its time, whatever became of the command
-//! that began it; all end with this process.
+//! If the network was created with `--faults`, all links between nodes pass through the proxy, which can cut,
+//! hold, delay and corrupt them ([`carry`]). The proxy also suspends, kills and restarts nodes, and writes
+//! the fault settings that a node reads from its data directory ([`nodes`]). [`table`] tracks the active
+//! faults. A timed fault ends on time even if the command that began it has exited, and all faults end when
+//! the proxy exits.
 //!
-//! It takes commands as JSON lines on a loopback port ([`controller`]).
+//! The proxy accepts commands as JSON lines on a loopback port ([`controller`]).
 
 mod carry;
 mod controller;
@@ -27,105 +28,109 @@ pub use self::controller::serve;
 pub use self::nodes::{Nodes, forget};
 use crate::error::TestnetError;
 
-/// The effect of a fault. Links carry encrypted TCP connections, so a link's fault has the effect that TCP's users see.
+/// The effect of a fault. Links carry encrypted TCP connections, so link faults are modelled as an
+/// application sees them through TCP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {
     /// Connections are closed, and new ones refused, as by a firewall that resets them.
     Cut,
-    /// Data waits until the fault ends, and no connection comes up, as when packets vanish.
+    /// Data is held back until the fault ends and no new connection succeeds, as if all packets were dropped.
     Hold,
-    /// Data arrives this many milliseconds later.
+    /// Data is delayed by this many milliseconds.
     Delay(u64),
-    /// This many of 100 packets are lost. TCP sends them again, so all data behind them waits 0.2 s or longer.
+    /// This percentage of packets is lost. TCP retransmits them, which delays all later data by at least 0.2
+    /// s.
     Loss(u8),
-    /// A bit is flipped in this many of 100 pieces of data. Both sides notice it, and the connection ends.
+    /// One bit is flipped in this percentage of data chunks. The nodes detect the corruption, and the
+    /// connection closes.
     Corrupt(u8),
-    /// At most this many kilobits a second pass.
+    /// The link's bandwidth is limited to this many kilobits per second.
     Bandwidth(u64),
-    /// The node's process is stopped (SIGSTOP), and continues at the end (SIGCONT).
+    /// The node's process is suspended (SIGSTOP), and resumed (SIGCONT) when the fault ends.
     Pause,
-    /// The node's process is killed (SIGKILL), and started again at the end.
+    /// The node's process is killed (SIGKILL), and restarted when the fault ends.
     Crash,
-    /// The node's clock is ahead by this many milliseconds.
+    /// The node's clock is ahead by this many milliseconds, or behind if the value is negative.
     Clock(i64),
-    /// The node's files cannot grow.
+    /// The node's disk appears full, so its files cannot grow.
     Disk,
-    /// This many of 100 short messages reach the node twice.
+    /// This percentage of short messages is delivered to the node twice.
     Duplicate(u8),
-    /// This many of 100 short messages reach the node after the next one.
+    /// This percentage of short messages is delivered to the node out of order, after the following message.
     Reorder(u8),
 }
 
-/// A fault, and where it is.
+/// An injected fault, with the links or nodes that it affects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// The name by which it is healed: that of the command.
+    /// The name of the subcommand that injected the fault, such as `delay`. Faults are healed by this name.
     pub name: String,
-    /// What it does.
+    /// The fault's effect on its links or nodes.
     pub effect: Effect,
-    /// The links, each in one direction: (from, to).
+    /// The affected directed links, as `(from, to)` node numbers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<(usize, usize)>,
-    /// The nodes.
+    /// The numbers of the affected nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<usize>,
-    /// When it ends, in milliseconds from now; none if it stays until it is healed.
+    /// The fault's remaining duration in milliseconds, or `None` if it lasts until it is healed.
     pub ends_in_ms: Option<u64>,
 }
 
-/// A link's state in one direction, as far as `cut`, `partition` and `delay` change it.
+/// The state of one direction of a link under the `cut`, `partition` and `delay` faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Rule {
-    /// Data passes with a delay, in milliseconds.
+    /// Data is delayed by this many milliseconds.
     Delay(u64),
-    /// Data waits until the rule changes.
+    /// Data is held back until the fault ends.
     Hold,
     /// Connections are closed, and new ones refused.
     Cut,
 }
 
-/// A command to the proxy.
+/// A command to the fault proxy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "command")]
 pub enum Order {
-    /// Check that the proxy answers.
+    /// Check that the proxy is running.
     Ping,
-    /// Begin a fault.
+    /// Inject a fault.
     Begin(Fault),
-    /// End the faults with these names; without names, all.
+    /// End the faults with the given names, or all faults if no names are given.
     Heal {
-        /// The names.
+        /// The names of the faults to end.
         #[serde(default)]
         names: Vec<String>,
     },
-    /// List the faults.
+    /// List the active faults.
     Show,
-    /// End the proxy.
+    /// Shut down the proxy.
     Stop,
 }
 
-/// The proxy's answer.
+/// The fault proxy's response to a command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
     /// The links that are cut, held or delayed: (from, to, rule).
     pub rules: Vec<(usize, usize, Rule)>,
-    /// All active faults. The proxy of an older release, which may still run, does not list them.
+    /// All active faults. The list is empty if the proxy belongs to an older release that does not report
+    /// them.
     #[serde(default)]
     pub faults: Vec<Fault>,
-    /// Why the command had no effect, or only a part of it.
+    /// The error message, if the command failed or took only partial effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
 }
 
-/// How long the proxy may take to answer. It may wait for a node that it kills.
+/// The timeout for the proxy's response. The proxy may first have to wait for a killed node to exit.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Starts the proxy process for the network in `root`, and returns its address for commands.
+/// Starts the fault proxy for the network in `root`, and returns its control address.
 ///
 /// # Errors
-/// When it cannot be started, or ends before it listens.
+/// Fails if the process cannot be started, or exits before it listens.
 pub fn start(synod: &Path, root: &Path) -> Result<SocketAddr, TestnetError> {
     let failed = |source| TestnetError::Spawn { name: "the fault proxy".to_owned(), source };
     let mut child = Command::new(synod)
@@ -143,12 +148,12 @@ pub fn start(synod: &Path, root: &Path) -> Result<SocketAddr, TestnetError> {
     line.trim().parse().map_err(|_| TestnetError::Proxy("it ended before it was ready".to_owned()))
 }
 
-/// Whether a proxy answers at `control`.
+/// Returns true if a fault proxy responds at `control`.
 pub fn answers(control: SocketAddr) -> bool {
     command(control, &Order::Ping).is_ok()
 }
 
-/// The commands that end all faults, and then apply `rule` to the links between `groups`.
+/// Returns the commands that end all faults and then apply `rule` to the links between `groups`.
 #[deprecated(since = "0.3.0", note = "send `Order::Begin` with a `Fault`")]
 pub fn partition(groups: &[Vec<usize>], rule: Rule) -> Vec<Order> {
     let effect = match rule {
@@ -170,16 +175,16 @@ pub fn partition(groups: &[Vec<usize>], rule: Rule) -> Vec<Order> {
     vec![Order::Heal { names: Vec::new() }, Order::Begin(fault)]
 }
 
-/// Ends the proxy at `control`, if it is there.
+/// Shuts down the fault proxy at `control`, if it is running.
 pub fn stop(control: SocketAddr) {
-    // If it does not answer, it has already ended.
+    // A proxy that does not respond has already exited.
     let _ = command(control, &Order::Stop);
 }
 
-/// Sends one command.
+/// Sends one command to the fault proxy, and returns its response.
 ///
 /// # Errors
-/// [`TestnetError::Proxy`]: it does not answer, or refuses.
+/// Fails with [`TestnetError::Proxy`] if the proxy does not respond or rejects the command.
 pub fn command(control: SocketAddr, command: &Order) -> Result<Answer, TestnetError> {
     let failed = |error: std::io::Error| TestnetError::Proxy(error.to_string());
     let mut stream = TcpStream::connect_timeout(&control, Duration::from_secs(2)).map_err(failed)?;
@@ -190,7 +195,8 @@ pub fn command(control: SocketAddr, command: &Order) -> Result<Answer, TestnetEr
     let mut answer = String::new();
     BufReader::new(stream).read_line(&mut answer).map_err(failed)?;
     if answer.is_empty() {
-        let problem = "it does not know this command: `synod testnet down` and `synod testnet up` renew it";
+        let problem =
+            "it does not know this command; restart it with `synod testnet down` and `synod testnet up`";
         return Err(TestnetError::Proxy(problem.to_owned()));
     }
     let answer: Answer =

@@ -1,6 +1,7 @@
-//! Faults of nodes: stops, kills and restarts their processes, and writes the switches in their folders.
+//! Applies faults to nodes. This module suspends, kills and restarts their processes, and writes fault
+//! settings (`Switches`) into their data directories.
 //!
-//! Only processes that run on a folder of this network get a signal.
+//! Only processes that use a data directory of this network are ever signalled.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -16,24 +17,25 @@ use crate::error::TestnetError;
 use crate::folder::{Endpoint, read_endpoints, remove, write_text};
 use crate::process::{self, Signal};
 
-/// A running node reads its switches again within this time.
+/// The time within which a running node notices a change to its fault settings file.
 const NOTICED: Duration = Duration::from_millis(300);
 
-/// The nodes of one network, and what was done to them.
+/// The nodes of one test network, and the faults that are currently applied to them.
 #[derive(Debug)]
 pub struct Nodes {
     synod: PathBuf,
     root: PathBuf,
-    /// The network's lock, which is open and not held.
+    /// The network's lock file, kept open but not locked, to detect when the directory is deleted or moved.
     lock: Option<File>,
-    /// The processes that were stopped.
+    /// The process ids of the suspended nodes, by node number.
     paused: BTreeMap<usize, i32>,
     down: BTreeSet<usize>,
     switches: BTreeMap<usize, Switches>,
 }
 
 impl Nodes {
-    /// The nodes of the network in `root`, which run the binary `synod`. They have no faults at first.
+    /// Takes control of the nodes in `root`, which run the executable `synod`, and clears any leftover
+    /// faults.
     pub fn new(synod: &Path, root: &Path) -> Self {
         forget(root);
         Self {
@@ -46,7 +48,8 @@ impl Nodes {
         }
     }
 
-    /// Whether the network's folder was deleted or moved. Paused nodes then continue, so that they notice it, too.
+    /// Returns true if the network's directory was deleted or moved. In that case, resumes paused nodes so
+    /// that they can notice and exit too.
     pub(super) fn release_if_gone(&self) -> bool {
         let is_gone = self.lock.as_ref().is_some_and(|lock| home::is_gone(&self.root, lock));
         for pid in self.paused.values().filter(|pid| is_gone && process::is_paused(**pid)) {
@@ -55,12 +58,13 @@ impl Nodes {
         is_gone
     }
 
-    /// Ends all faults, but leaves nodes down that were killed.
+    /// Ends all node faults, but does not restart killed nodes.
     pub(super) fn forget(self) {
         forget(&self.root);
     }
 
-    /// Takes the pauses and crashes that ended by themselves: the user started or killed the node.
+    /// Removes and returns the pause and crash faults that no longer apply, because the user killed or
+    /// restarted the node.
     pub(super) fn take_ended(&mut self) -> Vec<(Effect, usize)> {
         let Ok(endpoints) = read_endpoints(&self.root) else { return Vec::new() };
         let pid = |node: usize| endpoints.nodes.get(node).and_then(process::running_pid);
@@ -70,10 +74,10 @@ impl Nodes {
         ended
     }
 
-    /// Brings every node into its state. Nodes that are not listed have no fault.
+    /// Applies the faults in `wanted` to the nodes, and clears the faults of all unlisted nodes.
     ///
     /// # Errors
-    /// The first node that this fails for; the others are in their states.
+    /// Returns the first node's error. The remaining nodes are still updated.
     pub(super) fn settle(&mut self, wanted: &BTreeMap<usize, NodeState>) -> Result<(), TestnetError> {
         let mut result = Ok(());
         let before = self.switches.clone();
@@ -115,7 +119,7 @@ impl Nodes {
                 self.down.remove(&node);
                 if process::running_pid(endpoint).is_none() {
                     let mut child = process::start(&self.synod, endpoint)?;
-                    // Waiting for the end keeps the process table clean.
+                    // Reap the child when it exits, so that it does not remain a zombie.
                     std::thread::spawn(move || child.wait());
                 }
             }
@@ -144,10 +148,10 @@ impl Nodes {
     }
 }
 
-/// Ends all faults of the nodes in `root`, after the process that kept them has ended. Nodes that were killed stay down.
+/// Clears all faults of the nodes in `root` after the fault proxy has exited. Killed nodes are not restarted.
 pub fn forget(root: &Path) {
     for node in read_endpoints(root).map(|endpoints| endpoints.nodes).unwrap_or_default() {
-        // Mostly there is no such file, and the node is not stopped.
+        // Usually there is no such file and the node is not suspended, in which case both steps do nothing.
         let _ = remove(&node.folder.join(FILE));
         if let Some(pid) = process::running_pid(&node) {
             process::signal(pid, Signal::CONT);

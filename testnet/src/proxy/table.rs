@@ -1,4 +1,4 @@
-//! The active faults, and what they mean for each link and each node.
+//! Tracks the active faults, and computes their combined effect on each link and node.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -9,12 +9,12 @@ use tokio::time::Instant;
 
 use super::{Answer, Effect, Fault, Rule};
 
-/// How many faults can be active at a time.
+/// The maximum number of simultaneously active faults.
 const MOST: usize = 64;
-/// The name of the fault that a new one of its kind always replaces: a network has one partition.
+/// The name of the partition fault. A new partition always replaces the previous one.
 const PARTITION: &str = "partition";
 
-/// The active faults, the newest last.
+/// The active faults, from oldest to newest.
 #[derive(Debug, Default)]
 pub(super) struct Table(Vec<Active>);
 
@@ -24,27 +24,27 @@ struct Active {
     ends: Option<Instant>,
 }
 
-/// The state of one direction of a link.
+/// The combined effect of all active faults on one direction of a link.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Conditions {
-    /// Connections are closed and refused.
+    /// True if existing connections are closed and new ones refused.
     pub(super) cut: bool,
-    /// Data waits.
+    /// True if all data on the link is held back.
     pub(super) held: bool,
-    /// Data arrives later.
+    /// The latency added to all data on the link.
     pub(super) delay: Duration,
-    /// How many of 100 packets are lost.
+    /// The percentage of packets that are lost.
     pub(super) loss: u8,
-    /// How many of 100 pieces of data are damaged.
+    /// The percentage of data chunks that are corrupted.
     pub(super) damage: u8,
-    /// How much passes.
+    /// The link's bandwidth limit, or `None` if it is unlimited.
     pub(super) bytes_per_second: Option<NonZeroU64>,
 }
 
-/// The links that do not simply work.
+/// The conditions of every link that has a fault, keyed by `(from, to)` node numbers.
 pub(super) type Links = BTreeMap<(usize, usize), Conditions>;
 
-/// The state of one node.
+/// The combined effect of all active faults on one node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct NodeState {
     pub(super) is_paused: bool,
@@ -53,7 +53,8 @@ pub(super) struct NodeState {
 }
 
 impl Active {
-    /// Whether `newer` does the same in all places of this fault, for as long or longer.
+    /// Returns true if `newer` supersedes this fault: it is of the same kind, covers all of its links and
+    /// nodes, and lasts at least as long. A partition always supersedes an earlier partition.
     fn is_covered_by(&self, newer: &Self) -> bool {
         let lasts = match (self.ends, newer.ends) {
             (_, None) => true,
@@ -71,10 +72,10 @@ impl Active {
 }
 
 impl Table {
-    /// Begins a fault.
+    /// Adds a fault, and removes the faults that it supersedes.
     ///
     /// # Errors
-    /// There are too many.
+    /// Fails if too many faults are active.
     pub(super) fn begin(&mut self, fault: Fault, now: Instant) -> Result<(), String> {
         let ends = fault.ends_in_ms.and_then(|ms| now.checked_add(Duration::from_millis(ms)));
         let newer = Active { fault, ends };
@@ -86,22 +87,23 @@ impl Table {
         Ok(())
     }
 
-    /// Ends the faults with these names; without names, all.
+    /// Ends the faults with the given names, or all faults if `names` is empty.
     pub(super) fn heal(&mut self, names: &[String]) {
         self.0.retain(|active| !names.is_empty() && !names.contains(&active.fault.name));
     }
 
-    /// Ends the faults whose time is over.
+    /// Removes the faults that have expired by `now`.
     pub(super) fn expire(&mut self, now: Instant) {
         self.0.retain(|active| active.ends.is_none_or(|ends| ends > now));
     }
 
-    /// When the next fault ends.
+    /// Returns the time at which the next fault expires.
     pub(super) fn next_end(&self) -> Option<Instant> {
         self.0.iter().filter_map(|active| active.ends).min()
     }
 
-    /// A node's pause or crash ended by itself: the user started the node, or it died.
+    /// Removes `node` from all faults with this effect. Called when a crashed node was restarted by the user,
+    /// or a paused node has exited.
     pub(super) fn release(&mut self, effect: Effect, node: usize) {
         for active in self.0.iter_mut().filter(|active| active.fault.effect == effect) {
             active.fault.nodes.retain(|one| *one != node);
@@ -109,7 +111,8 @@ impl Table {
         self.0.retain(|active| !(active.fault.links.is_empty() && active.fault.nodes.is_empty()));
     }
 
-    /// The state of each link. Of two faults of one kind the newer counts, until it ends.
+    /// Computes the conditions of each link that has a fault. Of two active faults of the same kind, the
+    /// newer takes precedence.
     pub(super) fn links(&self) -> Links {
         let mut links = Links::new();
         for Active { fault, .. } in &self.0 {
@@ -131,7 +134,7 @@ impl Table {
         links
     }
 
-    /// The state of each node that has a fault.
+    /// Computes the state of each node that has a fault.
     pub(super) fn nodes(&self) -> BTreeMap<usize, NodeState> {
         let mut nodes = BTreeMap::<usize, NodeState>::new();
         for Active { fault, .. } in &self.0 {
@@ -151,7 +154,7 @@ impl Table {
         nodes
     }
 
-    /// The list for users.
+    /// Builds the proxy's response, which lists the active faults.
     pub(super) fn answer(&self, now: Instant, refused: Option<String>) -> Answer {
         let left = |ends: Instant| u64::try_from((ends - now).as_millis()).unwrap_or(u64::MAX);
         let fault = |active: &Active| Fault { ends_in_ms: active.ends.map(left), ..active.fault.clone() };

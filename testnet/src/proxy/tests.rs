@@ -1,4 +1,4 @@
-//! The proxy between a client and a server, and the table of its faults.
+//! Tests the fault proxy between a client and a server, and its table of active faults.
 
 #![allow(clippy::unwrap_used)]
 

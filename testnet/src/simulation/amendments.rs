@@ -1,5 +1,7 @@
-//! An operator who amends the rules while clients pay and members fail. Each valid change ends an epoch of the real ledger.
-//! Some changes lack a quorum, and some are for an epoch that has ended by the time they are ordered.
+//! A simulated operator who amends the chain rules while clients pay and members fail.
+//!
+//! Each valid change ends an epoch of the real ledger. Some changes lack a quorum of signatures, and some
+//! refer to an epoch that has ended by the time they are ordered.
 
 use synod_consensus::random::Random;
 use synod_consensus::sim::committee::known_keys;
@@ -14,19 +16,21 @@ use synod_types::{Genesis, U256, VerifiedTransaction};
 
 use super::clients::CLIENTS;
 
-/// The operator's account.
+/// The number of the simulated operator's test account.
 const OPERATOR: u64 = 20;
-/// In a million wishes of clients, so many are the operator's.
+/// The share of generated transactions that are the operator's rule changes, in parts per million.
 const SHARE: u64 = 40_000;
 
-/// The operator of one run.
+/// The simulated operator, who submits changes to the chain rules during a run.
 pub(super) struct Operator {
-    /// Whether it acts in this run. Half of the runs stay in one epoch, however long they are.
+    /// Whether the operator is active in this run, drawn on first use. Half of the runs stay in one epoch,
+    /// however long they are.
     acts: Option<bool>,
 }
 
 impl Operator {
-    /// Gives the operator money, and lists it and all clients. The list counts only after an amendment.
+    /// Funds the operator in `genesis`, and puts the operator and all clients on the sender allowlist. The
+    /// allowlist is enforced only after an amendment enables it.
     pub(super) fn new(genesis: &mut Genesis) -> Self {
         genesis.alloc.insert(account(OPERATOR), U256::from(1_000 * SYN));
         genesis.consortium.mintable = true;
@@ -35,7 +39,7 @@ impl Operator {
         Self { acts: None }
     }
 
-    /// Now and then, a change for the epoch that follows `view`.
+    /// Occasionally returns a transaction that changes the chain rules in force in the state `view`.
     pub(super) fn wish(
         &mut self,
         rules: &Rules,
@@ -68,7 +72,8 @@ impl Operator {
     }
 }
 
-/// Amendments under which the listed clients can still pay. The last client is never listed again.
+/// Draws random rule changes under which the allowlisted clients can still pay. Once removed from the
+/// allowlist, the last client is never added again.
 fn draw(random: &mut Random) -> Vec<Amendment> {
     let setting = match random.below(6) {
         0 => {

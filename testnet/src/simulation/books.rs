@@ -1,6 +1,8 @@
-//! A second, naive ledger that checks the real one (A2, A4). It has maps, 128-bit amounts and one book per block, and
-//! shares nothing with the real ledger except basic types. It knows only plain transfers and the operator's
-//! amendments, since the simulated clients send nothing else.
+//! A naive reference ledger against which the real ledger is checked (A2, A4).
+//!
+//! It uses plain maps, 128-bit amounts and a full copy of the state (a *book*) per block, and shares only
+//! basic types with the real ledger. It supports only plain transfers and the operator's amendments, because
+//! the simulation sends nothing else.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -14,16 +16,16 @@ use synod_types::genesis::Ordering;
 use synod_types::rules::{Amendment, Settings, Who};
 use synod_types::{Address, Block, BlockHash, Genesis, NativeTransaction, Transaction};
 
-/// The gas of a transfer.
+/// The gas cost of a plain transfer.
 const TRANSFER_GAS: u64 = 21_000;
-/// The further gas of a change of the committee.
+/// The additional gas cost of a transaction that changes the committee.
 const CHANGE_GAS: u64 = 500_000;
 
-/// The state after one block.
+/// The reference ledger's full state after one block.
 #[derive(Debug, Clone)]
 struct Book {
     height: u64,
-    /// Nonce and balance.
+    /// The nonce and balance of each account.
     accounts: BTreeMap<Address, (u64, u128)>,
     immature: BTreeMap<u64, (Address, u128)>,
     period: u64,
@@ -36,7 +38,7 @@ struct Book {
     listed: BTreeSet<Address>,
 }
 
-/// The books of all executed blocks of a run.
+/// The reference ledger: the expected state after every block that any node has executed in a run.
 pub(super) struct Books {
     genesis: Genesis,
     books: BTreeMap<BlockHash, Rc<Book>>,
@@ -63,7 +65,7 @@ impl Books {
         Self { genesis: genesis.clone(), books: [(hash, Rc::new(first))].into() }
     }
 
-    /// Executes a block that a node has executed, unless its book exists already.
+    /// Executes a block in the reference ledger, unless its resulting state is already recorded.
     pub(super) fn keep(&mut self, block: &Block) -> Result<(), Complaint> {
         let hash = block.hash();
         if self.books.contains_key(&hash) {
@@ -79,7 +81,8 @@ impl Books {
         Ok(())
     }
 
-    /// Compares a node's whole state after a block with the book, and checks that no money was made or lost.
+    /// Compares a node's whole state after a block with the reference ledger, and checks that the coin supply
+    /// is conserved.
     pub(super) fn compare(&self, hash: BlockHash, view: &View) -> Result<(), Complaint> {
         let Some(book) = self.books.get(&hash) else {
             return Err(wrong("A2", format!("the tip {hash} was never executed")));
@@ -144,7 +147,9 @@ impl Book {
         Ok(())
     }
 
-    /// The operator signs with all members or with one less than a quorum.
+    /// Returns the amendments in a transaction, if it is a valid change for the current epoch. Counting
+    /// signatures suffices, because the simulated operator signs with either all members or less than a
+    /// quorum.
     fn amendments_in(&self, transaction: &NativeTransaction, genesis: &Genesis) -> Option<Vec<Amendment>> {
         let signed = SignedChange::from_bytes(&transaction.data).ok()?;
         let is_valid = signed.change.epoch.0 == self.epoch && signed.approvals.len() == genesis.members.len();

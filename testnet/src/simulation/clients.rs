@@ -1,5 +1,6 @@
-//! Simulated clients. Each asks a node for its account's nonce, signs a transfer, and submits it to any node until it
-//! is executed. Some sign several transfers with the same nonce (S-B14), of which at most one may ever be executed.
+//! Simulated clients. Each client queries a node for its nonce, signs a transfer, and resubmits it to random
+//! nodes until it is executed. Some clients sign several transfers with the same nonce (S-B14), of which at
+//! most one may ever be executed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,23 +10,23 @@ use synod_ledger::execution::Rules;
 use synod_ledger::testing::{account, key, signed, unsigned};
 use synod_types::{Address, TransactionId, VerifiedTransaction};
 
-/// The number of clients, who all have money.
+/// The number of simulated clients, each with a funded account.
 pub(super) const CLIENTS: u64 = 10;
-/// The number of accounts that get payments: the clients and some others.
+/// The number of accounts that receive payments: the clients and a few additional accounts.
 const PAYEES: u64 = 14;
-/// The most transfers with the same nonce.
+/// The maximum number of conflicting transfers that a client signs with one nonce.
 const RIVALS: usize = 3;
-/// The largest payment, in wei: a thousandth of a client's first balance.
+/// The maximum payment in wei, which is a thousandth of a client's initial balance.
 const PAYMENT: u64 = 1_000_000_000_000_000_000;
 
-/// The transfers of one client with one nonce.
+/// The transfers that one client has signed with one nonce, and the time of the first.
 #[derive(Debug)]
 struct Wish {
     since: Time,
     transfers: Vec<VerifiedTransaction>,
 }
 
-/// All clients of a run.
+/// The state of all simulated clients in a run.
 #[derive(Debug, Default)]
 pub(super) struct Clients {
     wishes: BTreeMap<(Address, u64), Wish>,
@@ -33,7 +34,8 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    /// Picks the client that acts next: the one that has waited longest, or any.
+    /// Picks the client that acts next: with equal probability, either the client that has waited longest or
+    /// a random client.
     pub(super) fn caller(nonce_of: impl Fn(Address) -> u64, clients: &Self, random: &mut Random) -> u64 {
         let any = random.below(CLIENTS);
         let waits = |client: u64| {
@@ -44,7 +46,7 @@ impl Clients {
         oldest.filter(|_| random.chance(500_000)).map_or(any, |(_, client)| client)
     }
 
-    /// The transfer that a client submits when the node reports `nonce` as its next one.
+    /// Returns the transfer that `client` submits when a node reports `nonce` as its next nonce.
     pub(super) fn transfer(
         &mut self,
         rules: &Rules,
@@ -70,7 +72,8 @@ impl Clients {
         wish.transfers[random.below(last) as usize].clone()
     }
 
-    /// The transfers that gossip brings to a node: the first of every wish that its state has not fulfilled.
+    /// Returns the transfers that a node would have received by gossip: each client's first transfer with the
+    /// next nonce in that node's state.
     pub(super) fn gossiped(&self, nonce_of: impl Fn(Address) -> u64) -> Vec<VerifiedTransaction> {
         let first = |client| {
             let address = account(client);
@@ -80,17 +83,17 @@ impl Clients {
         (0..CLIENTS).filter_map(first).collect()
     }
 
-    /// Notes a transaction that the operator has signed.
+    /// Records a transaction that the simulated operator has signed.
     pub(super) fn note(&mut self, id: TransactionId) {
         self.signed.insert(id);
     }
 
-    /// Whether a client signed this transaction.
+    /// Returns true if a client or the operator signed this transaction.
     pub(super) fn has_signed(&self, id: TransactionId) -> bool {
         self.signed.contains(&id)
     }
 
-    /// The time of the oldest wish that a state with these nonces has not fulfilled.
+    /// Returns the creation time of the oldest transfer whose nonce is still unused according to `nonce_of`.
     pub(super) fn waits_since(&self, nonce_of: impl Fn(Address) -> u64) -> Option<Time> {
         let waiting = self.wishes.iter().filter(|((address, nonce), _)| nonce_of(*address) <= *nonce);
         waiting.map(|(_, wish)| wish.since).min()

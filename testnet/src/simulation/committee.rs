@@ -1,8 +1,9 @@
-//! Simulates a committee's member with its whole node: the real ledger, block log and pool, and the journal of votes
-//! on the same disk, so that a power cut hits all of them. The node's own code makes, checks and reads the payloads.
+//! Simulates a committee member with the real ledger, block log, mempool and vote journal. The block log and
+//! the journal share one simulated disk, so that a power cut affects both. Payloads are built, validated and
+//! decoded by the production code.
 //!
-//! Only the certificates are kept by a model. After a power cut, it has lost those that came after the last sync of
-//! blocks.
+//! Only certificate storage is a model. A power cut loses the certificates that arrived after the last sync
+//! of the block log.
 
 use std::cmp;
 use std::collections::BTreeSet;
@@ -79,15 +80,15 @@ impl fmt::Debug for Transfer {
     }
 }
 
-/// The chain of real members.
+/// The simulator's `Chain` implementation whose members run the real ledger.
 pub(super) struct RealChain<P>(Rc<Common>, Operator, PhantomData<P>);
 
-/// The checks that a member makes before it votes, with the node's own code.
+/// The payload validation that a member performs before it votes, using the production code.
 #[derive(Debug)]
 struct Checks {
     limits: Limits,
     rules: Rules,
-    /// The randomness for batch checks of signatures; it has no influence on the verdicts.
+    /// The randomness for batch signature verification. It does not affect the results.
     randomness: Mutex<ChaCha20Rng>,
 }
 
@@ -117,7 +118,7 @@ where
     fn begin(members: &[PublicKey]) -> Self {
         let member = |(index, key): (usize, &PublicKey)| Member { name: format!("m{index}"), key: *key };
         let members = members.iter().enumerate().map(member).collect();
-        // Any ordering with the same quorums will do for the ledger.
+        // The ledger only needs a protocol with the same quorum sizes.
         let ordering = if P::MODEL == FaultModel::Byzantine { Ordered::Pbft } else { Ordered::Paxos };
         let mut genesis = Genesis { ordering, members, ..genesis() };
         let operator = Operator::new(&mut genesis);
@@ -162,7 +163,7 @@ where
     }
 }
 
-/// A record that a journal of votes can store.
+/// The trait bounds that a record needs in order to be stored in a vote journal.
 pub(super) trait Kept:
     Clone + fmt::Debug + PartialEq + Serialize + DeserializeOwned + Send + 'static
 {
@@ -170,22 +171,24 @@ pub(super) trait Kept:
 
 impl<R: Clone + fmt::Debug + PartialEq + Serialize + DeserializeOwned + Send + 'static> Kept for R {}
 
-/// A member's node below its ordering.
+/// The parts of a simulated member that lie below the consensus protocol: its ledger, mempool and vote
+/// journal.
 pub(super) struct MemberNode<R> {
     below: NodeLedger,
     seed: u64,
-    /// The number of the journal of votes; it grows when one is lost.
+    /// The generation number in the vote journal's directory name. It increases each time the journal is
+    /// lost.
     journal: u32,
     votes: Option<Votes<R>>,
     records: Vec<R>,
-    /// The frame that is being written.
+    /// The batch of vote records that has been written but not yet synced.
     pending: Option<Frame<R>>,
     offers: Offers,
-    /// The hashes of the blocks from height 1 on.
+    /// The hashes of the member's blocks, starting at height 1.
     hashes: Vec<BlockHash>,
-    /// The heights of those that end an epoch.
+    /// The heights of the blocks that end an epoch.
     ends: BTreeSet<u64>,
-    /// The number of these blocks that are durable.
+    /// The number of the member's blocks that have been synced to disk.
     synced: usize,
     certificate: Option<Certificate>,
     synced_certificate: Option<Certificate>,
@@ -222,7 +225,7 @@ impl<R: Kept> MemberNode<R> {
         node
     }
 
-    /// Reads the votes and the blocks, as the process does at its start.
+    /// Reloads the vote journal and the blocks from disk, as a node does at startup.
     fn read_disk(&mut self) {
         let name = format!("votes-{}", self.journal);
         match self.below.storage.open_votes(&name) {
@@ -250,7 +253,7 @@ impl<R: Kept> MemberNode<R> {
     }
 
     fn votes(&self) -> &Votes<R> {
-        self.votes.as_ref().expect("a process that restarts is asked for nothing")
+        self.votes.as_ref().expect("the node is not used during a restart")
     }
 }
 
@@ -271,11 +274,11 @@ impl<R: Kept> Node for MemberNode<R> {
     }
 
     fn sync_votes(&mut self) -> Durable {
-        let votes = self.votes.as_mut().expect("a process that restarts is asked for nothing");
+        let votes = self.votes.as_mut().expect("the node is not used during a restart");
         if let Some(frame) = self.pending.take()
             && let Err(reason) = votes.write(&frame)
         {
-            self.below.complain(wrong("A8", format!("a sound disk refuses votes: {reason}")));
+            self.below.complain(wrong("A8", format!("writing votes failed on a healthy disk: {reason}")));
         }
         self.proof()
     }
@@ -346,7 +349,7 @@ impl<R: Kept> Node for MemberNode<R> {
 
     fn sync_blocks(&mut self) {
         if let Err(error) = self.below.commit() {
-            self.below.complain(wrong("A8", format!("a sound disk refuses blocks: {error:?}")));
+            self.below.complain(wrong("A8", format!("writing blocks failed on a healthy disk: {error:?}")));
         }
         self.synced = self.hashes.len();
         self.synced_certificate.clone_from(&self.certificate);
@@ -382,7 +385,7 @@ impl<R: Kept> Node for MemberNode<R> {
             match self.below.append_block(block) {
                 Ok(included) => included.into_iter().for_each(|id| self.offers.included(id)),
                 Err(reason) => {
-                    self.below.complain(wrong("A2", format!("a certified block is refused: {reason}")));
+                    self.below.complain(wrong("A2", format!("a certified block was rejected: {reason}")));
                     return true;
                 }
             }

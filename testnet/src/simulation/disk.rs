@@ -1,8 +1,9 @@
-//! One node's block log on a simulated disk, which can lose power during a write, fill up, decay, or be replaced.
+//! One node's block log on a simulated disk, which can lose power during a write, fill up, suffer bit rot, or
+//! be replaced.
 //!
-//! The check here is the strongest form of A5. Everything that a commit made durable must be read back after every
-//! boot, byte for byte, unless the disk is replaced by an older copy. A flipped bit must be detected or harmless, and
-//! must never be served.
+//! This module checks the strongest form of durability (A5). Everything that a commit made durable must be
+//! read back byte for byte after every boot, unless the disk is replaced by an older copy. A flipped bit must
+//! be either detected or harmless, and corrupt data must never be served.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,26 +21,28 @@ use synod_types::{Block, BlockHash, Genesis};
 
 use super::books::wrong;
 
-/// The size of a segment: small, so that runs fill several, but large enough for a group of sixteen full blocks.
+/// The size of a log segment. It is small so that runs fill several segments, but still holds a commit of
+/// sixteen full blocks.
 const SEGMENT_BYTES: u32 = 128 * 1024;
-/// The number of zeros written per step to prepare the next segment.
+/// The number of zero bytes written per step when the next log segment is preallocated.
 const STEP_BYTES: u32 = 16 * 1024;
 /// The number of writes that fail on a full disk.
 const SHORT_WRITES: u64 = 400;
-/// The folder of the block log.
+/// The block log's directory on the simulated disk.
 const FOLDER: &str = "blocks";
 
-/// The history on a simulated disk.
+/// The block log on a simulated disk.
 pub(super) type Blocks = SharedBlocks<SimDisk>;
 
-/// The journal of votes on a simulated disk.
+/// The vote journal on a simulated disk.
 pub(super) type Votes<R> = DiskRecords<SimDisk, R>;
 
-/// A machine's storage.
+/// A simulated node's disks, and a record of what must be durable on them.
 pub(super) struct Storage {
     disk: SimDisk,
-    /// The ledger's index. It loses power with the log, but is never restored or replaced with it. So the ledger meets
-    /// indexes that are behind, ahead, and on another branch.
+    /// The disk that holds the ledger's index. It loses power together with the block log, but is never
+    /// restored or replaced with it. The ledger thus encounters indexes that are behind the log, ahead of it,
+    /// or on another branch.
     pub(super) index: SimDisk,
     choices: Choices,
     boots: u64,
@@ -57,7 +60,7 @@ struct Committed {
     commits: u64,
 }
 
-/// The reason why a log did not open.
+/// An error from opening a log, with its message.
 pub(super) struct Refused(pub(super) String);
 
 impl Storage {
@@ -74,7 +77,7 @@ impl Storage {
         }
     }
 
-    /// A salt for this boot.
+    /// Returns a fresh salt for opening a log, derived from the boot count and the run's randomness.
     fn salt(&mut self) -> Salt {
         let mut salt = [0; 16];
         salt[..8].copy_from_slice(&self.boots.to_be_bytes());
@@ -82,7 +85,7 @@ impl Storage {
         Salt(salt)
     }
 
-    /// Opens the block log, as a boot does.
+    /// Opens the block log, as a node does at startup.
     pub(super) fn open(&mut self, genesis: &Genesis) -> Result<Blocks, Refused> {
         self.boots += 1;
         let salt = self.salt();
@@ -95,7 +98,7 @@ impl Storage {
         }
     }
 
-    /// Opens the journal of votes, as a boot does.
+    /// Opens the vote journal, as a node does at startup.
     pub(super) fn open_votes<R>(&mut self, name: &str) -> Result<(Votes<R>, Vec<R>), Refused>
     where
         R: Serialize + DeserializeOwned,
@@ -107,31 +110,32 @@ impl Storage {
         opened.map_err(|error| Refused(error.to_string()))
     }
 
-    /// Lets the power fail at one of the next operations.
+    /// Schedules a power failure within the next few disk operations.
     pub(super) fn fails_soon(&mut self, random: &mut Random) {
         let last = self.disk.operations() + random.below(4);
         self.disk.set_faults(Faults { power_off_after: Some(last), ..Faults::default() });
     }
 
-    /// Another machine with only the data that is durable here now.
+    /// Returns a copy of this storage that contains only the currently durable data.
     pub(super) fn durable_copy(&self, seed: u64) -> Self {
         let copy = Self { committed: self.committed.clone(), boots: self.boots, ..Self::new(seed) };
         copy.disk.restore(&self.disk.image());
         copy
     }
 
-    /// Notes that a block was written.
+    /// Records that a block was written but not yet committed.
     pub(super) fn wrote(&mut self, block: Block) {
         self.staged.push(block);
         self.has_staged = true;
     }
 
-    /// Notes that a rewind was written.
+    /// Records that a rewind of the chain was written but not yet committed.
     pub(super) fn wrote_rewind(&mut self) {
         self.has_staged = true;
     }
 
-    /// Judges the result of a commit. `again` makes a second attempt, which must not succeed after a failure.
+    /// Records and checks the result of a commit. After an I/O error other than a full disk, `again` retries
+    /// the commit, and the retry must fail too.
     pub(super) fn committed(
         &mut self,
         result: Result<(), HistoryError>,
@@ -174,7 +178,8 @@ impl Storage {
         self.disk.set_faults(faults);
     }
 
-    /// May let the power fail at one of the next operations, if there is something to write.
+    /// Randomly schedules a power failure during the next commit, if there are uncommitted writes. Returns
+    /// true if a failure was scheduled.
     pub(super) fn will_fail(&mut self, random: &mut Random) -> bool {
         let fails = self.has_staged && random.chance(600_000);
         if fails {
@@ -183,7 +188,7 @@ impl Storage {
         fails
     }
 
-    /// Cuts the power; or kills only the process, so that the machine keeps every write.
+    /// Simulates either a power cut or a killed process. A killed process loses no writes.
     pub(super) fn power_cut(&mut self, random: &mut Random) {
         match random.below(6) {
             0 => self.disk.kill(),
@@ -195,8 +200,8 @@ impl Storage {
         self.index.power_cut(PowerCut::Tear, &mut Choices::new(self.boots));
     }
 
-    /// Checks after a boot that everything durable is still there (A5). Blocks that were being written may be there,
-    /// too.
+    /// Checks after a boot that every committed block is still present (A5). Uncommitted blocks may have
+    /// survived too.
     pub(super) fn check(&mut self, blocks: &Blocks) -> Result<(), Complaint> {
         self.check_commits(blocks, u64::MAX)?;
         let commit = self.committed.commits + 1;
@@ -230,7 +235,7 @@ impl Storage {
         self.image = None;
     }
 
-    /// Replaces the disk by the kept copy, or by an empty one.
+    /// Replaces the disk with its saved image, or with an empty disk if there is no image.
     pub(super) fn restore_image(&mut self) {
         self.staged.clear();
         self.has_staged = false;
@@ -246,7 +251,8 @@ impl Storage {
         }
     }
 
-    /// Flips a bit of the log while the node is down (S-D5); `false` if there was nothing to flip.
+    /// Flips one bit of the block log while the node is down (S-D5). Returns false if there was no data to
+    /// corrupt.
     pub(super) fn flip(&mut self, random: &mut Random) -> bool {
         let folder = self.disk.folder(FOLDER);
         let names = folder.list().unwrap_or_default();
@@ -261,8 +267,8 @@ impl Storage {
         false
     }
 
-    /// Checks a log that still opened after a flip. It may have lost only its last commit, since that looks like a
-    /// torn tail. Returns whether it did.
+    /// Checks a log that still opened after a bit flip. Only the last commit may be lost, because damage
+    /// there looks like a torn write. Returns true if that commit was lost.
     pub(super) fn check_flipped(&mut self, blocks: &Blocks) -> Result<bool, Complaint> {
         self.check_commits(blocks, self.committed.commits)?;
         let last = self.committed.commits;

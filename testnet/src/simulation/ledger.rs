@@ -1,5 +1,5 @@
-//! One whole node for the simulator: the real ledger on the real log, and the real pool. A miner's node is just this;
-//! a member's node ([`super::committee`]) builds on it.
+//! A simulated node with the real ledger, block log and mempool. A miner needs nothing more, and a committee
+//! member ([`super::committee`]) builds on this node.
 
 use std::rc::Rc;
 
@@ -21,33 +21,35 @@ use super::books::wrong;
 use super::clients::Clients;
 use super::disk::{Blocks, Storage};
 
-/// The number of recent states in memory: small, so that runs rewind below them.
+/// The number of recent block states kept in memory. It is small, so that some reorganisations go deeper than
+/// these states.
 const LAYERS: usize = 6;
-/// The number of checked signatures that a node remembers.
+/// The capacity of a node's cache of verified signatures.
 const REMEMBERED: usize = 512;
 
-/// One node's ledger, with its storage and its pool.
+/// A simulated node's ledger, storage and mempool.
 pub(super) struct NodeLedger {
     pub(super) common: Rc<Common>,
     seed: u64,
     pub(super) storage: Storage,
-    /// The running process; none only during a restart.
+    /// The node's in-memory ledger state, which is `None` only during a restart.
     running: Option<Running>,
     pub(super) pool: Pool,
-    /// The time by which the pool counts waits, where a committee's timers depend on them. A block's time may be wrong.
+    /// The clock by which the mempool measures waiting times under a committee. The consensus timers depend
+    /// on these times, so block timestamps, which may be wrong, cannot be used.
     pub(super) pool_time: Option<UnixMillis>,
     pub(super) known: VerifiedCache,
     complaint: Option<Complaint>,
     pub(super) happened: Vec<&'static str>,
 }
 
-/// The parts that live as long as the process.
+/// The parts of a simulated node that are lost when its process exits.
 pub(super) struct Running {
     pub(super) ledger: Ledger<Blocks>,
     pub(super) blocks: Blocks,
 }
 
-/// The accounts at the tip, for the pool.
+/// An adapter that lets the mempool read the accounts at the chain tip.
 struct Accounts<'a>(&'a View);
 
 impl AccountView for Accounts<'_> {
@@ -62,7 +64,7 @@ impl NodeLedger {
         Self::on(Storage::new(seed), common, seed)
     }
 
-    /// A node on this storage.
+    /// Boots a node from existing storage.
     pub(super) fn on(storage: Storage, common: Rc<Common>, seed: u64) -> Self {
         let pool = empty_pool(&common);
         let mut node = Self {
@@ -80,7 +82,8 @@ impl NodeLedger {
         node
     }
 
-    /// Starts the process: reads the log and rebuilds the state; the pool is empty.
+    /// Starts the simulated process, which reads the block log, rebuilds the state, and begins with an empty
+    /// mempool.
     fn boot(&mut self) {
         if let Err(refused) = self.try_to_boot() {
             self.complain(wrong("A5", format!("the node does not start again: {}", refused.0)));
@@ -111,7 +114,7 @@ impl NodeLedger {
         Ok(())
     }
 
-    /// Replaces a disk that cannot be repaired by an empty one, and starts the node.
+    /// Replaces an unrecoverable disk with an empty one, and starts the node.
     fn replace_disk(&mut self) {
         self.storage.drop_image();
         self.storage.restore_image();
@@ -122,11 +125,11 @@ impl NodeLedger {
     }
 
     pub(super) fn running(&self) -> &Running {
-        self.running.as_ref().expect("a process that restarts is asked for nothing")
+        self.running.as_ref().expect("the node is not used during a restart")
     }
 
     pub(super) fn ledger(&mut self) -> &mut Ledger<Blocks> {
-        &mut self.running.as_mut().expect("a process that restarts is asked for nothing").ledger
+        &mut self.running.as_mut().expect("the node is not used during a restart").ledger
     }
 
     pub(super) fn view(&self) -> View {
@@ -147,7 +150,8 @@ impl NodeLedger {
         }
     }
 
-    /// Checks that the whole state equals the books' (A2, A4, A12), and that its root is the one in the header (A14).
+    /// Checks that the whole state equals the reference ledger's (A2, A4, A12), and that its root matches the
+    /// block header (A14).
     fn check_state(&mut self) {
         let head = self.running().ledger.head();
         let verdict = self.common.books.borrow().compare(head.hash, &head.view);
@@ -174,7 +178,8 @@ impl NodeLedger {
             reverted,
             now: self.pool_time.unwrap_or(head.time()),
         });
-        // This pool does not ask who may send, so each proposer tries to get around the list.
+        // This mempool does not enforce the sender allowlist, so every proposer tests whether the ledger
+        // does.
         if let std::borrow::Cow::Owned(rules) = ledger.next_rules() {
             self.pool.amend(ChainRules::under(&rules.settings(), intrinsic_gas), &Accounts(&head.view));
         }
@@ -183,18 +188,19 @@ impl NodeLedger {
     pub(super) fn submit(&mut self, transfer: VerifiedTransaction, origin: Origin, wall: UnixMillis) {
         self.known.insert(transfer.clone());
         let view = self.view();
-        // The pool refuses known transfers, and rivals that do not pay more. The client ignores the answer.
+        // The mempool rejects duplicates, and replacements that do not pay more. The simulated client ignores
+        // this.
         let _ = self.pool.insert(transfer, origin, wall, &Accounts(&view));
     }
 
     pub(super) fn urged(&mut self, member: u8, transfer: &VerifiedTransaction, wall: UnixMillis) {
         self.known.insert(transfer.clone());
         let view = self.view();
-        // It may be in a block by now.
+        // The transfer may already be in a block, so ignore a rejection.
         let _ = self.pool.urged(member, transfer, wall, &Accounts(&view));
     }
 
-    /// Cuts the power, perhaps during a commit, which ends the process.
+    /// Ends the simulated process with a power cut, possibly in the middle of a commit.
     pub(super) fn lose_power(&mut self, random: &mut Random) {
         if self.storage.will_fail(random) {
             self.happened.push("power lost within a commit");
@@ -204,7 +210,7 @@ impl NodeLedger {
         self.running = None;
     }
 
-    /// Ends the process.
+    /// Ends the simulated process, dropping its in-memory ledger.
     pub(super) fn stop(&mut self) {
         self.running = None;
     }
@@ -218,7 +224,7 @@ impl NodeLedger {
         self.note(verdict);
     }
 
-    /// Replaces the disk by an empty one.
+    /// Replaces the disk with an empty one, and restarts the node.
     pub(super) fn lose_disk(&mut self) {
         self.running = None;
         self.storage.drop_image();
@@ -228,7 +234,7 @@ impl NodeLedger {
 
     /// Makes all blocks durable.
     pub(super) fn commit(&mut self) -> Result<(), SyncError> {
-        let running = self.running.as_mut().expect("a process that restarts is asked for nothing");
+        let running = self.running.as_mut().expect("the node is not used during a restart");
         let result = running.ledger.commit().map(drop);
         match self.storage.committed(result, || running.ledger.commit().map(drop)) {
             Ok(outcome) => outcome,
@@ -239,9 +245,10 @@ impl NodeLedger {
         }
     }
 
-    /// Executes a block from another node on the tip and writes it. Returns the ids of its transactions.
+    /// Executes another node's block on top of the chain tip, and writes it to the log. Returns the ids of
+    /// its transactions.
     pub(super) fn append_block(&mut self, block: &Block) -> Result<Vec<TransactionId>, String> {
-        let running = self.running.as_mut().expect("a process that restarts is asked for nothing");
+        let running = self.running.as_mut().expect("the node is not used during a restart");
         let executed = match running.ledger.append(block, &self.known) {
             Ok(executed) => executed,
             Err(AppendError::Refused(refusal)) => return Err(refusal.to_string()),
@@ -254,7 +261,8 @@ impl NodeLedger {
         Ok(executed.transactions.iter().map(|one| one.id).collect())
     }
 
-    /// Notes a new block on the tip, and compares the state with the books.
+    /// Records a new tip block, compares the resulting state with the reference ledger, and updates the
+    /// mempool.
     pub(super) fn took(&mut self, block: &Block, executed: &Executed) {
         let included: Vec<_> = executed.transactions.iter().map(|one| (one.sender, one.id)).collect();
         self.executed(block, &included);
@@ -263,7 +271,8 @@ impl NodeLedger {
         self.reset_pool(&included, Vec::new());
     }
 
-    /// Checks an executed block's transactions, and adds the block to the books.
+    /// Checks that clients signed all of an executed block's transactions, and applies the block to the
+    /// reference ledger.
     fn executed(&mut self, block: &Block, included: &[(Address, TransactionId)]) {
         let clients = self.common.clients.borrow();
         let stranger = included.iter().map(|(_, id)| *id).find(|id| !clients.has_signed(*id));
@@ -343,7 +352,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
         if !transactions.is_empty() {
             self.happened.push("transfers reverted");
         }
-        let running = self.running.as_mut().expect("a process that restarts is asked for nothing");
+        let running = self.running.as_mut().expect("the node is not used during a restart");
         let verdicts = running.ledger.verify(&transactions, &self.known);
         let reverted = verdicts.into_iter().filter_map(Result::ok).collect();
         self.reset_pool(&[], reverted);

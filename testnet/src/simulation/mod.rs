@@ -1,16 +1,18 @@
-//! Runs whole nodes in the simulator, in virtual time: the real ledger and the real logs on simulated disks, under
-//! each real ordering protocol.
+//! Runs whole nodes in the simulator, in virtual time: the real ledger and the real logs on simulated disks,
+//! under each consensus protocol.
 //!
-//! The network, its faults and its observer are those of [`synod_consensus::sim`]; only the storage of blocks
-//! differs. Clients sign real transfers, the real pool holds them, the real ledger executes them, and the real log
-//! writes them to a simulated disk. A power cut there can lose, tear or reorder unsynced writes. So these runs check
-//! money (A4), equal states (A12), durability (A5) and recovery (A14) on the real code:
+//! The network, its faults and its observer come from [`synod_consensus::sim`]; only block storage differs.
+//! Clients sign real transfers, the real mempool holds them, the real ledger executes them, and the real
+//! block log writes them to a simulated disk. A power cut can lose, tear or reorder unsynced writes. These
+//! runs therefore check conservation of money (A4), equal states (A12), durability (A5) and recovery (A14) on
+//! the production code.
 //!
 //! - [`disk`]: one node's storage, its faults, and the checks that durable data survives them.
-//! - [`ledger`]: one node's ledger and pool.
-//! - [`committee`]: a member's node, with its journal of votes.
-//! - [`books`]: a naive second ledger that checks the real one.
-//! - [`clients`]: clients that sign and submit transfers. [`amendments`]: an operator who changes the rules meanwhile.
+//! - [`ledger`]: one node's ledger and mempool.
+//! - [`committee`]: a member's node, with its vote journal.
+//! - [`books`]: a naive reference ledger that checks the real one.
+//! - [`clients`]: clients that sign and submit transfers.
+//! - [`amendments`]: an operator who changes the chain rules during the run.
 
 mod amendments;
 mod books;
@@ -63,7 +65,7 @@ impl Common {
     }
 }
 
-/// Runs one seed with whole nodes.
+/// Runs the simulation for one seed, with the real ledger and logs in every node.
 pub fn run(options: &Options) -> Report {
     match options.subject {
         Subject::Pow => run_miners(options),
@@ -73,7 +75,7 @@ pub fn run(options: &Options) -> Report {
         Subject::FastPaxos => run_on::<RealChain<FastPaxos>>(options),
         Subject::Bpcon => run_on::<RealChain<Bpcon>>(options),
         Subject::EPaxos => run_on::<RealChain<EPaxos>>(options),
-        // Members and orderings change on the model alone.
+        // Changes of members and protocols are simulated only with the model ledger.
         Subject::Switching => synod_consensus::sim::run(options),
     }
 }
@@ -85,7 +87,7 @@ fn run_miners(options: &Options) -> Report {
     pow::run(options, &Setting { parameters: parameters(), genesis: header, open: &open })
 }
 
-/// A test network with ten funded accounts and small blocks.
+/// Returns the simulation's genesis, which has ten funded accounts and small blocks.
 fn genesis() -> Genesis {
     let mut genesis =
         Genesis { time: UnixMillis(EPOCH_MS), pow: parameters(), salt: [5; 32].into(), ..testing::genesis() };

@@ -17,8 +17,9 @@ const fn drill(
     Mutant { id, meaning, caught: Caught::Drill { rule, place, holds } }
 }
 
-/// Simulated runs of whole nodes catch most mutants. They do not cover sled's storage and the repair of a damaged log
-/// by peers. For those, the ledger's own drills run instead, on a real sled and on the simulated disk.
+/// The mutants (deliberate bugs) of the storage code. Simulated runs of whole nodes catch most of them. Those
+/// runs do not cover sled or the repair of a damaged log by peers, so such mutants are caught by the ledger's
+/// fixed test scenarios (drills), on a real sled database and on the simulated disk.
 pub const MUTANTS: &[Mutant] = &[
     running("gen-4-continue-after-eio", "the log goes on after a failed write or sync"),
     running("pow-9-layer-order", "layers are dropped in the wrong order"),

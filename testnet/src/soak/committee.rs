@@ -1,17 +1,18 @@
-//! A committee's soak, in five parts:
+//! The soak test for a committee, in five phases:
 //!
-//! 1. The primary is killed under load, again and again.
+//! 1. The primary is repeatedly killed under load.
 //! 2. All members are killed at once.
 //! 3. One member is paused for a while.
-//! 4. So many members are stopped that nothing can be decided, and then started again.
-//! 5. One member loses its disk, follows without a vote until the committee readmits it, and votes again.
+//! 4. Enough members are stopped to lose the quorum, and are then restarted.
+//! 5. One member loses its disk, follows without voting until the committee readmits it, and votes again.
 //!
-//! During all parts, every node is read from, and no read may miss a final transaction ([`super::linear`]).
+//! Throughout, clients read from every node, and no read may miss a final transaction ([`super::linear`]).
 //!
-//! The gap after the death of a primary is measured as a client sees it: from the kill to the first certified block
-//! of a later term at a live node, with transfers waiting all the time. Proposals that the dead primary had in flight
-//! may still be certified meanwhile; they do not end the gap. EPaxos has no leader. There any member is killed, and the
-//! gap is the longest time without a new certified block during the next half second of load ([`Pulse`]).
+//! The failover gap is measured as a client sees it: from killing the primary until a live node has the first
+//! certified block of a later term, with transfers pending throughout. Proposals that the old primary had in
+//! flight may still be certified meanwhile, but do not end the gap. EPaxos has no leader, so a random member
+//! is killed instead. Its gap is the longest time without a new certified block during the next half second
+//! of load ([`Pulse`]).
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -28,30 +29,31 @@ use crate::error::TestnetError;
 use crate::folder::file_error;
 use crate::process::{self, Signal};
 
-/// The results that only a committee's soak has.
+/// The soak test results that are specific to a committee.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct CommitteeReport {
-    /// From each kill of a primary to the first certified block of a later term, in milliseconds.
+    /// The time from each kill of a primary until the first certified block of a later term, in milliseconds.
     pub gaps_ms: Vec<u64>,
-    /// From the last return after a kill of all to the next certified block, in milliseconds.
+    /// The time until the next certified block after all members were killed and restarted, in milliseconds.
     pub after_all_ms: Option<u64>,
-    /// How many blocks a member was behind at the end of its pause.
+    /// The number of blocks by which the paused member lagged when it was resumed.
     pub paused_behind: Option<u64>,
-    /// The longest time without a new certified block at another member meanwhile, in milliseconds.
+    /// The longest time without a new certified block while one member was paused, in milliseconds.
     pub paused_gap_ms: Option<u64>,
-    /// From the end of the pause until it had caught up, in milliseconds.
+    /// The time that the paused member took to catch up after it was resumed, in milliseconds.
     pub paused_caught_up_ms: Option<u64>,
-    /// From the return of the stopped members to the next certified block, in milliseconds.
+    /// The time from restoring a lost quorum until the next certified block, in milliseconds.
     pub after_outage_ms: Option<u64>,
-    /// The number of linearizable reads that were answered and checked (A3) in this run.
+    /// The number of completed reads that were checked for linearizability (A3) in this run.
     #[serde(default)]
     pub reads: u64,
-    /// Whether the member that lost its disk voted again after it rejoined, and its vote counted.
+    /// True if the member that lost its disk voted again after rejoining, and its vote counted towards a
+    /// quorum.
     pub disk_regained: Option<bool>,
 }
 
 impl CommitteeReport {
-    /// The gap that `percent` of all gaps do not exceed.
+    /// Returns the given percentile of the failover times, in milliseconds.
     pub fn gap_ms(&self, percent: usize) -> Option<u64> {
         let mut sorted = self.gaps_ms.clone();
         sorted.sort_unstable();
@@ -60,19 +62,20 @@ impl CommitteeReport {
     }
 }
 
-/// How long the load runs at least before a kill.
+/// The minimum duration of the load before each kill.
 const LEAST_LOAD: Duration = Duration::from_millis(100);
-/// How long the load runs after a kill where there is no leader.
+/// The duration of the load after a kill, under a protocol without a leader.
 const AFTER_A_KILL: Duration = Duration::from_millis(500);
-/// How often to ask a node while a gap is measured.
+/// The interval between status queries while waiting for a node to make progress.
 pub(super) const GLANCE: Duration = Duration::from_millis(5);
-/// How often to submit more transfers meanwhile.
+/// The interval between submissions of new transfers while waiting for the next certified block.
 const RELOAD: Duration = Duration::from_millis(200);
-/// The folders that a member loses with its disk; its keys and its configuration survive, as if from a backup.
+/// The directories that are deleted to simulate a lost disk. The keys and the configuration survive, as if
+/// restored from a backup.
 const LOST: [&str; 5] = ["votes", "blocks", "certificates", "index", "follower"];
 
 impl<F: FnMut(&SoakReport)> Soak<'_, F> {
-    /// Runs the parts that are not done yet.
+    /// Runs the phases of the soak test that `report` does not yet record as done.
     pub(super) async fn committee(
         &mut self,
         options: &SoakOptions,
@@ -140,7 +143,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.load.submit(&self.clients[alive]).await;
         let killed = Instant::now();
         let pulse = term.is_none().then(|| Pulse::of(&self.clients[alive]));
-        // The load goes on while the system clears the process away.
+        // Only send the signal here, so that the load continues while the process exits.
         process::running_pid(&self.nodes[primary]).into_iter().for_each(|pid| process::end(pid, true));
         report.kills += 1;
         let before = settled(&self.clients[alive]).await?;
@@ -180,7 +183,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.judge(report).await
     }
 
-    /// Pauses one member, as when its machine swaps or migrates, while the others go on.
+    /// Suspends one member, as when its machine swaps or migrates, while the other members continue.
     async fn pause(
         &mut self,
         length: Duration,
@@ -209,7 +212,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         }
         let height = height?;
         found.paused_behind = Some(height.saturating_sub(before));
-        // It has caught up once it has all blocks that were certified meanwhile.
+        // The member has caught up once it has all blocks that were certified during the pause.
         report.height = report.height.max(height);
         let begun = Instant::now();
         self.agree(report).await?;
@@ -233,7 +236,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         for name in &away {
             self.testnet.stop(name, false)?;
         }
-        // Blocks that were in flight when they stopped may still be certified.
+        // Blocks that were in flight when the members stopped may still be certified.
         tokio::time::sleep(Duration::from_secs(1)).await;
         let stuck_at = settled(&self.clients[0]).await?;
         let until = Instant::now() + length;
@@ -267,14 +270,14 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.testnet.stop(&node.name, true)?;
         report.kills += 1;
         for lost in LOST {
-            // A folder that never existed is fine, too.
+            // The directory may never have existed.
             let _ = std::fs::remove_dir_all(node.folder.join(lost));
         }
         let _ = std::fs::remove_file(node.folder.join("pool.log"));
         self.bring_back(&node.name, report);
         self.agree(report).await?;
         if self.votes(last).await? {
-            report.violations.push(format!("{} votes although it lost its votes", node.name));
+            report.violations.push(format!("{} votes although it lost its vote journal", node.name));
             return Ok(());
         }
         // The load does not use this account, so their nonces cannot conflict.
@@ -288,7 +291,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
             }
             tokio::time::sleep(GLANCE).await;
         }
-        // Its vote counts if the committee still decides without another member.
+        // Stop another member, so that a quorum needs the rejoined member's vote.
         self.testnet.stop(&self.nodes[0].name, false)?;
         let before = settled(&self.clients[last]).await?;
         let gap = self.next_block(last, before, Instant::now(), report).await?;
@@ -299,7 +302,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.judge(report).await
     }
 
-    /// Loads the network through a node for at least `length`, and until a block above `before` is certified.
+    /// Submits transfers through `node` for at least `length`, and until a block above height `before` is
+    /// certified. On timeout, records a violation and returns false.
     async fn load_until(
         &mut self,
         node: usize,
@@ -323,7 +327,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         }
     }
 
-    /// The milliseconds from `begun` until a node has a certified block above `before`. Transfers wait all the time.
+    /// Returns the milliseconds from `begun` until `node` has a certified block above height `before`.
+    /// Transfers are kept pending throughout.
     async fn next_block(
         &mut self,
         node: usize,
@@ -334,7 +339,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.next_block_after(None, node, before, begun, report).await
     }
 
-    /// As [`Self::next_block`], but only for a block of a later term than `term`, if that is given.
+    /// Like [`Self::next_block`], but if `term` is given, only a block certified in a later leader term
+    /// counts.
     async fn next_block_after(
         &mut self,
         term: Option<u64>,
@@ -362,7 +368,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
                 return Ok(None);
             }
             if loaded.is_none_or(|at| at.elapsed() > RELOAD) {
-                // Acknowledged transfers make room for new ones.
+                // Acknowledged transfers free up the window for new ones.
                 self.load.observe(&client).await;
                 self.load.submit(&client).await;
                 loaded = Some(Instant::now());
@@ -371,7 +377,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         }
     }
 
-    /// The newest term, and the node that leads it. Under EPaxos it is any node, and there are no terms.
+    /// Returns the latest leader term and the index of the leader's node. EPaxos has neither, so a random
+    /// node is returned without a term.
     async fn primary(&mut self) -> Result<Option<(Option<u64>, usize)>, TestnetError> {
         if self.clients[0].status().await?.ordering == Ordering::EPaxos.name() {
             return Ok(Some((None, self.rng.below(self.nodes.len() as u64) as usize)));
@@ -392,7 +399,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         Ok(status.facts.get("votes").is_some_and(|votes| votes == "true"))
     }
 
-    /// Waits until all nodes have one certified block above the highest one seen so far.
+    /// Waits until all nodes agree on a certified block at or above the greatest height seen so far.
     async fn agree(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
         let begun = Instant::now();
         loop {
@@ -415,7 +422,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     }
 }
 
-/// A node's term (a view, a ballot's round or an epoch of Zab), and the member that leads it.
+/// Extracts the current term (a view, a ballot's round or a Zab epoch) and its leader's member index from a
+/// node's status facts.
 pub fn leads(facts: &BTreeMap<String, String>) -> Option<(u64, u64)> {
     // A ballot is written as ROUND.LEADER.
     let number = |name: &str| facts.get(name)?.split('.').next()?.parse::<u64>().ok();

@@ -1,9 +1,9 @@
-//! Reads from all nodes during a soak, and checks that the reads were linearizable (A3).
+//! Reads from all nodes during a soak test, and checks that the reads were linearizable (A3).
 //!
-//! Each node has a reader that asks for the read index and then for one payer's account at that height, while members
-//! are killed, paused and lose their disks. The height of a read must not be below any height that was acknowledged
-//! before the read began, by the load or by another read. And the account must show exactly the payer's transfers up
-//! to that height. The chain gives the order of all writes, so each read can be checked by a look-up.
+//! While members are killed, paused and wiped, one reader per node queries the read index, and then one
+//! sender's account at that height. A read's height must not be below any height that the load or another
+//! read observed as final before the read began. The account must also reflect exactly the sender's transfers
+//! up to that height. The chain orders all writes, so each read can be checked with a simple lookup.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,25 +20,25 @@ use crate::error::TestnetError;
 /// The time between two reads from one node.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// An answered read.
+/// A completed read of the monitored account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Read {
-    /// The node that answered.
+    /// The index of the node that served the read.
     pub(super) node: usize,
-    /// When the read began.
+    /// The time at which the read began.
     pub(super) begun: Instant,
-    /// When the answer arrived.
+    /// The time at which the response arrived.
     pub(super) ended: Instant,
-    /// The height of the read.
+    /// The block height at which the account was read.
     pub(super) height: u64,
-    /// The payer's nonce, which is the number of its transfers up to there.
+    /// The account's nonce, which is the number of its transfers up to `height`.
     pub(super) nonce: u64,
 }
 
 /// The time at which a height was reported as final.
 pub(super) type FinalAt = (Instant, u64);
 
-/// The readers, which end when this is dropped.
+/// Background tasks that read continuously from all nodes, and stop when this value is dropped.
 pub(super) struct Readers {
     over: Arc<AtomicBool>,
     reads: Arc<Mutex<Vec<Read>>>,
@@ -77,7 +77,7 @@ impl Readers {
         Ok(Self { over, reads, thread: Some(thread) })
     }
 
-    /// Ends the readers, and returns their reads.
+    /// Stops the readers, and returns their completed reads.
     pub(super) fn finish(mut self) -> Vec<Read> {
         self.end();
         std::mem::take(&mut lock(&self.reads))
@@ -109,8 +109,8 @@ async fn read(node: usize, client: &Client, payer: Address) -> Result<Read, Test
     Ok(Read { node, begun, ended: Instant::now(), height: height.0, nonce: account.nonce })
 }
 
-/// Finds the reads that are not linearizable. `told` has the heights that the load saw acknowledged, and `included`
-/// the height of each of the payer's transfers, by nonce.
+/// Returns a description of each read that is not linearizable. `told` lists when the load saw each height
+/// acknowledged, and `included` maps each of the sender's nonces to its block height.
 pub(super) fn judge(reads: &[Read], told: &[FinalAt], included: &BTreeMap<u64, u64>) -> Vec<String> {
     let mut wrong = Vec::new();
     let ends = reads.iter().map(|read| (read.ended, read.height));

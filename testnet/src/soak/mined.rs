@@ -1,5 +1,6 @@
-//! A mined chain's soak. Each round loads the network, kills one node or all of them at a random moment, starts them
-//! again, and waits until they agree on the block six below the lowest tip.
+//! The soak test for proof of work. Each round puts load on the network, kills one node or all nodes at a
+//! random moment, and restarts them. It then waits until all nodes agree on the block six below the lowest
+//! tip.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +10,7 @@ use crate::error::TestnetError;
 use crate::load::ACKNOWLEDGED_DEPTH;
 
 impl<F: FnMut(&SoakReport)> Soak<'_, F> {
-    /// Runs rounds until all kills are done.
+    /// Runs rounds until the requested number of kills is reached, or a violation is found.
     pub(super) async fn mined(
         &mut self,
         options: &SoakOptions,

@@ -1,10 +1,11 @@
-//! `synod testnet soak`: kills nodes with SIGKILL under load, again and again, and checks that nothing is lost.
+//! `synod testnet soak`: repeatedly kills nodes with SIGKILL under load, and checks that nothing is lost.
 //!
-//! The steps depend on the ordering: [`mined`] chains settle by depth; a [`committee`] settles by certificates and
-//! has a primary. In both, every killed node must start again, no node may deny an acknowledged transfer (A5, in a
-//! run without partitions), and all nodes must have the same block and state root (A12).
+//! The steps depend on the consensus protocol. On [`mined`] chains, blocks settle by depth. A [`committee`]
+//! finalises blocks with certificates, and has a primary. In both cases, every killed node must restart,
+//! every node must keep every acknowledged transfer (A5, in a run without partitions), and all nodes must
+//! have the same block and state root (A12).
 //!
-//! After every round, the progress is saved in the network's folder, so that an interrupted soak can continue.
+//! Progress is saved in the network's directory after every round, so that an interrupted test can resume.
 
 mod committee;
 mod linear;
@@ -25,55 +26,56 @@ use crate::folder::file_error;
 use crate::load::{Acknowledged, Load};
 use crate::network::Testnet;
 
-/// The options of a soak.
+/// The options of a soak test.
 #[derive(Debug, Clone)]
 pub struct SoakOptions {
-    /// The number of kills; under a committee, the number of kills of the primary.
+    /// The number of times to kill a node. Under a committee, this counts kills of the primary.
     pub kills: u32,
     /// The seed that determines which nodes are killed, and when.
     pub seed: u64,
-    /// The number of funded accounts that pay.
+    /// The number of dev accounts that send transfers.
     pub payers: u8,
-    /// Under a committee: how long one member is paused.
+    /// The time for which one committee member is suspended.
     pub pause: Duration,
-    /// Under a committee: how long so many members are stopped that nothing can be decided.
+    /// The time for which the committee is left without a quorum.
     pub outage: Duration,
 }
 
-/// The results of a soak.
+/// The results of a soak test.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct SoakReport {
-    /// The seed.
+    /// The seed that determined which nodes were killed, and when.
     pub seed: u64,
     /// The number of kills so far.
     pub kills: u32,
-    /// How often all nodes were killed at once.
+    /// The number of times that all nodes were killed at once.
     pub kills_of_all: u32,
     /// The number of submitted transfers.
     pub submitted: u64,
-    /// The number of acknowledged transfers: settled ones, or six deep under proof of work.
+    /// The number of acknowledged transfers: final under a committee, or six blocks deep under proof of work.
     pub acknowledged: u64,
-    /// The slowest return of a killed node, in milliseconds.
+    /// The longest time that a killed node took to restart, in milliseconds.
     pub slowest_return_ms: u64,
-    /// The highest block.
+    /// The greatest chain height observed.
     pub height: u64,
-    /// The results that only a committee's soak has.
+    /// The results that are specific to a committee, or `None` under proof of work.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committee: Option<CommitteeReport>,
-    /// One sentence for each violation.
+    /// A description of each safety or liveness violation that the test found.
     pub violations: Vec<String>,
 }
 
-/// How long nodes may take to agree after a kill.
+/// The timeout for the nodes to agree and make progress after a fault.
 const AGREEMENT: Duration = Duration::from_secs(120);
-/// How many of the newest acknowledged transfers are checked after each round.
+/// The number of most recently acknowledged transfers that are checked after each round.
 const LATELY: usize = 500;
 const POLL: Duration = Duration::from_millis(100);
 
-/// Runs or continues a soak on a running network. Calls `progress` after every round.
+/// Runs or resumes a soak test on a running network. Calls `progress` after every round.
 ///
 /// # Errors
-/// When the network does not answer or cannot be started. Violations are not errors; they are in the report.
+/// Fails if the network does not respond or cannot be started. Violations are returned in the report, not as
+/// errors.
 pub async fn soak(
     testnet: &Testnet,
     options: &SoakOptions,
@@ -100,18 +102,18 @@ pub async fn soak(
     } else {
         soak.mined(options, &mut report).await?;
     }
-    // After a finished soak, the next one starts from the beginning.
+    // The test is finished, so the next test must not resume it.
     let _ = std::fs::remove_file(&state);
     Ok(report)
 }
 
-/// A running soak.
+/// The state of a running soak test.
 struct Soak<'a, F> {
     testnet: &'a Testnet,
     nodes: Vec<crate::folder::Endpoint>,
     clients: Vec<Client>,
     load: Load,
-    /// How many transfers were submitted and acknowledged before this soak was interrupted.
+    /// The numbers of submitted and acknowledged transfers from before this test was interrupted and resumed.
     earlier: (u64, u64),
     rng: Rng,
     state: PathBuf,
@@ -132,8 +134,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         report.acknowledged = self.earlier.1 + self.load.acknowledged().len() as u64;
     }
 
-    /// Waits until all waiting transfers are acknowledged, and runs the last check. If no transfer was acknowledged
-    /// at all, that is a violation, since then nothing was checked.
+    /// Waits until all pending transfers are acknowledged, and runs the final check. A test without any
+    /// acknowledged transfer has checked nothing, which counts as a violation.
     async fn settle(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
         let begun = std::time::Instant::now();
         self.load.offer_again(&self.clients[0]).await;
@@ -152,8 +154,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.judge_newest(usize::MAX, report).await
     }
 
-    /// Checks after a round that no node denies the newest acknowledged transfers. Only the last check asks for all
-    /// of them, since that takes longer the longer the soak runs.
+    /// Checks after a round that every node still has the most recently acknowledged transfers. Only the
+    /// final check covers all transfers, because its cost grows with the length of the test.
     async fn judge(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
         self.judge_newest(LATELY, report).await
     }
@@ -165,14 +167,16 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
                 continue;
             }
             for id in self.load.denied(client, count).await? {
-                report.violations.push(format!("{} denies {id}, which was acknowledged", client.name()));
+                report
+                    .violations
+                    .push(format!("{} does not have {id}, which was acknowledged", client.name()));
             }
         }
         Ok(())
     }
 
-    /// Waits until a node has the highest block with an acknowledged transfer. A node that has not received that
-    /// block yet does not deny anything; if it never gets the block, that is a violation, too.
+    /// Waits until a node has the highest block with an acknowledged transfer, so that a lagging node is not
+    /// mistaken for one that lost data. On timeout, records a violation and returns false.
     async fn has_what_is_acknowledged(
         &self,
         client: &Client,
@@ -206,7 +210,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         let back = std::time::Instant::now();
         match self.testnet.start(node) {
             Ok(_) => report.slowest_return_ms = report.slowest_return_ms.max(milliseconds(back.elapsed())),
-            Err(error) => report.violations.push(format!("{node} did not come back: {error}")),
+            Err(error) => report.violations.push(format!("{node} did not restart: {error}")),
         }
     }
 }
@@ -215,7 +219,7 @@ fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Whether all nodes have the same block, and so the same state root, at `height`.
+/// Returns true if all nodes have the same block hash and state root at `height`.
 async fn one_block_at(clients: &[Client], height: u64) -> Result<bool, TestnetError> {
     let mut seen = Vec::new();
     for client in clients {
@@ -239,8 +243,8 @@ fn save(state: &PathBuf, report: &SoakReport) -> Result<(), TestnetError> {
     std::fs::write(state, text).map_err(|source| file_error(state, source))
 }
 
-/// A small random generator (splitmix64). With the same seed, a soak makes the same choices, though not with the same
-/// timing.
+/// A small random number generator (splitmix64). The same seed gives a soak test the same choices, though not
+/// the same timing.
 struct Rng(u64);
 
 impl Rng {

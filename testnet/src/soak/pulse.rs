@@ -1,4 +1,4 @@
-//! Measures the longest time without a new certified block at a node, while the soak puts load on it.
+//! Measures the longest time without a new certified block at a node, while the soak test puts load on it.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,8 @@ use crate::client::Client;
 use crate::error::TestnetError;
 use crate::load::transfer;
 
-/// Watches a node until it is dropped. It holds the longest pause so far.
+/// A background monitor that tracks the longest interval between a node's certified blocks, until it is
+/// dropped.
 pub(super) struct Pulse(watch::Receiver<Duration>);
 
 impl Pulse {
@@ -25,7 +26,7 @@ impl Pulse {
         let watched = longest.clone();
         tokio::spawn(async move {
             tokio::select! {
-                // If the node fails, the pause shows it.
+                // Errors are ignored, because a failed node shows up as a long interval.
                 _ = keep_paying(&payer) => {}
                 () = watched.closed() => {}
             }
@@ -50,8 +51,8 @@ impl Pulse {
     }
 }
 
-/// Keeps one payment waiting, from the account that the load leaves free. The load rests while it asks for its
-/// receipts, and that rest must not count as a pause.
+/// Keeps one payment pending at all times, from the dev account that the main load does not use. The main
+/// load pauses while it fetches receipts, and that idle time must not count as a consensus stall.
 async fn keep_paying(client: &Client) -> Result<(), TestnetError> {
     let key = dev_key(DEV_ACCOUNTS - 1);
     let status = client.status().await?;
@@ -63,7 +64,7 @@ async fn keep_paying(client: &Client) -> Result<(), TestnetError> {
         if paid.replace(nonce) != Some(nonce) {
             let (_, payment) =
                 transfer(&key, status.chain_id, status.genesis_hash, nonce, fee, fees.suggested_tip);
-            // The last payment of an earlier watch may still hold this nonce.
+            // An earlier monitor's last payment may still be pending with this nonce.
             let _ = client.submit(&payment).await;
         }
         tokio::time::sleep(GLANCE).await;

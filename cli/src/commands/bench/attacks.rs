@@ -1,7 +1,7 @@
-//! `synod bench attacks`: measures payments under load while the first leader lies.
+//! `synod bench attacks`: measures payments under load while the initial leader is Byzantine.
 //!
-//! Each kind of attack gets a new network of four members, after one run in which nobody lies. The load goes to the
-//! honest members.
+//! A baseline run with honest members comes first. Each kind of attack then runs on a new network of four
+//! members. The load is sent to the honest members.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -27,28 +27,29 @@ use crate::commands::testnet::{failure, kinds};
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
-/// The others replace a lying leader within this time, if they do.
+/// The time allowed for the honest members to replace a Byzantine leader. Latency percentiles exclude this
+/// initial period.
 const FIRST_CHANGE: Duration = Duration::from_secs(3);
 
-/// Measure payments under load while the leader lies, in each way in turn
+/// Measure payments under load with a Byzantine leader, for each kind of attack
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod bench attacks\n  synod bench attacks --protocol bpcon --only censor,slow --for 60"
 )]
 pub(crate) struct Attacks {
-    /// The ordering
+    /// Ordering (consensus protocol) to measure
     #[arg(long, default_value = "pbft", value_parser = one_of([Ordering::Pbft, Ordering::Bpcon], Ordering::name))]
     protocol: Ordering,
-    /// Only these kinds, separated by commas
+    /// Run only these kinds of attack, separated by commas
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = kinds())]
     only: Vec<Attack>,
     /// Number of transfers in flight
     #[arg(long, default_value_t = 1_024, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     in_flight: u32,
-    /// How long each kind runs
+    /// Duration of each attack
     #[arg(long = "for", default_value = "10", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
     length: Duration,
-    /// Folder for the network's files [default: a temporary one]
+    /// Directory for the network's files [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
 }
@@ -62,15 +63,16 @@ struct AttacksResult<'a> {
     runs: Vec<Run>,
 }
 
-/// One kind of attack.
+/// The measurements for one kind of attack.
 #[derive(Serialize)]
 struct Run {
     kind: &'static str,
-    /// Final transfers per second, over the whole time.
+    /// The number of transfers finalised per second, averaged over the whole run.
     per_second: f64,
-    /// Microseconds until a transfer was final, without the first 3 s (in short runs, the first half).
+    /// The transfers' time to finality in microseconds, excluding the first 3 s (or the first half of a short
+    /// run).
     final_after: Micros,
-    /// The longest wait of all transfers.
+    /// The longest time to finality of any transfer.
     longest_ms: u128,
     lost: usize,
     leader_changes: u64,
@@ -79,16 +81,16 @@ struct Run {
 }
 
 impl Attacks {
-    /// Runs the measurement.
+    /// Runs the baseline and each selected attack.
     ///
     /// # Errors
-    /// When a network does not start, or the honest members disagree.
+    /// Fails if a network does not start, or if the honest members disagree.
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
         let scratch = Scratch::new(self.folder.clone())?;
         let kinds = if self.only.is_empty() { &Attack::ALL[..] } else { &self.only };
         let mut runs = Vec::new();
         for attack in std::iter::once(None).chain(kinds.iter().copied().map(Some)) {
-            progress.say(attack.map_or("nobody lies", Attack::name));
+            progress.say(attack.map_or("no attack", Attack::name));
             runs.push(self.run(attack, &scratch.path)?);
         }
         let lines: Vec<String> = runs.iter().map(|run| run.line(&runs[0])).collect();
@@ -123,7 +125,8 @@ impl Attacks {
         if let Some(attack) = attack {
             testnet.attack(&liar.name, attack).map_err(failure)?;
         }
-        // Lies about old blocks need a member that lacks them.
+        // False sync responses only matter to a member that lags, so one honest member is stopped for a
+        // while.
         let absent = nodes.last().filter(|_| attack == Some(Attack::LyingSync));
         let loaded = &urls[..urls.len() - usize::from(absent.is_some())];
         let begun = Instant::now();
@@ -159,10 +162,11 @@ impl Attacks {
     }
 }
 
-/// A node's view or ballot, and the member that leads it.
+/// Returns the node's current view or ballot number, and the index of its leader.
 fn leadership(connection: &mut Connection) -> Outcome<(u64, usize)> {
     let status: StatusView = connection.call("synod_status", json!([]))?;
-    let (term, leader) = leads(&status.facts).ok_or_else(|| Failure::failed("bench", "no member leads"))?;
+    let (term, leader) =
+        leads(&status.facts).ok_or_else(|| Failure::failed("bench", "the committee has no leader"))?;
     Ok((term, leader as usize))
 }
 

@@ -1,7 +1,7 @@
-//! `synod bench ethereum`: measures the methods of Ethereum's tools at one node that orders alone.
+//! `synod bench ethereum`: measures the Ethereum JSON-RPC methods on a single-node network.
 //!
-//! Signed transfers arrive by `eth_sendRawTransaction` in batches of 100, as fast as the node accepts them. Meanwhile
-//! another client calls a token and searches its events.
+//! Signed transfers are submitted with `eth_sendRawTransaction` in batches of 100, as fast as the node
+//! accepts them. Meanwhile, another client calls a token contract and searches its events.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -26,42 +26,44 @@ use super::{DiskSync, Figures, Micros, Scratch};
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
-/// The number of connections that submit.
+/// The number of connections that submit transactions in parallel.
 const LANES: usize = 8;
-/// The transfers of each sender, and the events that a search finds. Every pool takes 64 from one sender.
+/// The number of transfers per sender, and of events that the log query returns. Every mempool accepts 64
+/// transactions per sender.
 const EACH: u64 = 50;
-/// The time between two reads.
+/// The pause between two read requests.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Measure how many of Ethereum's transactions one node accepts per second, and its reads meanwhile
+/// Measure how many Ethereum transactions one node accepts per second, and its read latency under that load
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod bench ethereum --senders 4000")]
 pub(crate) struct EthereumBench {
-    /// Number of accounts that pay, 50 times each
+    /// Number of sending accounts; each makes 50 transfers
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..=20_000))]
     senders: u32,
-    /// Folder for the node's files [default: a temporary one]
+    /// Directory for the node's files [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
 }
 
 #[derive(Serialize)]
 struct EthereumResult {
-    /// All of them were found executed afterwards.
+    /// The number of transfers submitted. The benchmark verifies that all were executed.
     transfers: u64,
     accepted_per_second: f64,
-    /// Microseconds of an `eth_call` under that load.
+    /// The latency of `eth_call` while transfers are being submitted, in microseconds.
     call: Micros,
-    /// Microseconds of an `eth_getLogs` over the whole chain under that load.
+    /// The latency of `eth_getLogs` over the whole chain while transfers are being submitted, in
+    /// microseconds.
     logs: Micros,
     disk: DiskSync,
 }
 
 impl EthereumBench {
-    /// Runs the measurement.
+    /// Runs the benchmark.
     ///
     /// # Errors
-    /// When the node does not start, or does not execute all transfers.
+    /// Fails if the node does not start, or does not execute all transfers.
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
         let scratch = Scratch::new(self.folder)?;
         let disk = DiskSync::measure(&scratch)?;
@@ -98,7 +100,7 @@ impl EthereumBench {
             let sending: Vec<_> = lanes.iter().map(Vec::as_slice).map(submit).collect();
             while times[0].is_empty() || !sending.iter().all(|lane| lane.is_finished()) {
                 for ((method, parameters), times) in reads.iter().zip(&mut times) {
-                    // The load may have used up the rate that the node allows this address.
+                    // Retry, because the load may have exhausted the node's rate limit for this address.
                     times.push(until(method, || {
                         Ok(connection.call::<Value>(method, parameters.clone()).is_ok())
                     })?);
@@ -130,7 +132,8 @@ impl EthereumBench {
     }
 }
 
-/// Creates a token with some events. Returns the two reads of it: their methods and parameters.
+/// Deploys a token and makes it emit events. Returns the method and parameters of the two read requests to
+/// measure.
 fn deploy(
     owner: &EthereumKey,
     terms: &Terms,
@@ -149,12 +152,13 @@ fn deploy(
     Ok([("eth_call", json!([{ "from": from, "to": token, "data": data }])), ("eth_getLogs", search)])
 }
 
-/// A payment of 1 wei, or with `data` a contract's creation or call.
+/// Signs a payment of 1 wei or, if `data` is not empty, a contract creation or call.
 fn signed(key: &EthereumKey, nonce: u64, to: Option<Address>, data: Bytes, terms: &Terms) -> Item {
     Item { due: Duration::ZERO, number: 0, hex: in_hex(&holders::signed(key, nonce, to, data, terms)).1 }
 }
 
-/// How long it takes until something holds.
+/// Polls until `holds` returns true, and returns the elapsed time. `what` names the condition in the timeout
+/// error.
 fn until(what: &str, mut holds: impl FnMut() -> Outcome<bool>) -> Outcome<Duration> {
     let begun = Instant::now();
     while !holds()? {

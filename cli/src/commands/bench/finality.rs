@@ -1,5 +1,8 @@
-//! `synod bench finality`: the time of a single transfer from its submission to the certificate of its block, on real
-//! processes; with syncs and without, beside the disk's own sync time.
+//! `synod bench finality`: measures the time from submitting a single transfer until its block has a
+//! certificate.
+//!
+//! The benchmark runs real node processes, once with disk syncs and once without. It also reports the disk's
+//! raw sync time.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -23,27 +26,28 @@ use crate::choice::committees;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
-/// How long one transfer may take.
+/// The timeout for one transfer to become final.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// How often to check for finality. The exact time is noted when the node reports it.
+/// The interval between checks for finality. It does not affect accuracy, because each notification is
+/// timestamped on arrival.
 const PAUSE: Duration = Duration::from_micros(200);
 
-/// Measure how long a single transfer takes from submission over RPC to its certificate
+/// Measure a single transfer's latency from RPC submission to finality
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod bench finality\n  synod bench finality --protocol paxos --transfers 1000 --json"
 )]
 pub(crate) struct Finality {
-    /// The ordering protocol
+    /// Ordering (consensus protocol) to measure
     #[arg(long, default_value = "pbft", value_parser = committees())]
     protocol: Ordering,
     /// Number of members [default: enough for one fault: 4 under pbft, bpcon and fast-paxos, 3 under the others]
     #[arg(long, value_parser = clap::value_parser!(u8).range(3..=16))]
     nodes: Option<u8>,
-    /// Number of transfers, one after the other, each through the next node
+    /// Number of transfers; they are sent one at a time, to each node in turn
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     transfers: u32,
-    /// Folder for the network's files [default: a temporary one]
+    /// Directory for the network's files [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
 }
@@ -58,14 +62,14 @@ struct FinalityResult {
     unsynced: Measured,
 }
 
-/// One network, with syncs or without.
+/// The measurements of one network, which ran either with or without disk syncs.
 #[derive(Serialize)]
 struct Measured {
-    /// From the start of the processes until all nodes were ready, milliseconds.
+    /// The time from starting the processes until all nodes were ready, in milliseconds.
     ready_ms: u128,
-    /// The first transfer, with cold caches, microseconds.
+    /// The time to finality of the first transfer, with cold caches, in microseconds.
     first_us: u128,
-    /// The later transfers, microseconds.
+    /// The time to finality of all transfers after the first, in microseconds.
     final_us: Micros,
 }
 
@@ -85,10 +89,10 @@ impl Measured {
 }
 
 impl Finality {
-    /// Runs the measurement.
+    /// Runs the benchmark.
     ///
     /// # Errors
-    /// When the network does not start, or a node gives a wrong answer.
+    /// Fails if the network does not start, or if a node sends an invalid response.
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
         let scratch = Scratch::new(self.folder.clone())?;
         let disk = DiskSync::measure(&scratch)?;
@@ -136,7 +140,7 @@ impl Finality {
     }
 }
 
-/// A node, with a connection for calls and a subscription.
+/// An RPC connection to one node, and a subscription to its final blocks.
 struct Member {
     connection: Connection,
     follower: Follower,
@@ -147,7 +151,8 @@ impl Member {
         Ok(Self { connection: Connection::open(url)?, follower: Follower::start(url)? })
     }
 
-    /// The time from submission until the node reports that the block is certified. Nothing else is in flight.
+    /// Submits a transfer, and returns the time until the node reports its block as final. No other
+    /// transaction may be in flight.
     fn finality_of(&mut self, transfer: &[u8]) -> Outcome<Duration> {
         let before = self.height();
         let hex = alloy_primitives::hex::encode_prefixed(transfer);

@@ -1,7 +1,8 @@
-//! `synod bench growth`: what a long chain with many accounts costs a node.
+//! `synod bench growth`: measures the resources that a node needs for a long chain with many accounts.
 //!
-//! One process writes the folder, a second one loads the ledger and ends as if it were killed. Then a real node starts on
-//! it. So the memory of each is its own.
+//! One process writes the data directory. A second process puts the ledger under load and exits as if it had
+//! been killed. A real node then starts on that directory. Separate processes let each phase's memory use be
+//! measured separately.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -23,25 +24,25 @@ use crate::progress::Progress;
 
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// Measure a node's start, memory, disk and reads with a long chain and many accounts
+/// Measure a node's startup time, memory, disk use and reads with a long chain and many accounts
 ///
-/// It writes a node's folder directly, without a network. That needs 2 kB of disk for each block and 1 kB for each
-/// account.
+/// The benchmark writes a data directory directly, without a network. It needs 2 kB of disk space per block
+/// and 1 kB per account.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod bench growth --blocks 1000000 --accounts 1000000 --folder /mnt/disk/growth"
 )]
 pub(crate) struct Growth {
-    /// Blocks of the chain; those that do not make accounts have one payment each
+    /// Number of blocks; each block that creates no accounts holds one payment
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(..=1_000_000_000))]
     blocks: u64,
-    /// Accounts
+    /// Number of accounts
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(2..=100_000_000))]
     accounts: u64,
     /// The node's `storage.cache` [default: 256 MiB]
     #[arg(long, value_name = "SIZE")]
     cache: Option<Size>,
-    /// A new folder for the node, which is kept [default: a temporary folder]
+    /// New data directory for the node, kept afterwards [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
     #[arg(long, hide = true, ignore_case = true, requires = "folder")]
@@ -58,7 +59,7 @@ enum Part {
 struct UnderLoad {
     #[serde(flatten)]
     loaded: Loaded,
-    /// The most memory of the process that loaded the ledger.
+    /// The peak memory use of the process that put the ledger under load.
     peak_memory_bytes: u64,
 }
 
@@ -66,9 +67,9 @@ struct UnderLoad {
 struct GrowthResult {
     blocks: u64,
     accounts: u64,
-    /// From the start of a node's process to its first answer, after `kill -9` under load.
+    /// The time from starting the node until its first RPC response, after a `kill -9` under load.
     start_ms: u64,
-    /// Its memory then.
+    /// The node's resident memory right after startup.
     memory_bytes: u64,
     disk_bytes: u64,
     accounts_disk_bytes: u64,
@@ -92,7 +93,7 @@ impl Growth {
         let rpc = unused().map_err(failed)?;
         if folder.read_dir().is_ok_and(|mut files| files.next().is_some()) {
             return Err(Failure::usage("not_empty", format!("{} is not empty", folder.display()))
-                .hint("name a new folder"));
+                .hint("specify a new directory"));
         }
         let cache = self.cache.map(|size| format!("storage.cache = \"{size}\"\n")).unwrap_or_default();
         let p2p = unused().map_err(failed)?;
@@ -138,7 +139,8 @@ impl Growth {
             .map_err(|_| failed(format!("the process that should {part} the chain has failed")))
     }
 
-    /// The figures are the text, too: the parent reads them, and the progress stays visible.
+    /// Runs one phase of the benchmark as a child process. The text output is JSON, so the parent can parse
+    /// it without passing `--json`, which would hide the progress.
     fn run_part(&self, part: Part, folder: &Path, progress: &Progress) -> Outcome<Figures> {
         let config = Config::read(&folder.join("node.toml")).map_err(failed)?;
         let reached = |doing: &str, done: u64, all: u64| {
@@ -166,7 +168,7 @@ fn synod() -> Outcome<Command> {
     Ok(Command::new(std::env::current_exe().map_err(failed)?))
 }
 
-/// Returns how long a node takes to answer, and its memory then.
+/// Starts a node. Returns the time until its first RPC response, and its resident memory at that moment.
 fn start_node(folder: &Path, url: &str) -> Outcome<(Duration, u64)> {
     struct Killed(Child);
     impl Drop for Killed {
@@ -189,7 +191,7 @@ fn start_node(folder: &Path, url: &str) -> Outcome<(Duration, u64)> {
     Ok((begun.elapsed(), memory(node.0.id(), "VmRSS:")))
 }
 
-/// A figure of a process's memory, in bytes; 0 if the system does not tell.
+/// Returns the memory field `name` of `/proc/PID/status` in bytes, or 0 if it is unavailable.
 fn memory(process: u32, name: &str) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
     let kilobytes = status

@@ -1,4 +1,5 @@
-//! `synod bench mine`: measures each mining kernel, the search as a node runs it, and how soon the search stops.
+//! `synod bench mine`: measures the hash rate of each mining kernel and of the miner as a node runs it, and
+//! how quickly the miner stops.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,17 +13,17 @@ use synod_types::U256;
 use super::{Figures, Micros};
 use crate::failure::{Failure, Outcome};
 
-/// How long the search runs before it is stopped again.
+/// The time for which the miner runs before each measured stop.
 const BETWEEN_STOPS: Duration = Duration::from_millis(5);
 
-/// Measure the mining kernels, and how soon a search stops
+/// Measure the hash rate of the mining kernels, and how quickly mining stops
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod bench mine --json")]
 pub(crate) struct MineBench {
-    /// Milliseconds for each figure
+    /// Duration of each hash rate measurement, in milliseconds
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..=3_600_000))]
     milliseconds: u64,
-    /// How often a search is stopped
+    /// Number of times to stop the miner
     #[arg(long, default_value_t = 400, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     stops: u32,
 }
@@ -40,21 +41,23 @@ struct KernelRate {
     hashes_per_second: u64,
 }
 
-/// The search as a node runs it: low-priority threads on every core, with the best kernel.
+/// The measurements of the miner as a node runs it: a low-priority thread on every core, with the fastest
+/// kernel.
 #[derive(Serialize)]
 struct Search {
     threads: usize,
     hashes_per_second: u64,
     stops: u32,
-    /// Microseconds from a new tip to the last thread's last hash of the old one.
+    /// The time from cancelling a job, as a new chain tip does, until all threads have stopped hashing, in
+    /// microseconds.
     stop: Micros,
 }
 
 impl MineBench {
-    /// Runs the measurement.
+    /// Runs the benchmark.
     ///
     /// # Errors
-    /// When the system cannot start the threads.
+    /// Fails if the mining threads cannot be started.
     pub(super) fn measure(self) -> Outcome<Figures> {
         let duration = Duration::from_millis(self.milliseconds.max(50));
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
@@ -106,7 +109,7 @@ fn search(threads: usize, duration: Duration, stops: u32) -> Outcome<Search> {
     Ok(Search { threads, hashes_per_second, stops, stop })
 }
 
-/// A job without a solution.
+/// Returns a mining job whose target cannot be met, so that it runs until cancelled.
 fn endless(id: u64) -> Job {
     Job {
         id: JobId(id),

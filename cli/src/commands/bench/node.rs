@@ -1,8 +1,10 @@
-//! `synod bench node`: measures a whole node on this machine, over its RPC.
+//! `synod bench node`: measures a complete proof-of-work node on this machine, over its RPC.
 //!
-//! - The time from a solution to a block: from when an outside miner submits it until the miner has the next
-//!   template, when the block has been executed and synced. The latency of both calls is included.
-//! - How much mining slows down the RPC: calls to a node that does not mine, and to one that mines on every core.
+//! - The time from a solution to a block. It starts when an external miner submits the solution. It ends when
+//!   the miner receives the next template, after the block has been executed and synced. The latency of both
+//!   calls is included.
+//! - The effect of mining on RPC latency. The benchmark compares an idle node with a node that mines on every
+//!   core.
 
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
@@ -28,25 +30,25 @@ use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 use synod_api::client::Url;
 
-/// The account that gets the rewards.
+/// The account that receives the mining rewards.
 const MINER: Address = Address::repeat_byte(9);
-/// How long the node may take to start, and to give a template.
+/// The timeout for the node to start mining or to provide its first block template.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// The time between two solutions. Block times are whole seconds, and must be later than the median of the last
 /// eleven blocks. With more than five blocks per second, a template would have to wait for the clock.
 const BETWEEN_SOLUTIONS: Duration = Duration::from_millis(250);
-/// The number of first solutions that are not timed: in a chain of fewer than eleven blocks, that median is too
-/// recent.
+/// The number of initial solutions that are not timed. In a chain of fewer than eleven blocks, the median
+/// block time is so recent that templates must wait for the clock.
 const YOUNG: u32 = 12;
 
-/// Measure a whole node: the time from a solution to a block, and its RPC while it mines
+/// Measure a mining node: the time from a solution to a block, and RPC latency while mining
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod bench node --blocks 50 --json")]
 pub(crate) struct NodeBench {
     /// Number of solutions to submit, a quarter of a second apart
     #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     blocks: u32,
-    /// Number of calls to the idle node, and again to the mining one
+    /// Number of RPC calls to make to the idle node, and again to the mining node
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     calls: u32,
     /// Do not sync to disk
@@ -57,22 +59,22 @@ pub(crate) struct NodeBench {
 #[derive(Serialize)]
 struct NodeResult {
     blocks: u32,
-    /// Microseconds from a solution to the next template.
+    /// The time from submitting a solution until the next block template arrives, in microseconds.
     solution_to_block: Micros,
     calls: u32,
     mining_threads: usize,
     mined_meanwhile: u64,
-    /// Microseconds of a call.
+    /// The latency of an RPC call while the node is not mining, in microseconds.
     rpc_idle: Micros,
     rpc_mining: Micros,
     synced: bool,
 }
 
 impl NodeBench {
-    /// Runs the measurement.
+    /// Runs the benchmark.
     ///
     /// # Errors
-    /// When the node does not start, or gives a wrong answer.
+    /// Fails if the node does not start, or sends an invalid response.
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let scratch = Scratch::new(None)?;
@@ -128,12 +130,12 @@ impl NodeBench {
     }
 }
 
-/// The target that takes `hashes` hashes on average.
+/// Returns the compact encoding of a target that takes `hashes` hashes on average to meet.
 fn bits(hashes: f64) -> u32 {
     Target::at_least_one(U256::MAX / U256::from(hashes.max(2.0) as u64)).to_compact()
 }
 
-/// A node in this process, with a client.
+/// A node that runs inside this process, and an RPC client for it.
 struct Started {
     runtime: tokio::runtime::Runtime,
     stop: Box<dyn FnOnce() + Send>,
@@ -174,7 +176,7 @@ impl Started {
 
     fn stop(self) {
         (self.stop)();
-        // The figures are already taken, so the reason for its end does not matter.
+        // The measurements are complete, so the node's exit reason does not matter.
         let _ = self.runtime.block_on(self.running);
     }
 
@@ -200,7 +202,7 @@ impl Started {
                 let view = client.solve(&template.template_id, 0, template.min_time, nonce)?;
                 if view.outcome != SolveOutcome::Accepted {
                     let reason = view.reason.unwrap_or_default();
-                    return Err(Failure::failed("bench", format!("the node refused a solution: {reason}")));
+                    return Err(Failure::failed("bench", format!("the node rejected a solution: {reason}")));
                 }
                 Ok((begun, waiting.join().expect("waiting does not panic")))
             })?;
@@ -224,8 +226,8 @@ impl Started {
         Ok(())
     }
 
-    /// Times `count` calls of three kinds in turn, each over a new connection, as the command makes them. Also
-    /// returns the number of blocks that were mined meanwhile.
+    /// Times `count` RPC calls that rotate among three methods. Each call opens a new connection, as the CLI
+    /// does. Also returns the number of blocks mined meanwhile.
     fn calls(&self, count: u32) -> Outcome<(Micros, u64)> {
         let before = self.client.status()?.head.height.0;
         let mut times = Vec::new();
@@ -243,7 +245,7 @@ impl Started {
     }
 }
 
-/// Waits for a template on another block.
+/// Waits for a block template whose parent differs from that of `template`.
 fn await_tip(client: &Node, template: &TemplateView) -> Outcome<TemplateView> {
     let mut last = template.template_id.clone();
     loop {
@@ -255,7 +257,7 @@ fn await_tip(client: &Node, template: &TemplateView) -> Outcome<TemplateView> {
     }
 }
 
-/// Finds the nonce for a template's unchanged header.
+/// Finds a nonce that solves the template with an extra nonce of zero and an unchanged timestamp.
 fn solve(template: &TemplateView) -> Outcome<u32> {
     let strange = || Failure::failed("bench", "the template cannot be solved".to_owned());
     let mut header: [u8; 80] = template.header.as_ref().try_into().map_err(|_| strange())?;
@@ -292,7 +294,7 @@ fn genesis(pow: ProofOfWork) -> Genesis {
     }
 }
 
-/// Three free ports of this machine.
+/// Returns three local addresses with free ports.
 fn free() -> std::io::Result<[SocketAddr; 3]> {
     Ok([unused()?, unused()?, unused()?])
 }

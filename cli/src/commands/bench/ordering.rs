@@ -1,12 +1,13 @@
 //! `synod bench ordering`: measures how fast a committee orders opaque payloads, without executing anything.
 //!
-//! The benchmark runs the shipped ordering: its state machine, thread and journal, the direct streams, checks and
-//! attestations. This process sends payloads to the leader over its RPC. Each call is answered when its payloads are
-//! final: certified if members may lie; decided and durable at the leader if they only crash. Afterwards the members
-//! are stopped, and the benchmark reads all their logs to find lost and duplicate payloads.
+//! The benchmark runs the production consensus code: the state machine, its thread, the vote journal, the
+//! direct streams, message checks and attestations. This process sends payloads to the leader over RPC, and
+//! each call returns when its payloads are final. Under a Byzantine-tolerant protocol, final means certified.
+//! Under a crash-tolerant protocol, it means decided and durable at the leader. Afterwards, the benchmark
+//! stops the members and reads all their logs to find lost and duplicate payloads.
 //!
-//! - [`gap`]: how long nothing becomes final after the leader is killed.
-//! - [`all`]: every ordering under the same load, in one table, and as a picture.
+//! - [`gap`] measures how long finality stalls after the leader is killed.
+//! - [`all`] compares all protocols under the same load, in a table and a chart.
 
 mod all;
 mod beside;
@@ -37,10 +38,11 @@ use synod_api::client::Url;
 
 /// Bytes per payload.
 const PAYLOAD: usize = 512;
-/// The most connections, and the most payloads per call: more would exceed the limit of a request (RPC-1).
+/// The maximum number of connections that submit payloads.
 const LANES: u32 = 32;
+// The maximum number of payloads per call. More would exceed the request size limit (RPC-1).
 const CALL: usize = 1_000;
-/// How long to wait, after a step's end, for payloads in flight.
+/// The timeout for payloads that are still in flight when a load step ends.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Measure how fast a committee orders opaque payloads of 512 bytes
@@ -49,30 +51,30 @@ const PATIENCE: Duration = Duration::from_secs(30);
     after_help = "Examples:\n  synod bench ordering --protocol pbft\n  synod bench ordering --protocol zab --nodes 3\n  synod bench ordering --all --svg orderings.svg\n  synod bench ordering --protocol pbft --rate 60000 --in-flight 1,64 --for 60 --no-sync --json"
 )]
 pub(crate) struct OrderingBench {
-    /// The ordering protocol
+    /// Ordering (consensus protocol) to measure
     #[arg(long, default_value = "pbft", value_parser = committees())]
     protocol: Ordering,
     /// Measure all committee protocols in turn, each with enough members for one fault, and print one table
     #[arg(long, conflicts_with_all = ["protocol", "nodes", "rate", "only_rates"])]
     all: bool,
-    /// Also draw that table as an SVG picture
+    /// Also write the results of --all to this file as an SVG chart
     #[arg(long, value_name = "FILE", requires = "all")]
     svg: Option<PathBuf>,
     #[command(flatten)]
     beside: beside::Beside,
-    /// Afterwards kill the leader under load, and measure how long nothing becomes final
+    /// Afterwards, kill the leader under load and measure how long finality stalls
     #[arg(long)]
     kill_leader: bool,
     /// Number of members [default: enough for one fault: 4 under pbft, bpcon and fast-paxos, 3 under the others]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=16))]
     nodes: Option<u8>,
-    /// Payloads to send per second, without waiting for answers; one step per number
+    /// Payloads to send per second, without waiting for responses; each value is one load step
     #[arg(long, value_delimiter = ',', default_values_t = [20_000, 60_000, 120_000], value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     rate: Vec<u32>,
-    /// Payloads to keep in flight; one step per number
+    /// Payloads to keep in flight; each value is one load step
     #[arg(long, value_delimiter = ',', default_values_t = [1, 64, 256, 1024], value_parser = clap::value_parser!(u32).range(1..=30_000))]
     in_flight: Vec<u32>,
-    /// Run only the steps with a rate
+    /// Run only the --rate steps, and skip the --in-flight steps
     #[arg(long, conflicts_with = "in_flight")]
     only_rates: bool,
     /// How long to measure each step, after a short warm-up
@@ -81,15 +83,15 @@ pub(crate) struct OrderingBench {
     /// Never sync to disk
     #[arg(long)]
     no_sync: bool,
-    /// Folder for the members' files [default: a temporary one]
+    /// Directory for the members' files [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
 }
 
-/// One of the processes that `synod bench ordering` starts
+/// Run one member process for `synod bench ordering` (internal)
 #[derive(Debug, Args)]
 pub(crate) struct Member {
-    /// Its node.toml
+    /// Path to the member's node.toml
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
 }
@@ -105,54 +107,56 @@ struct OrderingResult {
     #[serde(skip_serializing_if = "Option::is_none")]
     disk: Option<DiskSync>,
     steps: Vec<StepResult>,
-    /// The highest number of final payloads per second.
+    /// The highest throughput of any load step, in finalised payloads per second.
     best_per_second: f64,
     /// The measurements after the leader was killed.
     #[serde(skip_serializing_if = "Option::is_none")]
     leader_killed: Option<gap::Gap>,
 }
 
-/// The kind of a step's load.
+/// The way in which a load step paces its payloads.
 #[derive(Debug, Clone, Copy, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Load {
-    /// This many per second.
+    /// Open loop: send this many payloads per second.
     PerSecond(u32),
-    /// This many in flight.
+    /// Closed loop: keep this many payloads in flight.
     InFlight(u32),
 }
 
 #[derive(Serialize)]
 struct StepResult {
     load: Load,
-    /// Payloads that became final in the measured time, per second.
+    /// The number of payloads finalised per second during the measurement period.
     committed_per_second: f64,
-    /// All payloads sent, warm-up included.
+    /// The total number of payloads sent, including the warm-up.
     sent: u64,
-    /// Found in the logs of at least a quorum afterwards.
+    /// The number of payloads found afterwards in the logs of at least a quorum of members.
     counted: u64,
-    /// Found more than once in one log.
+    /// The number of duplicate payloads within a member's log, summed over all members.
     twice: u64,
-    /// Not found.
+    /// The number of payloads that were sent but not found in the logs of a quorum.
     lost: u64,
-    /// Payloads in each member's log, in the members' order.
+    /// The number of payloads in each member's log, by member index.
     held: Vec<u64>,
-    /// Slots that each member skipped: it fell behind, and went on after a certificate.
+    /// The number of slots that each member skipped because it fell behind and resumed from a later
+    /// certificate.
     skipped: Vec<u64>,
-    /// Decided slots.
+    /// The number of consensus slots that were decided.
     slots: u64,
-    /// Microseconds from when a payload was due to the answer that it is final.
+    /// The time from when a payload was due until the response confirmed it as final, in microseconds.
     final_after: Micros,
-    /// Microseconds from the leader's proposals to their decisions.
+    /// The median time from the leader's proposal to its decision, in microseconds.
     decided_after_p50: u64,
     decided_after_p99: u64,
-    /// The cost of a decision for all members together; none if nothing was decided.
+    /// The average cost of deciding one slot, summed over all members, or `None` if nothing was decided.
     decision: Option<Decision>,
     cpu: Vec<Cpu>,
     load_cpu: f64,
 }
 
-/// The cost of a decided slot in the measured time: the sum over all members, divided by the number of slots.
+/// The average cost of deciding one slot during the measurement period: the sum over all members, divided by
+/// the number of slots.
 #[derive(Serialize)]
 struct Decision {
     payloads: f64,
@@ -161,24 +165,24 @@ struct Decision {
     syncs: f64,
 }
 
-/// The results of one connection.
+/// The measurements of one submitting connection.
 #[derive(Default)]
 struct Lane {
     sent: u64,
-    /// The time of each payload that was due in the measured time.
+    /// The latency of each payload that was due during the measurement period.
     times: Vec<Duration>,
-    /// The number of payloads that became final in the measured time.
+    /// The number of payloads that became final during the measurement period.
     steady: u64,
-    /// When each call was answered.
+    /// The arrival time of each successful response.
     answers: Vec<Instant>,
 }
 
-/// A lane's connection to the leader.
+/// A connection to the current leader, which can switch to another member.
 struct Line<'a> {
     urls: &'a [Url],
     at: usize,
     connection: Connection,
-    /// Whether to try the other members if this one fails.
+    /// True if a failed connection should be retried with the other members.
     goes_on: bool,
 }
 
@@ -200,7 +204,7 @@ impl Line<'_> {
     }
 }
 
-/// The measured time.
+/// The schedule of a load step. The warm-up starts at `begun`, and the measurement period is `from..to`.
 #[derive(Clone, Copy)]
 struct Window {
     begun: Instant,
@@ -209,10 +213,10 @@ struct Window {
 }
 
 impl Member {
-    /// Runs the member until it is asked to end.
+    /// Runs the member until it is told to shut down.
     ///
     /// # Errors
-    /// When it cannot start, or must stop.
+    /// Fails if the member cannot start, or stops because of an error.
     pub(super) fn run(self) -> Outcome<()> {
         let failed = |error: &dyn std::fmt::Display| Failure::failed("bench", error.to_string());
         let config = Config::read(&self.config).map_err(|error| failed(&error))?;
@@ -222,10 +226,10 @@ impl Member {
 }
 
 impl OrderingBench {
-    /// Runs the measurement.
+    /// Runs the benchmark.
     ///
     /// # Errors
-    /// When the members do not start, or give a wrong answer.
+    /// Fails if the members do not start, or send an invalid response.
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
         let scratch = Scratch::new(self.folder.clone())?;
         let disk = DiskSync::measure(&scratch)?;
@@ -267,7 +271,7 @@ impl OrderingBench {
         let mut steps = Vec::new();
         for load in loads {
             progress.say(format!("{ordering}: {}", load.title()));
-            // A new network for each step, so that the files of one do not slow down the next.
+            // Start a new network for each step, so that one step's files do not slow down the next step.
             let members = Members::start(&scratch.path, ordering, nodes, !self.no_sync)?;
             steps.push(self.step(members, *load, quorums.quorum)?);
         }
@@ -386,7 +390,7 @@ impl Load {
 }
 
 impl OrderingResult {
-    /// The step with `number` payloads in flight.
+    /// Returns the result of the load step that kept `number` payloads in flight.
     fn in_flight(&self, number: u32) -> Option<&StepResult> {
         self.steps.iter().find(|step| matches!(step.load, Load::InFlight(one) if one == number))
     }
@@ -416,7 +420,8 @@ impl StepResult {
         ) + &self.behind()
     }
 
-    /// The members that fell behind. Then the figures show the work of the others.
+    /// Returns a line that lists the members that fell behind, if any. The results then reflect only the
+    /// remaining members' work.
     fn behind(&self) -> String {
         let skipped = self.skipped.iter().enumerate().filter(|(_, slots)| **slots > 0);
         let each: Vec<String> = skipped
@@ -426,8 +431,9 @@ impl StepResult {
     }
 }
 
-/// Sends all payloads that are due in one call, and waits for the answer. If a slow committee delays the later ones,
-/// the delay counts in their times.
+/// Sends this connection's share of `rate` payloads per second. Each call carries all payloads that are due,
+/// and waits for the response. If a slow committee delays later payloads, the delay counts towards their
+/// latency.
 fn by_the_clock(line: &mut Line<'_>, lane: u32, lanes: u32, rate: u32, window: Window) -> Outcome<Lane> {
     let mut done = Lane::default();
     let due = |number: u64| {
@@ -446,7 +452,8 @@ fn by_the_clock(line: &mut Line<'_>, lane: u32, lanes: u32, rate: u32, window: W
     Ok(done)
 }
 
-/// Keeps `number` payloads in flight over all lanes: sends the next ones when the last are answered.
+/// Keeps this connection's share of `number` payloads in flight, by sending the next batch as soon as the
+/// previous batch is final.
 fn one_after_another(
     line: &mut Line<'_>,
     lane: u32,
@@ -483,14 +490,15 @@ impl Lane {
                 answer => answer?,
             };
             let answer: Value = serde_json::from_slice(&answer)
-                .map_err(|error| Failure::failed("bench", format!("cannot read an answer: {error}")))?;
+                .map_err(|error| Failure::failed("bench", format!("cannot parse a response: {error}")))?;
             if answer.get("result").is_some() {
                 break;
             }
             let refusal = answer["error"].to_string();
+            // After `not_ready`, another member may be the leader. After `busy`, retry with the same member.
             let is_elsewhere = refusal.contains("\"not_ready\"");
             if !(is_elsewhere || refusal.contains("\"busy\"")) || Instant::now() > window.to + PATIENCE {
-                return Err(Failure::failed("bench", format!("the node refused a payload: {refusal}")));
+                return Err(Failure::failed("bench", format!("the node rejected a payload: {refusal}")));
             }
             if is_elsewhere {
                 line.ask_the_next()?;
@@ -508,15 +516,15 @@ impl Lane {
     }
 }
 
-/// Writes a payload's digits: its lane, its number, and zeros up to its length.
+/// Appends a payload in hex: the connection's index, the payload's sequence number, and zero padding.
 fn write_payload(body: &mut Vec<u8>, lane: u32, number: u64) {
     let end = body.len() + 2 * PAYLOAD;
     body.extend_from_slice(format!("{lane:08x}{number:016x}").as_bytes());
-    // Filled in one step, since the load generator shares the processors with the members.
+    // Pad in a single copy, because the load generator shares the CPU with the members.
     body.extend_from_slice(&[b'0'; 2 * PAYLOAD][..end - body.len()]);
 }
 
-/// The contents of the members' logs.
+/// The counts of payloads and slots found in the members' logs.
 struct Found {
     counted: u64,
     twice: u64,
@@ -525,16 +533,16 @@ struct Found {
     slots: u64,
 }
 
-/// A slot in the logs.
+/// One consensus slot, as recorded in the members' logs.
 #[derive(Default)]
 struct Decided {
     digest: Option<B256>,
-    /// How many members skipped it after a later certificate.
+    /// The number of members that skipped this slot and resumed from a later certificate.
     skipped: usize,
 }
 
-/// Reads all logs, which must not contradict each other anywhere. A payload counts if the logs of a quorum hold it. A
-/// member that skipped its slot counts, too, since it has a certificate from a quorum instead.
+/// Reads all members' logs, checks that they agree, and counts the payloads that a quorum holds. A member
+/// that skipped a payload's slot counts towards the quorum, because it holds a later certificate instead.
 fn count(folders: impl Iterator<Item = PathBuf>, sent: &[Lane], quorum: usize) -> Outcome<Found> {
     // For each payload, how many members hold it, and in which slot.
     let mut holders: Vec<Vec<(usize, usize)>> =

@@ -1,8 +1,9 @@
-//! `synod bench transfers`: measures signed transfers from submission to finality, on real processes.
+//! `synod bench transfers`: measures signed transfers from submission to finality, on real node processes.
 //!
-//! Many accounts pay each other, each through one node, at a fixed rate that does not wait for answers. First they
-//! get their money from the funded accounts, over the same RPC. All transfers are signed before a step begins, so
-//! signing is not measured. Beside the load, other accounts send lone payments, to show what the load does to them.
+//! Many accounts pay each other, each through one node, at a fixed rate that does not depend on the
+//! responses. The accounts are first funded from the dev accounts over RPC. All transfers are signed before a
+//! load step begins, so signing is not measured. Separate accounts send occasional *lone* payments, which
+//! show how the load affects an ordinary user.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -27,35 +28,38 @@ use crate::progress::Progress;
 
 /// The number of connections to each node.
 const LANES: usize = 4;
-/// Lone payments per second.
+/// The number of lone payments per second. These probe the latency that an occasional sender sees during the
+/// load.
 const LONE_RATE: u32 = 4;
-/// Each of their senders pays once in half a minute.
+/// The number of accounts that send the occasional probe payments, chosen so that each pays once every 30
+/// seconds.
 const LONE_SENDERS: u32 = 30 * LONE_RATE;
-/// How often the limit is read before the load, and after it. Single readings differ by a third on a shared machine.
+/// The number of times that signature throughput is sampled before the load, and again after it. Single
+/// samples vary by a third on a shared machine.
 const READINGS: usize = 5;
 
-/// Measure signed transfers through a whole network: how many become final per second, and how fast
+/// Measure the throughput and time to finality of signed transfers on a whole network
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod bench transfers\n  synod bench transfers --rate 5000,15000 --for 60 --no-sync --json\n  synod bench transfers --token --rate 12000\n  synod bench transfers --rpc http://127.0.0.1:8545"
 )]
 pub(crate) struct Transfers {
-    /// Transfers to send per second; one step per number
+    /// Transfers to send per second; each value is one load step
     #[arg(long, value_delimiter = ',', default_values_t = [5_000, 10_000, 15_000, 20_000], value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     rate: Vec<u32>,
     /// How long to measure each step, after a short warm-up
     #[arg(long = "for", default_value = "30", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
     length: Duration,
-    /// Number of accounts that pay
+    /// Number of sending accounts
     #[arg(long, default_value_t = 4_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     senders: u32,
-    /// Transfer an ERC-20 token in Ethereum's transactions, instead of SYN in native ones
+    /// Send ERC-20 transfers in Ethereum transactions, instead of SYN in native transactions
     #[arg(long)]
     token: bool,
     /// Never sync to disk
     #[arg(long)]
     no_sync: bool,
-    /// Folder for the network's files [default: a temporary one]
+    /// Directory for the network's files [default: a temporary directory]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
 }
@@ -64,25 +68,26 @@ pub(crate) struct Transfers {
 struct TransfersResult {
     ordering: String,
     nodes: usize,
-    /// Whether the nodes sync to disk; unknown for a running network.
+    /// True if the nodes sync to disk, or `None` if the benchmark did not start the network.
     synced: Option<bool>,
     senders: u32,
-    /// Whether the transfers are those of an ERC-20 token.
+    /// True if the load consists of ERC-20 token transfers.
     token: bool,
     #[serde(serialize_with = "crate::duration::as_seconds")]
     seconds: Duration,
     disk: DiskSync,
     steps: Vec<StepResult>,
-    /// The highest number of final transfers per second.
+    /// The highest throughput of any load step, in finalised transfers per second.
     best_per_second: f64,
-    /// The transfers per second if the nodes only checked signatures: the median of the readings. It is unknown for a
-    /// running network.
+    /// The throughput that the nodes would reach if they only verified signatures: the median of
+    /// `limit_readings`. `None` if the benchmark did not start the network.
     limit_per_second: Option<f64>,
-    /// The single readings, before and after the load.
+    /// The individual samples of signature verifications per second and node, taken before and after the
+    /// load.
     limit_readings: Vec<f64>,
 }
 
-/// The accounts that send.
+/// The sending accounts, which transfer either the native coin or a token.
 enum Senders {
     Native(Payers),
     Token(Holders),
@@ -104,10 +109,10 @@ impl Senders {
 }
 
 impl Transfers {
-    /// Runs the measurement.
+    /// Runs the benchmark.
     ///
     /// # Errors
-    /// When the network does not start, or a node gives a wrong answer.
+    /// Fails if the network does not start, or if a node sends an invalid response.
     pub(super) fn measure(self, context: &Context, progress: &Progress) -> Outcome<Figures> {
         let scratch = Scratch::new(self.folder.clone())?;
         let disk = DiskSync::measure(&scratch)?;
@@ -131,6 +136,7 @@ impl Transfers {
             false => Payers::funded(count, &terms, &network).map(Senders::Native),
         };
         let mut payers = funded(self.senders)?;
+        // Every node verifies every signature, and the local nodes share this machine's cores.
         let read_limit = || {
             let readings = (0..READINGS).filter(|_| named.is_empty());
             readings
@@ -160,7 +166,8 @@ impl Transfers {
             let is_missing = step.lost + step.untaken > 0;
             steps.push(step);
             if is_missing {
-                // A missing transfer blocks all later ones of its sender.
+                // A missing transfer leaves a nonce gap that blocks its sender's later transfers, so skip the
+                // remaining steps.
                 break;
             }
         }
@@ -190,7 +197,7 @@ impl Transfers {
                 100.0 * best / limit,
                 if self.token { "key recovery allows" } else { "signature checks allow" }
             )),
-            kept.map_or("the network kept up with no step".to_owned(), |rate| format!(
+            kept.map_or("the network kept up with none of the rates".to_owned(), |rate| format!(
                 "the network kept up with {rate} per second"
             )),
             lines.join("\n"),
@@ -202,7 +209,7 @@ impl Transfers {
             match result.synced {
                 Some(true) => "synced",
                 Some(false) => "not synced",
-                None => "synced or not as they were started",
+                None => "sync setting unknown",
             },
             result.disk,
         );
@@ -210,7 +217,8 @@ impl Transfers {
     }
 }
 
-/// `bench verify`, or the recovery of keys, on all cores at once.
+/// Measures the signature checks per second on all cores together: key recoveries if `token` is set, and
+/// otherwise native batch verification as in `bench verify`.
 fn checks_per_second(token: bool, terms: &Terms) -> f64 {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let measure = || match token {

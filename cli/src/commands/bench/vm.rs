@@ -1,7 +1,7 @@
-//! `synod bench vm`: measures contract programs on Synod's virtual machine, and on revm in a build that has it.
+//! `synod bench vm`: measures contract programs on Synod's virtual machine, and optionally on revm.
 //!
-//! revm is not part of the shipped command. With `--features beside-revm`, the same code and inputs run on both in
-//! turns.
+//! revm is not part of the released binary. In a build with `--features beside-revm`, the same code and
+//! inputs run alternately on both virtual machines.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use super::Figures;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
-/// The command that builds and runs the comparison.
+/// The command that builds Synod with revm and runs the comparison.
 const COMPARE: &str = "cargo run --release -p synod-cli --features beside-revm -- bench vm";
 
 /// Measure the virtual machine: loops, token transfers, a swap, official programs, precompiles
@@ -24,18 +24,18 @@ const COMPARE: &str = "cargo run --release -p synod-cli --features beside-revm -
     after_help = "Examples:\n  synod bench vm\n  synod bench vm loop --milliseconds 500\n  synod bench vm precompile"
 )]
 pub(crate) struct VmBench {
-    /// A folder of programs in the format of state tests, such as ipsilon/evm-benchmarks [default: evm-benchmarks in
-    /// $SYNOD_VECTORS, if that is set]
+    /// Directory of programs in Ethereum's state test format, such as ipsilon/evm-benchmarks [default:
+    /// evm-benchmarks in $SYNOD_VECTORS, if that is set]
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
     /// Run only programs whose names contain one of these words
     names: Vec<String>,
-    /// Milliseconds for each of nine turns
+    /// Duration of each of the nine measurement rounds, in milliseconds
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=60_000))]
     milliseconds: u64,
 }
 
-/// One program.
+/// The measurements of one benchmark program.
 #[derive(Debug, Serialize)]
 struct Line {
     program: String,
@@ -43,31 +43,31 @@ struct Line {
     microseconds: f64,
     million_gas_per_second: f64,
     revm_microseconds: Option<f64>,
-    /// The speed as a multiple of revm's.
+    /// The speed of Synod's VM as a multiple of revm's speed.
     ratio: Option<f64>,
 }
 
-/// A precompiled contract on its slowest known input.
+/// The speed of a precompiled contract on its slowest known input.
 #[derive(Debug, Serialize)]
 struct Slowest {
     precompile: &'static str,
     million_gas_per_second: f64,
 }
 
-/// All programs.
+/// The measurements of all programs and precompiled contracts.
 #[derive(Debug, Serialize)]
 struct Lines {
     programs: Vec<Line>,
     precompiles: Vec<Slowest>,
-    /// `null` in a build without revm.
+    /// The geometric mean of the speed ratios against revm, or `null` in a build without revm.
     geometric_mean: Option<f64>,
 }
 
 impl VmBench {
-    /// Runs the measurement.
+    /// Runs the benchmark.
     ///
     /// # Errors
-    /// When a folder of programs cannot be read.
+    /// Fails if the directory of programs cannot be read, or if no program matches the given names.
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
         let mut all = programs();
         let vectors =
@@ -143,7 +143,10 @@ impl fmt::Display for Lines {
             for Slowest { precompile, million_gas_per_second } in &self.precompiles {
                 writeln!(formatter, "{precompile:28} {million_gas_per_second:>14.1}")?;
             }
-            writeln!(formatter, "a block of the slowest one takes a second for {lowest:.0} million gas")?;
+            writeln!(
+                formatter,
+                "the slowest precompile takes one second for a block of {lowest:.0} million gas"
+            )?;
             if self.programs.is_empty() {
                 return Ok(());
             }

@@ -1,4 +1,4 @@
-//! `synod sim generals`: the Byzantine generals, message by message.
+//! `synod sim generals`: shows a run of the Byzantine generals algorithms, message by message.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,37 +13,38 @@ use super::violated;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
-/// Longer stories are refused.
+/// The maximum number of messages in a run. Larger runs are rejected as too long to print.
 const MOST_MESSAGES: u64 = 10_000;
 
-/// Tell how generals agree although some are traitors, message by message
+/// Show how the Byzantine generals agree despite traitors, message by message
 ///
-/// The commander sends an order, and each lieutenant tells the others what he heard. By oral messages m traitors need
-/// 3m + 1 generals; signed messages tolerate any number. The seed decides who the traitors are and how they lie.
+/// The commander sends an order, and each lieutenant relays what he heard to the other lieutenants. With oral
+/// messages, tolerating m traitors takes 3m + 1 generals. Signed messages tolerate any number of traitors.
+/// The seed determines who the traitors are and what they send.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod sim generals --n 7 --traitors 2\n  synod sim generals --n 3 --traitors 1\n  synod sim generals --n 3 --traitors 1 --signed"
 )]
 pub(super) struct Generals {
-    /// How many generals, the commander among them
+    /// Number of generals, including the commander
     #[arg(long = "n", default_value_t = 4, value_name = "N", value_parser = clap::value_parser!(u8).range(2..=64))]
     generals: u8,
-    /// How many of them are traitors
+    /// Number of traitors among the generals
     #[arg(long, default_value_t = 1, value_name = "M")]
     traitors: u8,
-    /// Sign the orders, so that no general can change one that he passes on
+    /// Sign the orders, so that a general cannot alter an order that he relays
     #[arg(long)]
     signed: bool,
-    /// Another seed, other traitors and lies
+    /// Seed that determines the traitors and their messages
     #[arg(long, default_value_t = 1)]
     seed: u64,
 }
 
 impl Generals {
-    /// Runs it.
+    /// Runs the algorithm, and prints every message and decision.
     ///
     /// # Errors
-    /// Exit code 7 when loyal generals disagree.
+    /// Fails with exit code 7 if loyal generals disagree.
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let Self { generals, traitors, signed: is_signed, seed } = self;
         if traitors > generals {
@@ -55,8 +56,10 @@ impl Generals {
         let messages = if is_signed { signed::messages(generals, m) } else { oral::messages(generals, m) };
         if messages > MOST_MESSAGES {
             let message = format!("{generals} generals with {traitors} traitors send {messages} messages");
-            return Err(Failure::usage("traitors", message)
-                .hint(format!("up to {MOST_MESSAGES} are told: take fewer, or add --signed")));
+            return Err(Failure::usage("traitors", message).hint(format!(
+                "at most {MOST_MESSAGES} messages can be shown: use fewer generals or traitors, or \
+                     add --signed"
+            )));
         }
         let army = draw(generals, traitors, seed);
         let mut told = Vec::new();
@@ -104,7 +107,7 @@ struct Story {
     broken: Option<&'static str>,
 }
 
-/// One message: who passed the order on, the sender last.
+/// One message between generals. `path` lists the generals who relayed the order, ending with the sender.
 #[derive(Serialize)]
 struct PassedOrder {
     path: Vec<u8>,
@@ -120,7 +123,7 @@ impl PassedOrder {
 }
 
 impl Story {
-    /// A traitor has a star.
+    /// Formats a general's number, with an asterisk if the general is a traitor.
     fn name(&self, general: u8) -> String {
         format!("{general}{}", if self.traitors.contains(&general) { "*" } else { "" })
     }
@@ -129,7 +132,7 @@ impl Story {
         generals.into_iter().map(|general| self.name(*general)).collect::<Vec<_>>().join(" ")
     }
 
-    /// One general's messages about one path: each order, with the generals who hear it.
+    /// Formats the messages that share one relay path, listing each order with its recipients.
     fn line(&self, messages: &[PassedOrder]) -> String {
         let mut receivers: BTreeMap<&str, Vec<u8>> = BTreeMap::new();
         for message in messages {

@@ -1,4 +1,5 @@
-//! `synod sim table`: which protocol is safe and which goes on, under which timing and which faults.
+//! `synod sim table`: shows which protocols are safe and live under each timing assumption and number of
+//! faults.
 
 use std::fmt;
 
@@ -12,23 +13,23 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
 
-/// Show which protocol is safe and live, by what is known of message delays and by how many members fail
+/// Show which protocols are safe and live, by timing assumption and number of faulty members
 ///
-/// The simulator runs every cell of the table, and compares it with theory. "Unsafe" means that two honest members ended
-/// with different blocks. "Not live" means that the network may stand still. Under proof of work, only blocks with 100
-/// others on top count.
+/// The simulator runs every cell of the table and compares the result with theory. "Unsafe" means that two
+/// honest members ended with different blocks. "Not live" means that the network may stall. Under proof of
+/// work, only blocks that are at least 100 blocks deep count.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod sim table\n  synod sim table --only zab --seeds 20\n  synod sim table --only paxos-2-of-5-lie-synchronous --seed 3"
 )]
 pub(super) struct Models {
-    /// Runs for each cell that is safe in theory
+    /// Number of runs for each table cell that is safe in theory
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(2..))]
     seeds: u64,
-    /// Only the cells whose names begin like this: zab, or paxos-2-of-5-lie
+    /// Run only the table cells whose names have this prefix, such as zab or paxos-2-of-5-lie
     #[arg(long, value_name = "NAME")]
     only: Option<String>,
-    /// Show this run of a single cell, event by event
+    /// Run this seed for a single table cell, and print every event
     #[arg(long, requires = "only")]
     seed: Option<u64>,
     #[command(flatten)]
@@ -36,10 +37,10 @@ pub(super) struct Models {
 }
 
 impl Models {
-    /// Runs it.
+    /// Simulates the selected cells and prints the table.
     ///
     /// # Errors
-    /// Exit code 7 when theory and simulator disagree.
+    /// Fails with exit code 7 if the simulator contradicts the theory.
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         self.pictures.check(self.seed.is_some())?;
         let begins = self.only.unwrap_or_default();
@@ -74,7 +75,7 @@ impl Models {
             rows.iter().filter(|(_, found)| !found.holds()).map(|(cell, _)| cell.name()).collect();
         context.output.result(&Table { found: rows.iter().map(|(_, found)| found.clone()).collect(), rows });
         match wrong.first() {
-            Some(first) => Err(violated(wrong.len(), &format!("{first} is not as theory says"))),
+            Some(first) => Err(violated(wrong.len(), &format!("{first} contradicts the theory"))),
             None => Ok(()),
         }
     }
@@ -107,7 +108,7 @@ impl fmt::Display for Table {
         let runs: u64 = self.found.iter().map(|found| found.runs).sum();
         write!(formatter, "\n\n{}", count(runs, "run"))?;
         if let Some(found) = self.found.iter().find(|found| found.verdict == Verdict::Unsafe) {
-            write!(formatter, "; this shows one that breaks: {}", found.shown_by)?;
+            write!(formatter, "; to replay an unsafe run: {}", found.shown_by)?;
         }
         for found in self.found.iter().filter(|found| !found.holds()) {
             let shown = format!("{} in {}", found.verdict, count(found.runs, "run"));

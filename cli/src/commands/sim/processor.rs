@@ -1,8 +1,8 @@
-//! Measures a thread's processor time, which does not depend on how busy the machine is.
+//! Measures a thread's CPU time, which does not depend on how busy the machine is.
 
 use std::time::{Duration, Instant};
 
-/// Measures the thread that made it.
+/// A stopwatch for the CPU time of the thread that created it.
 pub(super) struct Clock {
     begun: Instant,
     on_processor: Option<Duration>,
@@ -13,14 +13,15 @@ impl Clock {
         Self { begun: Instant::now(), on_processor: on_processor() }
     }
 
-    /// The processor time since the start, or the elapsed time if the system does not report processor time.
+    /// Returns the CPU time since the clock was started, or the wall-clock time if the system does not report
+    /// CPU time.
     pub(super) fn spent(&self) -> Duration {
         let on_processor = self.on_processor.zip(on_processor());
         on_processor.map_or_else(|| self.begun.elapsed(), |(before, now)| now.saturating_sub(before))
     }
 }
 
-/// The thread's processor time so far, which Linux reports in nanoseconds.
+/// Returns the current thread's total CPU time, which Linux reports in nanoseconds.
 fn on_processor() -> Option<Duration> {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").ok()?;
     text.split_whitespace().next()?.parse().ok().map(Duration::from_nanos)

@@ -1,4 +1,5 @@
-//! `synod sim regions`: how long payments take when the members are far apart, under each ordering.
+//! `synod sim regions`: compares the payment latency of the orderings (consensus protocols) when the members
+//! are far apart.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -13,26 +14,28 @@ use crate::chart::{self, Words};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
-/// The orderings in the picture, where each member proposes.
+/// The protocols in which every member proposes. The interference table and chart compare these.
 const LEADERLESS: [Subject; 2] = [Subject::FastPaxos, Subject::EPaxos];
-/// The steps of interference, in percent.
+/// The interference levels to measure: the percentage of payments that touch another region's accounts.
 const INTERFERENCE: [u32; 6] = [0, 2, 10, 30, 60, 100];
-/// The longest pause between two lone payments of a client. With it, payments seldom meet.
+/// The maximum pause between a client's payments in the latency measurement. It is long enough that payments
+/// rarely overlap.
 const PAUSE_MS: u64 = 20_000;
-/// The payments that each client keeps in flight for the picture.
+/// The number of payments that each client keeps in flight while conflicts between regions are measured.
 const IN_FLIGHT: usize = 8;
 
-/// Compare the orderings among five regions of the world, in the simulator
+/// Compare the consensus protocols across five simulated world regions
 ///
-/// Each region has a member and a client. The first table shows how long a lone payment takes from each region. In
-/// the second, each client keeps eight payments in flight, and some of them touch the accounts of other regions.
+/// Each region has a member and a client. The first table shows the latency of a single payment from each
+/// region. For the second table, each client keeps eight payments in flight, and some of them touch the
+/// accounts of other regions.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod sim regions\n  synod sim regions --svg interference.svg")]
 pub(super) struct Regions {
     /// Number of payments from each region
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(10..=1_000))]
     payments: u32,
-    /// Also draw the second table as an SVG picture
+    /// Also write the second table to this file as an SVG chart
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
 }
@@ -44,16 +47,17 @@ struct Far {
     interference: Vec<Step>,
 }
 
-/// One payment at a time from each region.
+/// One protocol's latencies when each region sends one payment at a time.
 #[derive(Serialize)]
 struct Row {
     ordering: &'static str,
     leader: Option<&'static str>,
-    /// The usual time from each region.
+    /// The median time to finality from each region.
     p50_ms: Vec<u64>,
 }
 
-/// Several payments at a time, of which some touch the accounts of other regions.
+/// One protocol's throughput and latency when a given share of concurrent payments touches other regions'
+/// accounts.
 #[derive(Serialize)]
 struct Step {
     ordering: &'static str,
@@ -64,10 +68,10 @@ struct Step {
 }
 
 impl Regions {
-    /// Runs it.
+    /// Runs the simulations and prints both tables.
     ///
     /// # Errors
-    /// Exit code 7 when a run breaks a rule.
+    /// Fails with exit code 7 if a run violates a rule.
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("measuring");
         let payments = self.payments as usize;
@@ -104,7 +108,7 @@ impl Regions {
     }
 }
 
-/// The time that `percent` of the sorted times do not exceed.
+/// Returns the given percentile of the sorted `times_us`, in milliseconds.
 fn percentile_ms(times_us: &[u64], percent: usize) -> u64 {
     let last = times_us.len().saturating_sub(1);
     times_us.get(last * percent / 100).copied().unwrap_or(0) / 1_000

@@ -1,4 +1,5 @@
-//! `synod sim show`: tells a scene, and draws it.
+//! `synod sim show`: plays a scene (a scripted exchange of a protocol's messages), and prints or draws the
+//! result.
 
 mod diagram;
 mod pictures;
@@ -17,21 +18,22 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
 
-/// The longest script that is read.
+/// The maximum size of a scene script, in bytes.
 const SCRIPT_LIMIT: usize = 64 << 10;
-/// The width of the text.
+/// The column at which the printed narrative wraps.
 const WIDTH: usize = 100;
 
-/// Tell a scene: one protocol on the nodes' own code, message by message
+/// Play a scripted scene of one protocol on the real consensus code, message by message
 ///
-/// Without a name, this lists the scenes. A scene is a short script that says which messages arrive, which are lost,
-/// and who crashes or lies. Print one with --script, change it, and give the file in place of the name.
+/// Without a name, this command lists the built-in scenes. A scene is a short script that says which messages
+/// arrive, which are lost, and which members crash or misbehave. To write your own, print a scene with
+/// --script, edit it, and pass the file instead of a name.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod sim show\n  synod sim show paxos-leader-dies\n  synod sim show pbft --svg pbft.svg\n  synod sim show --html course.html\n  synod sim show paxos --script > mine.scene\n  synod sim show mine.scene"
 )]
 pub(super) struct Show {
-    /// A scene's name, or a file with a script; - reads it from standard input
+    /// Name of a built-in scene, or a script file; - reads the script from standard input
     #[arg(value_name = "NAME|FILE")]
     scene: Option<String>,
     /// Print the scene's script instead of playing it
@@ -45,10 +47,11 @@ pub(super) struct Show {
 }
 
 impl Show {
-    /// Runs it.
+    /// Plays the selected scene, or lists all scenes.
     ///
     /// # Errors
-    /// Exit code 2 for a line that cannot be played, and 7 if one of Synod's own scenes does not show its point.
+    /// Fails with exit code 2 if a script line cannot be played, and with 7 if a built-in scene does not meet
+    /// its expectations.
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let Some(name) = &self.scene else { return self.list(context) };
         if self.mutant.is_some() && !cfg!(feature = "mutants") {
@@ -65,6 +68,8 @@ impl Show {
         let (story, refusal) =
             with_mutant(self.mutant.as_deref(), || scene::play(&file_name, &script, self.pictures.all));
         if let Some(refusal) = refusal {
+            // Print the steps before the failing line, so that the script's author sees the state at that
+            // point.
             if !context.output.is_json() && !story.acts.is_empty() {
                 context.output.result(&Told { story: &story, is_whole: false });
             }
@@ -80,7 +85,8 @@ impl Show {
 
     fn list(&self, context: &Context) -> Outcome<()> {
         if self.pictures.svg.is_some() {
-            let hint = "name one: synod sim show paxos --svg paxos.svg; --html takes all scenes";
+            let hint =
+                "name a scene, as in `synod sim show paxos --svg paxos.svg`, or use --html for all scenes";
             return Err(Failure::usage("scene", "a diagram shows one scene").hint(hint));
         }
         if self.pictures.html.is_some() {
@@ -118,7 +124,7 @@ fn refused(name: &str, refusal: &Refusal) -> Failure {
     }
 }
 
-/// Breaks a text into lines of at most `width` characters, between words where there are any.
+/// Wraps text to at most `width` characters per line. Only words that are longer than a line are split.
 fn wrapped(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
@@ -150,7 +156,10 @@ impl fmt::Display for List {
             writeln!(formatter, "{}", scenes[0].subject)?;
             scenes.iter().try_for_each(|scene| writeln!(formatter, "  {:<22}{}", scene.name, scene.title))?;
         }
-        write!(formatter, "\n`synod sim show NAME` tells one. `--html FILE` writes a player.")
+        write!(
+            formatter,
+            "\nPlay a scene with `synod sim show NAME`. `--html FILE` writes a player for the browser."
+        )
     }
 }
 
@@ -170,12 +179,13 @@ impl fmt::Display for Script<'_> {
 struct Told<'a> {
     #[serde(flatten)]
     story: &'a Story,
-    /// Whether the script was played to its end.
+    /// True if the script was played to its end.
     #[serde(skip)]
     is_whole: bool,
 }
 
-/// Writes a text after `first`, and its further lines after `indent` spaces.
+/// Writes `text` with a hanging indent: the first line starts with `first`, and later lines with `indent`
+/// spaces.
 fn hang(formatter: &mut fmt::Formatter<'_>, first: &str, indent: usize, text: &str) -> fmt::Result {
     let mut before = first.to_owned();
     for line in wrapped(text, WIDTH - indent) {

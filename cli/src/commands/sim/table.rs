@@ -1,5 +1,5 @@
-//! Prints the table of mutants: each deliberate bug, the rule that caught it, the command that shows it, and the
-//! time.
+//! Prints the table of mutants (deliberate bugs). Each row shows the rule that caught the mutant, the time
+//! that this took, and the command that reproduces it.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,10 +14,12 @@ use super::{simulate, violated};
 use crate::context::Context;
 use crate::failure::Outcome;
 
-/// The processor time after which a mutant counts as survived: a hundredth of the 30 CPU-minutes of a search.
+/// The CPU time after which an undetected mutant counts as a survivor: 1% of the 30 CPU-minutes of a regular
+/// search.
 const LIMIT: Duration = Duration::from_secs(18);
 
-/// Hunts all mutants of a protocol.
+/// Simulates each mutant of a protocol until it is caught, and prints the table. Fails if any mutant
+/// survives.
 pub(super) fn print(subject: Subject, context: &Context) -> Outcome<()> {
     let progress = context.output.progress("hunting mutants");
     let mut fates = Vec::new();
@@ -38,7 +40,7 @@ pub(super) fn print(subject: Subject, context: &Context) -> Outcome<()> {
     Err(violated(survivors.len(), &format!("{} survived", survivors.join(", "))))
 }
 
-/// A protocol's mutants, each with the options of the runs that should catch it.
+/// Returns a protocol's mutants, each with the simulator options that should catch it.
 fn preys(subject: Subject) -> Vec<(&'static Mutant, Options)> {
     match subject {
         Subject::Pow => {

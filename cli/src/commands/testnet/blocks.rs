@@ -1,7 +1,8 @@
-//! `synod testnet mine`: makes blocks on an idle test network.
+//! `synod testnet mine`: produces blocks on an idle test network.
 //!
-//! The members of a committee propose no payload without transactions. So each of these blocks has one: a payment of
-//! 0 from a funded account to itself. It is ordered as all others are, and members of every release take it.
+//! Committee members do not propose payloads without transactions, so each of these blocks contains a
+//! zero-value payment from a dev account to itself. The payment is an ordinary transaction, which members of
+//! every release accept.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -28,20 +29,20 @@ use crate::wallet::payments::record::Call;
 use crate::wallet::payments::signing;
 use crate::wallet::text::bar;
 
-/// The most blocks of one command.
+/// The maximum number of blocks that one command may request.
 const MOST: u64 = 100_000;
-/// How often to ask for a block of a committee, which takes some milliseconds.
+/// The polling interval under a committee, where a block takes a few milliseconds.
 const COMMITTEE_LOOK: Duration = Duration::from_millis(2);
-/// How often to ask for a mined block.
+/// The polling interval while waiting for a mined block.
 const MINED_LOOK: Duration = Duration::from_millis(100);
-/// How long a committee may take for a block.
+/// The timeout for a committee to produce one block.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Make blocks without payments
+/// Produce blocks on an idle network
 ///
-/// An idle committee makes no blocks, so a tool that waits for several confirmations would wait forever. Under a
-/// committee, each of these blocks has one payment of 0 from a funded account to itself. Under proof of work, the
-/// command waits until the miners have found as many blocks.
+/// An idle committee produces no blocks, so a tool that waits for several confirmations would wait forever.
+/// Under a committee, each new block contains a zero-value payment from a dev account to itself. Under proof
+/// of work, this command waits until the miners have found the requested number of blocks.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet mine 5")]
 pub(crate) struct Mine {
@@ -63,12 +64,12 @@ impl Mine {
     }
 }
 
-/// Pays 0 until the chain is `blocks` higher. Returns its height.
+/// Sends zero-value payments until the chain has grown by `blocks`. Returns the new height.
 fn order(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
-    // An account whose earlier payments wait would hold these back.
+    // Skip accounts with pending transactions, which would block the new payments.
     let fits =
         |account: &AccountView| account.balance >= U256::from(SYN) && account.pending_nonce == account.nonce;
-    // From the last on, since people use the first ones.
+    // Start from the last dev account, because users tend to use the first ones.
     let key = dev_key(payer(session, (0..DEV_ACCOUNTS).rev(), fits)?);
     let address = address_of(&key.public());
     let key = AccountKey::Native(key);
@@ -100,22 +101,22 @@ fn included(session: &Session, record: &Signed) -> Outcome<u64> {
             return Ok(height.0);
         }
         if begun.elapsed() > PATIENCE {
-            let message = format!("no block came for {} s", PATIENCE.as_secs());
+            let message = format!("no block was produced for {} s", PATIENCE.as_secs());
             return Err(Failure::new(Exit::Indeterminate, "no_block", message)
-                .hint("`synod doctor` says why")
+                .hint("run `synod doctor` to find the cause")
                 .details(serde_json::json!({"id": record.id.to_string()})));
         }
         session.node.pause(COMMITTEE_LOOK).settle()?;
     }
 }
 
-/// Waits until miners have made the chain `blocks` higher. Returns its height.
+/// Waits until the miners have extended the chain by `blocks`. Returns the new height.
 fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     let begin = session.status.head.height.0;
     let nodes = context.own_nodes(&session.status)?;
     let mines = |status: &StatusView| status.mining.as_ref().is_some_and(|one| one.enabled);
     if !nodes.is_empty() && !nodes.iter().any(mines) {
-        context.output.warning("no node of this network mines; `synod mine` does");
+        context.output.warning("no node of this network mines; start a miner with `synod mine`");
     }
     let progress = context.output.progress(bar(0, blocks, "block"));
     loop {

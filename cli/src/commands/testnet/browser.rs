@@ -1,11 +1,12 @@
-//! The network as MetaMask and other wallets in browsers take it.
+//! Describes the test network in the format that MetaMask and other browser wallets expect.
 
 use std::fmt;
 
 use serde::Serialize;
 use synod_testnet::folder::Endpoints;
 
-/// What `wallet_addEthereumChain` takes (EIP-3085). The node's page passes the same values (`wallets.js`).
+/// The parameters of `wallet_addEthereumChain` (EIP-3085). The explorer passes the same values
+/// (`wallets.js`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct AddedChain {
@@ -14,7 +15,7 @@ pub(super) struct AddedChain {
     native_currency: Currency,
     rpc_urls: [String; 1],
     block_explorer_urls: [String; 1],
-    /// The chain's id as people type it.
+    /// The chain id as a number, shown in decimal for manual entry.
     #[serde(skip)]
     number: u64,
 }
@@ -27,7 +28,7 @@ struct Currency {
 }
 
 impl AddedChain {
-    /// The network through its first node.
+    /// Describes the network, using its first node's RPC and explorer addresses.
     pub(super) fn of(endpoints: &Endpoints) -> Option<Self> {
         let node = endpoints.nodes.first()?;
         let number = endpoints.chain_id;
@@ -35,7 +36,8 @@ impl AddedChain {
             chain_id: format!("{number:#x}"),
             chain_name: format!("Synod {number}"),
             native_currency: Currency { name: "SYN", symbol: "SYN", decimals: 18 },
-            // MetaMask takes each address once, and every reset makes another chain. Nodes ignore the path.
+            // MetaMask accepts each RPC URL for only one chain, and every reset creates a new chain. The
+            // chain id makes the URL unique; nodes ignore the path.
             rpc_urls: [format!("{}/{number}", node.rpc)],
             block_explorer_urls: [node.web.clone()],
             number,

@@ -1,4 +1,5 @@
-//! The flags of `synod testnet up` for a container: stay in front, and serve clients beyond loopback.
+//! The flags for running `synod testnet up` in a container: staying in the foreground, and listening on all
+//! interfaces.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
@@ -13,29 +14,31 @@ use crate::client::interrupt;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
-/// The command ends when no node has run for this long. A restart or a reset takes less.
+/// The foreground command exits once no node has been running for this long. A restart or a reset takes less
+/// time.
 const IDLE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 pub(super) struct ContainerFlags {
-    /// Stay in front, print the nodes' logs, and stop the nodes at SIGTERM or Ctrl-C
+    /// Stay in the foreground, print the nodes' logs, and stop the nodes on SIGTERM or Ctrl-C
     #[arg(long)]
     foreground: bool,
-    /// Serve the RPC and the page at 0.0.0.0 or ::, until the network stops [default: 127.0.0.1]
+    /// Serve the RPC and the explorer on 0.0.0.0 or :: until the network stops [default: 127.0.0.1]
     #[arg(long, value_name = "IP", value_parser = ip, conflicts_with = "faults")]
     listen: Option<IpAddr>,
-    /// Let the nodes sign with the well-known accounts for callers beyond loopback, too
+    /// Let remote callers, too, have the nodes sign with the well-known test accounts
     #[arg(long, requires = "listen")]
     unlock_test_accounts: bool,
 }
 
 fn ip(text: &str) -> Result<IpAddr, &'static str> {
     let ip = text.parse().ok().filter(|ip: &IpAddr| ip.is_unspecified() || *ip == Ipv4Addr::LOCALHOST);
-    ip.ok_or("write 0.0.0.0, :: or 127.0.0.1: the other commands must find the nodes on loopback")
+    ip.ok_or("expected 0.0.0.0, :: or 127.0.0.1, because other commands must find the nodes on loopback")
 }
 
 impl ContainerFlags {
-    /// Starts the network with `start`. With --foreground, it also follows and stops it.
+    /// Starts the network by calling `start`. With `--foreground`, then prints the logs until a signal
+    /// arrives, and stops the network.
     pub(super) fn run(
         &self,
         testnet: &Testnet,
@@ -56,6 +59,7 @@ impl ContainerFlags {
         }
         let earlier = logs::Tails::at_ends(testnet);
         let outcome = match start() {
+            // A rejected command must not stop a network that was already running.
             Err(refusal) if was_running => return Err(refusal),
             started => started.and_then(|()| stay(testnet, context, earlier)),
         };
@@ -86,12 +90,13 @@ impl ContainerFlags {
     }
 }
 
-/// Prints the logs until a signal comes.
+/// Prints the nodes' logs until a signal arrives. Fails if all nodes have stopped.
 fn stay(testnet: &Testnet, context: &Context, mut tails: logs::Tails) -> Outcome<()> {
     let mut last_running = Instant::now();
     while !interrupt::flag().load(std::sync::atomic::Ordering::Relaxed) {
         tails.print_added(testnet, context)?;
-        // As process 1, this one also inherits the nodes that other commands start.
+        // As PID 1 in a container, this process inherits the nodes that other commands start, and must reap
+        // them.
         while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
         if testnet.is_running() {
             last_running = Instant::now();

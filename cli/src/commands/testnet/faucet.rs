@@ -1,4 +1,4 @@
-//! `synod testnet faucet`: gives test money.
+//! `synod testnet faucet`: sends test coins to an account.
 
 use std::fmt;
 
@@ -23,21 +23,21 @@ use crate::wallet::names::book::Book;
 use crate::wallet::payments::record::{Call, Reporting};
 use crate::wallet::payments::store::Store;
 
-/// Get test money for an account
+/// Send test coins to an account
 ///
-/// The money comes from the accounts that every test network funds, dev0 to dev9.
+/// The coins come from the accounts dev0 to dev9, which every test network funds.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet faucet alice\n  synod testnet faucet 0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266 2500"
 )]
 pub(crate) struct Faucet {
-    /// The recipient: an address of any kind, or a name
+    /// Recipient's name or address (native or Ethereum)
     #[arg(value_name = "ACCOUNT")]
     to: String,
-    /// The amount: 12.5, 12.5syn, 3gwei
+    /// Amount to send, such as 12.5, 12.5syn or 3gwei
     #[arg(value_parser = parse_amount, allow_negative_numbers = true, default_value = "100")]
     amount: U256,
-    /// Make a new payment, even if an earlier command for the same one timed out or was interrupted
+    /// Make a new payment, even if an earlier identical payment timed out or was interrupted
     #[arg(long)]
     again: bool,
     #[command(flatten)]
@@ -48,7 +48,7 @@ impl Faucet {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         let to = session.names.account(&self.to)?;
-        // The fee is far below 1 SYN.
+        // One extra SYN is more than enough for the fee.
         let needed = self.amount.saturating_add(U256::from(SYN));
         let number = match self.earlier_payer(context, &session, &to)? {
             Some(number) => number,
@@ -82,8 +82,8 @@ impl Faucet {
         }
     }
 
-    /// The account from which an earlier command sent the same payment without reporting it. That account may have too
-    /// little money by now to be chosen again.
+    /// Returns the dev account from which an earlier command sent the same payment without reporting its
+    /// outcome. A retry must use that account, even if its balance is now too low for it to be chosen.
     fn earlier_payer(&self, context: &Context, session: &Session, to: &Account) -> Outcome<Option<u8>> {
         let call = Call { to: Some(to.address), value: self.amount, data: Bytes::new() };
         for (number, (_, address)) in (0..).zip(dev_accounts()) {
@@ -99,7 +99,8 @@ impl Faucet {
     }
 }
 
-/// A contract runs its code when money arrives, so it needs more gas than a plain account.
+/// Returns the gas limit for the payment. A contract runs code when it receives coins, so its gas must be
+/// estimated.
 fn gas(payment: &Payment<'_>, from: &Account, to: &Account, value: U256) -> Outcome<u64> {
     let context = payment.context;
     let session = payment.session;
@@ -114,7 +115,7 @@ fn gas(payment: &Payment<'_>, from: &Account, to: &Account, value: U256) -> Outc
     Trial { context, session, book: &book, abi, force: false }.gas(request, &FeeOptions::default())
 }
 
-/// The payment, and what the account has now.
+/// The faucet's payment, and the recipient's new balance.
 #[derive(Serialize)]
 struct Given {
     #[serde(flatten)]

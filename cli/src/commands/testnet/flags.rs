@@ -1,4 +1,5 @@
-//! The flags of `synod testnet up` and `reset`. Each is obeyed or refused.
+//! The flags of `synod testnet up` and `reset`. Every flag is either applied or rejected, never silently
+//! ignored.
 
 use clap::Args;
 use synod_node::config::{CommitteeConfig, Span};
@@ -12,7 +13,8 @@ use synod_types::rules::Consortium;
 use crate::choice::{forks, orderings};
 use crate::failure::{Failure, Outcome};
 
-/// The distance from a node's RPC port to its getwork port, so that two networks do not share the latter.
+/// The offset of a node's getwork port from its RPC port. Networks with different RPC ports thus get
+/// different getwork ports too.
 const GETWORK_OFFSET: u16 = 9332 - 8545;
 
 #[derive(Debug, Args)]
@@ -20,7 +22,7 @@ pub(super) struct Flags {
     /// Number of nodes [default: 4, or 3 under paxos and zab]
     #[arg(long)]
     nodes: Option<usize>,
-    /// The protocol that orders the transactions [default: pbft]
+    /// Ordering (consensus protocol) of the network [default: pbft]
     #[arg(long, value_parser = orderings())]
     pub(super) ordering: Option<Ordering>,
     /// Under proof of work: mining threads per node; 0 turns mining off [default: 1]
@@ -29,13 +31,13 @@ pub(super) struct Flags {
     /// Under proof of work: seconds between blocks [default: 2]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=3600))]
     spacing: Option<u32>,
-    /// Under a committee: make an empty block when none came for so long, such as 2s [default: never]
+    /// Under a committee: produce an empty block after this much idle time, such as 2s [default: never]
     #[arg(long, value_name = "TIME", value_parser = heartbeat)]
     heartbeat: Option<Span>,
-    /// The chain's id; templates of Ethereum's tools expect 31337 [default: random]
+    /// Chain id; the project templates of Ethereum tools expect 31337 [default: random]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..CHAIN_ID_LIMIT))]
     chain_id: Option<u64>,
-    /// The fork of Ethereum's virtual machine [default: osaka]
+    /// EVM hard fork to run [default: osaka]
     #[arg(long, value_parser = forks())]
     pub(super) fork: Option<ForkName>,
     /// Under a committee: let only members and listed nodes connect
@@ -44,16 +46,16 @@ pub(super) struct Flags {
     /// Under a committee: charge no fees
     #[arg(long)]
     pub(super) free: bool,
-    /// Under a committee: let `synod validator mint` make money
+    /// Under a committee: allow creating new coins with `synod validator mint`
     #[arg(long)]
     mintable: bool,
-    /// Show native transactions to Ethereum's tools as type 2; Go's client and `cast run` need it
+    /// Present native transactions to Ethereum tools as type 2, which the Go client and `cast run` require
     #[arg(long)]
     native_as_type_2: bool,
-    /// Run all links through a proxy, so that `synod testnet fault` can cut them
+    /// Route all peer links through a proxy, so that `synod testnet fault` can disrupt them
     #[arg(long)]
     faults: bool,
-    /// Derive the keys and the genesis' salt from this seed, to get the same ones again
+    /// Derive the keys and the genesis salt from this seed, to make them reproducible
     #[arg(long)]
     seed: Option<u64>,
     /// The first RPC port to try [default: 8545]
@@ -80,7 +82,7 @@ fn heartbeat(text: &str) -> Result<Span, String> {
 }
 
 impl Flags {
-    /// The options of a first network.
+    /// Returns the options for a new network: the defaults, overridden by these flags.
     pub(super) fn first(&self) -> Options {
         let ordering = self.ordering.unwrap_or(Ordering::Pbft);
         self.over(&Options {
@@ -105,12 +107,14 @@ impl Flags {
         })
     }
 
-    /// The options of a network that replaces `old`. Those without a flag stay, as far as the ordering allows. The seed
-    /// does not stay, so that the chain is a new one.
+    /// Returns the options for a network that replaces `old`. Options without a flag keep their old values
+    /// where the consensus protocol allows it. The seed is not kept, so that the new chain differs from the
+    /// old one.
     pub(super) fn over(&self, old: &Options) -> Options {
         let ordering = self.ordering.unwrap_or(old.ordering);
         let has_enough = fault_model(ordering).is_none_or(|model| Quorums::new(old.nodes, model).is_ok());
         let rpc_port = self.rpc_port.unwrap_or(old.rpc_port);
+        // A default getwork port moves with the RPC port, while an explicitly chosen one stays.
         let getwork_port = match old.getwork_port.wrapping_sub(old.rpc_port) {
             GETWORK_OFFSET => rpc_port.wrapping_add(GETWORK_OFFSET),
             _ => old.getwork_port,
@@ -150,7 +154,8 @@ impl Flags {
         }
     }
 
-    /// Refuses flags of the other kind of ordering. `to_mine` is the hint for a user who wants proof of work.
+    /// Rejects committee flags under proof of work, and mining flags under a committee. `to_mine` is the hint
+    /// for a user who wants proof of work.
     pub(super) fn check(&self, ordering: Ordering, to_mine: &str) -> Outcome<()> {
         if self.heartbeat.is_some() && !ordering.has_committee() {
             let message = "--heartbeat needs a committee, but this network is mined";
@@ -172,7 +177,8 @@ impl Flags {
         }
     }
 
-    /// The given ports with their flags, in the order of [`synod_testnet::ports::first_ports`].
+    /// Returns the name and value of each port flag that was given, in the order of
+    /// [`synod_testnet::ports::first_ports`].
     pub(super) fn ports(&self) -> [Option<(&'static str, u16)>; 4] {
         let ports = [
             ("--rpc-port", self.rpc_port),
@@ -183,10 +189,12 @@ impl Flags {
         ports.map(|(flag, port)| Some((flag, port?)))
     }
 
-    /// Refuses flags that an existing network does not meet, of those that its committee cannot change.
+    /// Rejects flags that conflict with the existing network. Settings that a committee can change at runtime
+    /// are not checked here.
     pub(super) fn demand_met(&self, made: &Options, endpoints: &Endpoints) -> Outcome<()> {
         let mut present = Options { chain_id: Some(endpoints.chain_id), ..made.clone() };
-        // Nodes may have joined, and users edit the settings.
+        // Compare with the current state, because nodes may have joined and users may have edited the
+        // settings.
         if self.nodes != Some(made.nodes) {
             present.nodes = endpoints.nodes.len();
         }
@@ -210,17 +218,19 @@ impl Flags {
             "other_options",
             format!("the existing network was made without {}", unmet.join(", ")),
         )
-        .hint(format!("start it as it is with `synod testnet up`, or {}", self.anew(made))))
+        .hint(format!("start it unchanged with `synod testnet up`, or {}", self.anew(made))))
     }
 
-    /// The hint for a network with these flags in place of one that was `made` otherwise.
+    /// Returns a hint with the `synod testnet reset` command that applies these flags to a network created
+    /// with the options `made`.
     pub(super) fn anew(&self, made: &Options) -> String {
         let flags = self.beyond(&Options { seed: None, ..made.clone() }).into_iter().map(|(flag, _)| flag);
         let ports = self.ports().into_iter().flatten().map(|(flag, port)| format!("{flag} {port}"));
         anew(&flags.chain(ports).collect::<Vec<_>>().join(" "))
     }
 
-    /// The flags that differ from these options, each with a remark on the option. Ports are left out.
+    /// Returns the flags that differ from the options `has`, each with a note on the existing value. Port
+    /// flags are ignored.
     fn beyond(&self, has: &Options) -> Vec<(String, String)> {
         fn value<T: PartialEq + std::fmt::Display>(
             flag: &str,
@@ -253,7 +263,7 @@ impl Flags {
     }
 }
 
-/// The hint for a new network with these flags.
+/// Returns a hint to recreate the network with `synod testnet reset` and the given flags.
 pub(crate) fn anew(flags: &str) -> String {
     format!(
         "make a new one, which keeps the other options and deletes the chain: synod testnet reset {flags}"

@@ -1,4 +1,5 @@
-//! `synod testnet logs`: prints the ends of the nodes' logs and, with `--follow`, new lines.
+//! `synod testnet logs`: prints the last lines of the nodes' logs and, with `--follow`, new lines as they are
+//! written.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,7 +24,7 @@ use crate::reader;
 
 /// How often to check the files for new lines.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// How much of a file is read at a time.
+/// The maximum number of bytes read from a log file per poll.
 const READ_LIMIT: u64 = 256 * 1024;
 
 /// Show the last lines of the nodes' logs
@@ -32,9 +33,9 @@ const READ_LIMIT: u64 = 256 * 1024;
     after_help = "Examples:\n  synod testnet logs node1 --lines 50\n  synod testnet logs --follow\n  synod testnet logs | grep WARN"
 )]
 pub(crate) struct Logs {
-    /// The node: node2, or just 2 [default: all nodes]
+    /// Node whose log to show, such as node2 or just 2 [default: all nodes]
     node: Option<String>,
-    /// Number of lines
+    /// Number of lines to show from each log
     #[arg(long, short = 'n', default_value_t = 20)]
     lines: usize,
     /// Print new lines as they are written, until Ctrl-C
@@ -49,7 +50,7 @@ impl Logs {
             None => read_endpoints(testnet.root()).map_err(failure)?.nodes,
         };
         if self.follow {
-            // First the last lines, as part of the same stream.
+            // Print the existing lines first, in the same format as the lines that follow.
             let named = nodes.len() > 1;
             for node in &nodes {
                 for line in last_lines(&log_file(node), self.limit()).lines() {
@@ -95,7 +96,7 @@ impl fmt::Display for Ends {
     }
 }
 
-/// One line of a stream.
+/// One streamed log line, with the name of the node that wrote it.
 #[derive(Serialize)]
 struct Line<'a> {
     name: &'a str,
@@ -130,7 +131,7 @@ fn follow(nodes: &[Endpoint], context: &Context) {
     }
 }
 
-/// The logs of all nodes by name, also of those that are made later.
+/// The read positions in all nodes' logs, by node name. Nodes that join later are added automatically.
 pub(super) struct Tails(BTreeMap<String, Tail>);
 
 impl Tails {
@@ -139,7 +140,7 @@ impl Tails {
         Self(nodes.map(|node| (node.name.clone(), Tail::at_end(log_file(&node)))).collect())
     }
 
-    /// Prints the new lines. The command goes on if nobody reads them.
+    /// Prints the new lines of all logs. The command keeps running even if standard output is closed.
     pub(super) fn print_added(&mut self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         for node in testnet.endpoints().iter().flat_map(|endpoints| &endpoints.nodes) {
             let at_start = || Tail { path: log_file(node), place: None, rest: Vec::new() };
@@ -151,7 +152,7 @@ impl Tails {
     }
 }
 
-/// A log file that grows and is rotated.
+/// A reader that follows a growing log file across rotations.
 struct Tail {
     path: PathBuf,
     /// The file's inode, and how far it has been read.
@@ -166,10 +167,11 @@ impl Tail {
         Self { path, place, rest: Vec::new() }
     }
 
-    /// The new complete lines; none while the file cannot be read.
+    /// Returns the complete lines written since the last call, or nothing if the file cannot be read.
     fn added(&mut self) -> Vec<String> {
         let Ok(mut file) = File::open(&self.path) else { return Vec::new() };
         let Ok(metadata) = file.metadata() else { return Vec::new() };
+        // A new inode or a shorter file means that the log was rotated, so start from the beginning.
         let read_to = match self.place {
             Some((inode, offset)) if inode == metadata.ino() && offset <= metadata.len() => offset,
             _ => 0,

@@ -1,15 +1,16 @@
 //! `synod testnet`: runs a local network of real nodes.
 //!
-//! - [`up`]: starts and resets the network, with its [`flags`].
-//! - [`time`]: moves its time forward.
-//! - [`nodes`]: shows, stops and starts its nodes.
-//! - [`logs`]: shows their logs.
-//! - [`fault`]: breaks its links and nodes on purpose.
-//! - [`attack`]: makes a member lie.
-//! - [`soak`]: kills nodes under load.
-//! - [`snapshot`]: saves the network, and goes back to what was saved.
-//! - [`blocks`], [`faucet`]: make blocks and give test money, with the accounts of [`payer`].
-//! - [`browser`]: the network as wallets in browsers take it. [`names`]: the wallet's names, for the page.
+//! - [`up`] starts and resets the network, using [`flags`].
+//! - [`time`] moves the network's time forward.
+//! - [`nodes`] shows, stops and starts nodes.
+//! - [`logs`] prints the nodes' logs.
+//! - [`fault`] injects faults into links and nodes.
+//! - [`attack`] makes a member Byzantine.
+//! - [`soak`] kills nodes under load.
+//! - [`snapshot`] saves and restores the network.
+//! - [`blocks`] produces blocks and [`faucet`] sends test coins, both from an account that [`payer`] selects.
+//! - [`browser`] describes the network to browser wallets.
+//! - [`names`] publishes the wallet's account names to the explorer.
 
 mod attack;
 mod blocks;
@@ -60,29 +61,29 @@ pub(crate) enum TestnetCommand {
     Mine(blocks::Mine),
     Time(time::Time),
     Faucet(faucet::Faucet),
-    /// Break links and nodes on purpose, for a time or until healed
+    /// Inject faults into links and nodes, for a fixed time or until healed
     #[command(subcommand)]
     Fault(fault::Fault),
     Attack(attack::AttackCommand),
     Soak(soak::Soak),
-    /// The proxy process for links with faults
+    /// Run the fault proxy process (internal)
     #[command(hide = true)]
     Proxy {
-        /// The network's folder
+        /// The test network's directory
         #[arg(long)]
         root: PathBuf,
     },
 }
 
 impl TestnetCommand {
-    /// Runs the command.
+    /// Runs the selected `synod testnet` subcommand.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let testnet = testnet(context)?;
         match self {
             Self::Fault(_) | Self::Attack(_) | Self::Soak(_) if Listen::read(testnet.root()).is_some() => {
                 Err(Failure::failed(
                     "not_on_loopback",
-                    "only a network on loopback can have faults on purpose",
+                    "faults can only be injected into a network on loopback",
                 )
                 .hint("start it again without --listen: synod testnet down && synod testnet up"))
             }
@@ -115,7 +116,8 @@ fn testnet(context: &Context) -> Outcome<Testnet> {
     let (Some(file), Ok(endpoints)) = (context.access.token_file(), testnet.endpoints()) else {
         return Ok(testnet);
     };
-    // A wrong file is reported by the commands that need an answer. `down` must work without.
+    // Ignore an invalid token file here, so that `down` still works. Commands that query a node report the
+    // error.
     let tokens = endpoints.nodes.into_iter().filter_map(|node| {
         let url = context.access.apply(Url::parse(&node.rpc).ok()?).ok()?;
         Some((node.name, url.credentials()?.clone()))
@@ -123,7 +125,7 @@ fn testnet(context: &Context) -> Outcome<Testnet> {
     Ok(testnet.with_tokens(file, tokens.collect()))
 }
 
-/// Refuses to begin an attack or a soak if a node does not admit this command.
+/// Fails if any node denies RPC access, so that an attack or a soak test does not start without valid tokens.
 fn admitted<'a>(testnet: &'a Testnet, context: &Context) -> Outcome<&'a Testnet> {
     for answer in nodes::ask_all(&testnet.endpoints().map_err(failure)?.nodes, nodes::PATIENCE, context)? {
         if let Err(CallError::Denied(failure)) = answer {
@@ -133,7 +135,7 @@ fn admitted<'a>(testnet: &'a Testnet, context: &Context) -> Outcome<&'a Testnet>
     Ok(testnet)
 }
 
-/// Turns a network's error into a command's failure.
+/// Converts a test network error into a CLI failure with a stable code and, where possible, a hint.
 pub(super) fn failure(error: TestnetError) -> Failure {
     let message = error.to_string();
     match error {

@@ -1,7 +1,7 @@
-//! Tells the local test network's page the names of this home's accounts and contracts.
+//! Publishes the names of the wallet's accounts and contracts to the local test network's explorer.
 //!
-//! The nodes never open the wallet. They read `testnet/names.json`, which holds names with their addresses and nothing
-//! else: no contacts, labels or notes.
+//! The nodes never open the wallet. They read `testnet/names.json`, which contains only names and their
+//! addresses, and no contacts, labels or notes.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,8 @@ use crate::context::Context;
 use crate::wallet::names::book::Book;
 use crate::wallet::network::Network;
 
-/// Brings the file up to date, if this home has a test network. The page works without names, so a failure is silent.
+/// Updates `testnet/names.json` if the home directory has a test network. Errors are ignored, because the
+/// explorer also works without names.
 pub(crate) fn publish(context: &Context) {
     let _ = write(context);
 }

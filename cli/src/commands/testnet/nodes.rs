@@ -21,7 +21,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shown};
 
-/// How long a node may take to answer a command that acts on the answer.
+/// The timeout for a status request whose response a command needs in order to proceed.
 pub(super) const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Show the state of every node
@@ -33,9 +33,9 @@ pub(crate) struct Status {}
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod testnet stop 2\n  synod testnet stop node2 --kill")]
 pub(crate) struct Stop {
-    /// The node: node2, or just 2
+    /// Node to stop, such as node2 or just 2
     node: String,
-    /// Kill it at once (SIGKILL) instead of stopping it
+    /// Kill the node with SIGKILL instead of shutting it down cleanly
     #[arg(long)]
     kill: bool,
 }
@@ -44,13 +44,14 @@ pub(crate) struct Stop {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet start 2")]
 pub(crate) struct Start {
-    /// The node: node2, or just 2
+    /// Node to start, such as node2 or just 2
     node: String,
 }
 
 /// Add a node and start it
 ///
-/// The new node follows the chain. Under a committee, `synod validator add NODE` gives it a vote.
+/// The new node follows the chain without voting. Under a committee, `synod validator add NODE` makes it a
+/// member.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet join && synod validator add node4")]
 pub(crate) struct Join {}
@@ -59,7 +60,7 @@ pub(crate) struct Join {}
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet down")]
 pub(crate) struct Down {
-    /// Kill it at once (SIGKILL) instead of stopping it
+    /// Kill the nodes with SIGKILL instead of shutting them down cleanly
     #[arg(long)]
     kill: bool,
 }
@@ -107,14 +108,16 @@ impl Join {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("starting");
         let joined = testnet.join().map_err(failure)?;
-        // A new node knows only the genesis, so the others are asked.
+        // A closed network must list the new node. The new node has only the genesis, so use one of the other
+        // nodes for that.
         let others = read_endpoints(testnet.root())
             .map_err(failure)?
             .nodes
             .into_iter()
             .filter(|node| node.name != joined.name);
         let running = statuses(others, context)?.into_iter();
-        // A node that was denied may have the last block, but it has no peers.
+        // Break ties by peer count: a node that was denied access may have the latest block, but has no
+        // peers.
         let best = running.map(|(node, status)| (status.head.height, status.peers, node.rpc)).max();
         let allow = format!("synod validator allow node {}", joined.name);
         if let Some((.., rpc)) = best {
@@ -122,7 +125,8 @@ impl Join {
             admit_local_node(&context.within(rpc), &joined.name).map_err(|failure| failure.hint(again))?;
         } else {
             context.output.warning(format_args!(
-                "the other nodes are stopped, or demand a token; if the network is closed, run `{allow}`"
+                "the other nodes are stopped or require a token; if the network is closed, run \
+                 `{allow}`"
             ));
         }
         drop(progress);
@@ -146,7 +150,7 @@ struct Rows {
     ethereum_chain: Option<AddedChain>,
 }
 
-/// A node's process and, if it answers, its status.
+/// One row of `synod testnet status`: a node's process state and, if the node responds, its chain status.
 #[derive(Serialize)]
 struct Row {
     #[serde(flatten)]
@@ -154,7 +158,7 @@ struct Row {
     height: Option<u64>,
     block_hash: Option<String>,
     peers: Option<u64>,
-    /// Why a running node has no figures, or takes no payments.
+    /// The reason why a running node reported no status, or does not accept payments.
     reason: Option<String>,
 }
 
@@ -177,7 +181,7 @@ impl Row {
     }
 }
 
-/// A client for a node of the local network.
+/// Returns an RPC client for a node of the test network.
 pub(super) fn client(node: &Endpoint) -> Outcome<Node> {
     located(node).map(Node::new)
 }
@@ -187,10 +191,11 @@ fn located(node: &Endpoint) -> Outcome<Located> {
     Ok(Located { url, how_to_start: format!("start it with `synod testnet start {}`", node.name) })
 }
 
-/// Asks all running nodes for their status at once. At the address of a stopped one, another network may answer.
+/// Queries the status of all running nodes in parallel. Stopped nodes are skipped, because another network
+/// may now be using their ports.
 ///
 /// # Errors
-/// When the file of tokens cannot be used.
+/// Fails if the token file is unreadable or invalid.
 pub(super) fn ask_all(
     nodes: &[Endpoint],
     within: Duration,
@@ -213,10 +218,10 @@ pub(super) fn ask_all(
     })
 }
 
-/// The nodes that answer, each with its status.
+/// Returns the nodes that respond, each with its status.
 ///
 /// # Errors
-/// When the file of tokens cannot be used.
+/// Fails if the token file is unreadable or invalid.
 pub(super) fn statuses(
     nodes: impl IntoIterator<Item = Endpoint>,
     context: &Context,
@@ -249,7 +254,7 @@ impl fmt::Display for Rows {
     }
 }
 
-/// The result of an action on nodes.
+/// The output of a command that starts, stops or deletes something: the affected names and their new state.
 #[derive(Serialize)]
 pub(super) struct Done {
     nodes: Vec<String>,

@@ -1,4 +1,4 @@
-//! The accounts that every test network funds, as commands pay from them.
+//! Selects the funded dev account from which a test network command pays.
 
 use synod_api::types::AccountView;
 use synod_testnet::accounts::dev_accounts;
@@ -8,18 +8,22 @@ use crate::client::Settle;
 use crate::context::Session;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// The number of an account that may send and `fits`, of `dev0` to `dev9` in the order of `numbers`.
+/// Returns the first of `numbers` whose dev account (`dev0` to `dev9`) satisfies `fits` and is permitted to
+/// send.
 ///
 /// # Errors
-/// When this is no test network, or no account fits.
+/// Fails if the network is not a test network, or if no account qualifies.
 pub(super) fn payer(
     session: &Session,
     numbers: impl Iterator<Item = u8>,
     fits: impl Fn(&AccountView) -> bool,
 ) -> Outcome<u8> {
     if !session.network.testnet {
-        let message = format!("{} is no test network, so it has no funded accounts", session.network.title());
-        return Err(Failure::failed("no_testnet", message).hint("make one: synod testnet up"));
+        let message =
+            format!("{} is not a test network, so it has no funded accounts", session.network.title());
+        return Err(
+            Failure::failed("no_testnet", message).hint("create a test network with `synod testnet up`")
+        );
     }
     let accounts = dev_accounts();
     let mut unlisted = None;
@@ -28,7 +32,7 @@ pub(super) fn payer(
         if !fits(&session.node.account(*address).settle()?) {
             continue;
         }
-        // A node of an earlier release has no rules, and lets everybody send.
+        // A node of an earlier release cannot report chain rules, and lets every account send.
         match session.node.rules(Some(*address), None) {
             Ok(rules) if rules.settings.senders == Who::Listed && rules.accounts.is_empty() => {
                 unlisted.get_or_insert(number)
@@ -46,5 +50,8 @@ pub(super) fn payer(
         "insufficient_funds",
         "none of the accounts dev0 to dev9 has enough money",
     )
-    .hint("`synod wallet balance dev0` shows what one has; `synod testnet reset` makes a new network"))
+    .hint(
+        "check a balance with `synod wallet balance dev0`, or create a new network with `synod testnet \
+         reset`",
+    ))
 }

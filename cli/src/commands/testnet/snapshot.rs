@@ -1,4 +1,4 @@
-//! `synod testnet snapshot` and `restore`: saves the chain of all nodes, and goes back to it.
+//! `synod testnet snapshot` and `restore`: save the state of all nodes, and restore it later.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -25,29 +25,30 @@ use crate::wallet::names::book::Book;
 use crate::wallet::network::{Network, proven_folder};
 use crate::wallet::payments::store::Store;
 
-/// Save the chain of all nodes, or list what is saved
+/// Save a snapshot of all nodes, or list the snapshots
 ///
-/// The nodes stop for a moment, and start again once their files are copied. `synod testnet restore NAME` goes back.
+/// The nodes stop briefly while their files are copied, and then restart. Use `synod testnet restore NAME` to
+/// return to a snapshot.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet snapshot deployed\n  synod testnet snapshot\n  synod testnet snapshot --delete deployed"
 )]
 pub(crate) struct Snapshot {
-    /// A name for the new snapshot; without it, all snapshots are listed
+    /// Name of the new snapshot; omit it to list all snapshots
     name: Option<String>,
     /// Delete a snapshot
     #[arg(long, value_name = "NAME", conflicts_with = "name")]
     delete: Option<String>,
 }
 
-/// Go back to a snapshot
+/// Restore the network from a snapshot
 ///
-/// The whole network goes back: blocks, balances, contracts and their names, and waiting payments are as they were.
-/// Keys and labels stay. The chain since then is deleted once all nodes run on the snapshot; if they do not start, it
-/// continues.
+/// Blocks, balances, contracts, contract names and pending payments return to their saved state. Keys and
+/// labels are kept. The newer chain is deleted only after all nodes have started from the snapshot; if they
+/// fail to start, the newer chain continues.
 ///
-/// All members go back together, because a member that went back alone would contradict its later votes. A node of
-/// this network that was started elsewhere must be made anew.
+/// All members are restored together, because a member that was restored alone would contradict its later
+/// votes. Any node of this network that was started elsewhere must be recreated.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet restore deployed")]
 pub(crate) struct Restore {
@@ -78,7 +79,7 @@ impl Restore {
         let beside = beside(testnet, context)?;
         let before = testnet.endpoints().ok();
         let ((saved, started), ended_faults) = name_ended(testnet, context, || {
-            let _progress = context.output.progress("going back");
+            let _progress = context.output.progress("restoring the snapshot");
             testnet.restore(&self.name, &scope(&beside)).map_err(failure)
         })?;
         tell_moved(context, &started);
@@ -93,9 +94,11 @@ pub(super) fn scope(beside: &[PathBuf]) -> Scope<'_> {
     Scope { beside, is_interrupted: &|| interrupt::flag().load(Ordering::Relaxed) }
 }
 
-/// The files of this home that belong to the chain, relative to the home: payments in flight, the lists'
-/// journals, and the contracts' names. With later ones, the wallet would repeat payments on the restored chain, and take the interface
-/// of one contract for another at the same address.
+/// Returns the wallet's directories that a snapshot must include, relative to the home directory. They hold
+/// pending payments, the journals of payment lists, and contract names.
+///
+/// If these files were newer than the restored chain, the wallet would repeat payments, and could use one
+/// contract's ABI for a different contract at the same address.
 pub(super) fn beside(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBuf>> {
     let endpoints = read_endpoints(testnet.root()).map_err(failure)?;
     let genesis_hash = endpoints.genesis_hash.parse().map_err(|_| {
@@ -112,7 +115,10 @@ pub(super) fn beside(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBu
     folders.iter().map(relative).collect::<Option<_>>().ok_or_else(|| {
         Failure::failed(
             "home",
-            format!("{} is not the home's folder for test networks", testnet.root().display()),
+            format!(
+                "{} is not the test network directory inside the home directory",
+                testnet.root().display()
+            ),
         )
     })
 }
@@ -140,7 +146,7 @@ struct Row {
     saved: Saved,
 }
 
-/// The result of saving.
+/// The output of `synod testnet snapshot NAME`.
 #[derive(Serialize)]
 struct Made {
     #[serde(flatten)]
@@ -149,7 +155,7 @@ struct Made {
     ended_faults: Vec<String>,
 }
 
-/// The result of going back.
+/// The output of `synod testnet restore`.
 #[derive(Serialize)]
 struct Restored {
     #[serde(flatten)]
@@ -200,7 +206,7 @@ fn height(saved: &Saved) -> String {
     saved.height.map_or("block ?".to_owned(), |height| format!("block {height}"))
 }
 
-/// Bytes in MB, with one decimal place.
+/// Formats a size in MB, rounded up to one decimal place.
 fn megabytes(bytes: u64) -> String {
     let tenths = bytes.div_ceil(100_000);
     format!("{}.{} MB", tenths / 10, tenths % 10)

@@ -15,9 +15,10 @@ use crate::output::count;
 
 /// Kill nodes under load, and check that nothing is lost
 ///
-/// On a mined network, the soak kills one node or all of them. Under a committee, it kills the leader, or any member if
-/// there is none. Then it kills all members at once, pauses one, stops so many that nothing can be decided, and deletes
-/// the disk of one, which rejoins.
+/// Under proof of work, the soak test repeatedly kills one node or all nodes. Under a committee, it
+/// repeatedly kills the leader, or any member if there is no leader. It then kills all members at once,
+/// pauses one member, stops enough members to lose the quorum, and finally wipes one member's data and lets
+/// that member rejoin.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet soak --kills 20 --json\n  synod testnet soak --kills 100 --pause 60 --outage 600"
@@ -29,13 +30,13 @@ pub(crate) struct Soak {
     /// The seed that determines which nodes are killed, and when
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Number of funded accounts that pay
+    /// Number of dev accounts that send payments
     #[arg(long, default_value_t = 4)]
     payers: u8,
-    /// Under a committee: how many seconds one member is paused
+    /// Under a committee: seconds for which one member is paused
     #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(0..=u64::MAX))]
     pause: u64,
-    /// Under a committee: how many seconds too many members are stopped
+    /// Under a committee: seconds for which the network is left without a quorum
     #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(0..=u64::MAX))]
     outage: u64,
 }
@@ -132,7 +133,7 @@ fn write_committee(found: &CommitteeReport, formatter: &mut fmt::Formatter<'_>) 
     }
     writeln!(formatter, "no quorum        next block after {}", ms(found.after_outage_ms))?;
     let regained = match found.disk_regained {
-        Some(true) => "did not vote without its memory, rejoined, and votes again",
+        Some(true) => "did not vote without its vote journal, rejoined, and votes again",
         Some(false) => "does not vote after it rejoined",
         None => "-",
     };

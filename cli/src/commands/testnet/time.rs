@@ -19,14 +19,14 @@ use crate::failure::{Failure, Outcome};
 
 /// Move the time of all nodes forward, or show it
 ///
-/// Calls see the new time at once, and so does the next block. Moves add up, and stay over `down`. Only `restore` and
-/// `reset` bring back an earlier time, together with its chain.
+/// Contract calls and the next block see the new time immediately. The offsets add up, and persist across
+/// `down`. Only `restore` and `reset` return to an earlier time, and they also replace the chain.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet time +7d\n  synod testnet time +1h30m\n  synod testnet time"
 )]
 pub(crate) struct Time {
-    /// How far to move it: +90s, +1h, +7d
+    /// How far to move the time forward, such as +90s, +1h or +7d
     #[arg(allow_hyphen_values = true, value_parser = forward)]
     by: Option<Duration>,
 }
@@ -45,10 +45,10 @@ impl Time {
         let endpoints = testnet.endpoints().map_err(failure)?;
         let is_own = |status: &StatusView| status.genesis_hash.to_string() == endpoints.genesis_hash;
         if !context.named_nodes()?.is_empty() && !is_own(&context.node()?.status().settle()?) {
-            return Err(Failure::failed("no_testnet", "that node is not of this home's test network")
+            return Err(Failure::failed("no_testnet", "that node does not belong to the local test network")
                 .hint("only the local test network's time can be moved: leave out --rpc and SYNOD_RPC"));
         }
-        // A node that does not answer reads the time when it continues.
+        // Nodes that do not respond are ignored, because they read the new time when they resume.
         let first_below = |ahead_ms: u64| -> Outcome<Option<String>> {
             let lags = |status: &StatusView| status.test_time.is_none_or(|time| time.ahead_ms < ahead_ms);
             let mut told = statuses(endpoints.nodes.clone(), context)?.into_iter();
@@ -70,7 +70,7 @@ impl Time {
             if begun.elapsed() > PATIENCE {
                 return Err(Failure::failed(
                     "too_slow",
-                    format!("the time was moved, but {name} does not follow"),
+                    format!("the time was moved, but {name} has not applied the change"),
                 )
                 .hint(restart));
             }

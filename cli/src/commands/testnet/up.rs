@@ -1,5 +1,5 @@
-//! `synod testnet up` and `reset`: `up` makes the network the first time and starts it every time; `reset` replaces
-//! it.
+//! `synod testnet up` and `reset`. `up` starts the test network, and creates it first if needed. `reset`
+//! replaces it with a new network.
 
 use std::fmt;
 use std::net::{Ipv4Addr, TcpListener};
@@ -24,15 +24,15 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_word};
 
-/// How long the mining kernel is measured to set a new network's first target.
+/// The duration of the hash rate measurement that determines a new network's initial difficulty.
 const CALIBRATION: Duration = Duration::from_millis(200);
-/// The hint for flags of miners on a new network with a committee.
+/// The hint shown when mining flags are given for a new committee network.
 const TO_MINE: &str = "add --ordering pow";
 
-/// Start the network, or those of its nodes that are not running
+/// Create and start the test network, or start its stopped nodes
 ///
-/// An existing network takes other ports while it is stopped. It refuses all other flags that it does not meet; `synod
-/// testnet reset` takes them.
+/// The ports of an existing network can be changed while it is stopped. Other flags that conflict with the
+/// existing network are rejected; use `synod testnet reset` to apply them.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --chain-id 31337\n  synod testnet up --closed --free\n  synod testnet up --faults\n  synod testnet up --foreground --listen 0.0.0.0"
@@ -46,14 +46,14 @@ pub(crate) struct Up {
 
 /// Delete the network and its snapshots, and start a new one
 ///
-/// It takes the flags of `synod testnet up`. In place of their defaults, the new network keeps the options of the old one,
-/// except its seed.
+/// This command takes the flags of `synod testnet up`. An omitted flag keeps the old network's value instead
+/// of the default, except for --seed.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet reset\n  synod testnet reset --ordering pow --faults\n  synod testnet reset --only"
 )]
 pub(crate) struct Reset {
-    /// Only delete the network
+    /// Delete the network without starting a new one
     #[arg(long, conflicts_with = "Flags")]
     only: bool,
     #[command(flatten)]
@@ -81,7 +81,8 @@ impl Up {
         if !started.created {
             let made = testnet.options().map_err(failure)?;
             if existing.is_none() {
-                // Another command has made the network meanwhile.
+                // Another command created the network in the meantime, so the flags have not been checked
+                // against it yet.
                 self.fit(testnet, &made)?;
             }
             if let Err(refusal) = self.check_committee(&made, &mut started.endpoints, context) {
@@ -95,14 +96,14 @@ impl Up {
         Ok(())
     }
 
-    /// Checks the flags against an existing network, and gives it their ports.
+    /// Checks the flags against an existing network, and applies the port flags if the network is stopped.
     fn fit(&self, testnet: &Testnet, made: &Options) -> Outcome<Options> {
         let flags = &self.flags;
         let wanted = self.flags.over(made);
         if wanted.ordering.has_committee() != made.ordering.has_committee() {
             let message =
                 format!("the existing network was made with {}, not with {}", made.ordering, wanted.ordering);
-            let hint = format!("start it as it is with `synod testnet up`, or {}", flags.anew(made));
+            let hint = format!("start it unchanged with `synod testnet up`, or {}", flags.anew(made));
             return Err(Failure::failed("other_ordering", message).hint(hint));
         }
         let to_mine = match flags.ordering {
@@ -111,13 +112,13 @@ impl Up {
         };
         flags.check(made.ordering, &to_mine)?;
         let endpoints = Folder::lock(testnet.root()).and_then(|folder| folder.endpoints());
-        // The start mends an interrupted restore, and reports other damage.
+        // Ignore errors here: startup repairs an interrupted restore, and reports any other damage.
         let Ok(endpoints) = endpoints else { return Ok(wanted) };
         flags.demand_met(made, &endpoints)?;
         if testnet.set_ports(&wanted).map_err(failure)? {
             return Ok(wanted);
         }
-        // The command that started the network may be repeated while its port is still taken.
+        // If the requested port was taken at startup and still is, repeating the same command must succeed.
         let is_lost = |(kind, _, port, _): &Missed| {
             ports::first_ports(made)[*kind] == *port
                 && TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_err()
@@ -129,13 +130,14 @@ impl Up {
             flags.ports().into_iter().flatten().map(|(flag, port)| format!("{flag} {port}")).collect();
         Err(Failure::failed(
             "other_options",
-            format!("the network runs on port {has}, so it cannot take {flag} {port}"),
+            format!("the network runs on port {has}, so {flag} {port} cannot be applied"),
         )
-        .hint(format!("this keeps its chain: synod testnet down && synod testnet up {}", all.join(" "))))
+        .hint(format!("restart the network, which keeps its chain: synod testnet down && synod testnet up {}", all.join(" "))))
     }
 
-    /// Refuses an ordering or a rule that the committee does not have. It can change them, so only its running nodes know.
-    /// Without an answer the genesis counts.
+    /// Rejects flags that conflict with the committee's current consensus protocol or chain rules. A
+    /// committee can change these, so the running nodes are queried. If none responds, the genesis values are
+    /// used.
     fn check_committee(&self, made: &Options, endpoints: &mut Endpoints, context: &Context) -> Outcome<()> {
         if endpoints.has_miners() {
             return Ok(());
@@ -227,10 +229,11 @@ fn prepared(flags: &Flags, mut options: Options) -> Outcome<Options> {
     Ok(options)
 }
 
-/// A port's kind, its flag, the wanted port, and the one that the first node has.
+/// A port flag that was not honoured: the index of the port's kind, the flag, the requested port, and the
+/// first node's actual port.
 type Missed = (usize, &'static str, u16, u16);
 
-/// The flags whose ports the first node does not have.
+/// Returns the port flags whose values differ from the first node's actual ports.
 fn missed(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Missed> {
     let has = endpoints.nodes.first().map(ports::of_node).unwrap_or_default();
     flags.ports().into_iter().enumerate().filter_map(move |(kind, given)| {
@@ -240,17 +243,19 @@ fn missed(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Missed> 
     })
 }
 
-/// Prints the result, and where it differs from what the user asked for.
+/// Prints the started network, and warns wherever it differs from what the user requested.
 fn report(flags: &Flags, started: Started, context: &Context) {
     if let Some(url) = crate::commands::joined_node::running_node() {
         context.output.warning(format_args!(
-            "the wallet asks the joined node at {url}; for a test network beside it, set another SYNOD_HOME"
+            "the wallet uses the joined node at {url}; to use a test network as well, set another \
+             SYNOD_HOME"
         ));
     }
     for variable in LISTEN_VARIABLES.into_iter().chain(NODE_VARIABLES) {
         if std::env::var_os(variable).is_some_and(|value| !value.is_empty()) {
             context.output.warning(format_args!(
-                "{variable} is for a single node, so a test network does not use it; it has flags such as --rpc-port, --listen and --mine"
+                "{variable} is for a single node, so a test network ignores it; use flags such as \
+                 --rpc-port, --listen and --mine"
             ));
         }
     }
@@ -268,7 +273,7 @@ pub(super) fn tell_moved(context: &Context, started: &Started) {
     }
 }
 
-/// The network is up.
+/// The output of `synod testnet up` once the network is ready.
 #[derive(Serialize)]
 struct Ready {
     #[serde(flatten)]
@@ -299,7 +304,7 @@ impl fmt::Display for Ready {
     }
 }
 
-/// Names the nodes that have another RPC address than `before`, although no other program took theirs.
+/// Reports the nodes whose RPC address has changed since `before` for a reason other than a port conflict.
 pub(super) fn tell_renumbered(context: &Context, before: Option<&Endpoints>, started: &Started) {
     for (old, new) in before.iter().flat_map(|before| &before.nodes).zip(&started.endpoints.nodes) {
         if old.rpc != new.rpc && started.moved.iter().all(|moved| moved.name != new.name) {
@@ -325,12 +330,13 @@ fn accounts(formatter: &mut fmt::Formatter<'_>, endpoints: &Endpoints) -> fmt::R
     Ok(())
 }
 
-/// The folder of this binary, as `$PWD/target/release` if it was built here, so that the line can be copied.
+/// Returns this executable's directory for an `export PATH=...` line. A directory below the current one is
+/// written like `$PWD/target/release`.
 fn binary_folder() -> String {
     let folder = std::env::current_exe().ok().and_then(|exe| exe.parent().map(Path::to_owned));
     let folder = folder.unwrap_or_default();
     let here = std::env::current_dir().unwrap_or_default();
-    // The line has double quotes around it, which a word with quotes of its own must leave.
+    // The result is printed inside double quotes, so close and reopen them around a single-quoted path.
     let word = |path: &Path| match shell_word(path.display()) {
         quoted if quoted.ends_with('\'') => format!("\"{quoted}\""),
         plain => plain,

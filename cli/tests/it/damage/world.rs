@@ -1,5 +1,6 @@
-//! Networks with a past, for the matrix. Node 0 is the honest peer, node 1 keeps all, node 2 prunes, and under a committee
-//! node 3 began at a snapshot. Their logs have small segments, so that a short chain has old ones.
+//! Builds networks with history for the damage matrix. Node 0 is the honest peer, node 1 keeps all blocks,
+//! and node 2 prunes. Under a committee, node 3 starts from a snapshot. The logs use small segments, so that
+//! even a short chain has old segments.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,16 +1,17 @@
-//! Reads a word from the command line as a value of an ABI type.
+//! Parses a command-line argument as a value of an ABI type.
 //!
 //! ```text
 //! address     alice, dev0, TOKEN, 0x305498f8e08BC65DBacb4514475E01AFbE03f575
 //! uint, int   42, 12e18, 1.5syn, 5gwei, 0x2a, -7
 //! bool        true, false
-//! string      as it stands; inside brackets also "with, commas"
+//! string      taken verbatim; inside brackets also "with, commas"
 //! bytes       0x0102
 //! T[], T[3]   [1, 2, 3]
 //! (A, B)      (alice, 12e18), [alice, 12e18], {"who": "alice", "amount": "12e18"}
 //! ```
 //!
-//! A value may be in quotes of any kind, as JSON, Python and word processors write them. Only a string outside of
+//! A value may be in quotes of any kind, as JSON, Python and word processors write them. Only a string
+//! outside of
 //! brackets keeps its quotes: it is used exactly as the shell passes it.
 
 use std::cell::RefCell;
@@ -24,22 +25,22 @@ use super::quotes::{demand_whole_numbers, member, split, split_members, unquote}
 use crate::text::amount;
 use crate::text::{count, in_quotes};
 
-/// The deepest nesting of brackets. Contracts that people call by hand stay far below it.
+/// The maximum nesting depth of brackets in an argument. Manually written calls stay far below it.
 const DEEPEST: usize = 16;
 
 /// Resolves the names of accounts and contracts to addresses.
 pub trait Addresses {
-    /// The address that `text` names.
+    /// Resolves a name or a literal address.
     ///
     /// # Errors
-    /// One sentence that says why there is none.
+    /// Returns a sentence that explains why `text` cannot be resolved.
     fn address(&self, text: &str) -> Result<Address, String>;
 }
 
-/// Reads `text` as a value of type `wanted`. `components` name a struct's members.
+/// Parses `text` as a value of type `wanted`. `components` provides the member names if the type is a struct.
 ///
 /// # Errors
-/// One sentence that says what is wrong with the word.
+/// Returns a sentence that explains what is wrong with the argument.
 pub fn read(
     wanted: &DynSolType,
     components: &[Param],
@@ -49,7 +50,7 @@ pub fn read(
     Reader { addresses, doubts: RefCell::default() }.value(wanted, components, text, 0)
 }
 
-/// A warning for each number in a valid argument that may be meant otherwise than it is read.
+/// Returns a warning for each ambiguous number, such as `1.000`, in an otherwise valid argument.
 pub fn doubts(
     wanted: &DynSolType,
     components: &[Param],
@@ -161,7 +162,7 @@ impl Reader<'_> {
     }
 }
 
-/// The values of an object in the order of a struct's members.
+/// Splits a `{name: value}` object, and returns its values in the order of the struct's members.
 fn by_name<'t>(components: &[Param], text: &'t str) -> Result<Vec<&'t str>, String> {
     let mut values = Vec::new();
     for part in split_members(inside(text, ["{}", "{}"])?)? {
@@ -207,7 +208,8 @@ fn exactly(text: &str, length: usize) -> Result<Vec<u8>, String> {
     Err(format!("{} has {}; expected exactly {length}", in_quotes(text), count(given.len() as u64, "byte")))
 }
 
-/// The text between brackets: the usual pair first, then the pair that other languages use.
+/// Strips the enclosing brackets from `text`. Both of `pairs` are accepted, but the error message names only
+/// the first.
 fn inside<'t>(text: &'t str, pairs: [&str; 2]) -> Result<&'t str, String> {
     let between = |pair: &str| {
         let (open, close) = pair.split_at(1);

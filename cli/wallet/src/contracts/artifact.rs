@@ -1,8 +1,8 @@
-//! A compiler's artifact of a contract: its interface, and the bytecode that creates it.
+//! Loads a compiled contract (an artifact): its ABI and its creation bytecode.
 //!
-//! [`compiler`](super::compiler) reads the JSON formats. Raw hex is read, too, from a file or from the command line.
-//! If a file holds several contracts, `FILE:NAME` chooses one, and `FILE:SOURCE:NAME` one of several with the same
-//! name.
+//! [`compiler`](super::compiler) parses the JSON formats. Raw hex is also accepted, from a file or from the
+//! command line. If a file holds several contracts, `FILE:NAME` selects one, and `FILE:SOURCE:NAME`
+//! distinguishes contracts with the same name.
 
 use std::path::Path;
 
@@ -19,29 +19,30 @@ use crate::text::suggest;
 use crate::text::{count, shell_word, shown};
 use synod_types::Bytes;
 
-/// The longest artifact that is read; the build-info of a large project, with all its sources, is shorter.
+/// The maximum size of an artifact file. A large project's build-info file, with all its sources, fits.
 const LENGTH_LIMIT: usize = 256 << 20;
-/// How many contracts a message lists.
+/// The maximum number of contracts listed in an error message.
 const LISTED: usize = 12;
 
-/// One contract of a compiler's output.
+/// A compiled contract, loaded from a compiler's output.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Artifact {
-    /// Its name in the source, if known.
+    /// The contract's name in the source code, if known.
     pub name: Option<String>,
-    /// Its interface; `None` for raw bytecode.
+    /// The contract's ABI, or `None` for raw bytecode.
     pub abi: Option<JsonAbi>,
-    /// The bytecode that creates it; empty for an interface, an abstract contract or a bare ABI.
+    /// The creation bytecode. It is empty for an interface, an abstract contract or a bare ABI.
     code: Code,
-    /// `file:Name` of everything in the document, to recognise the libraries' placeholders in the code.
+    /// The `file:Name` of every contract in the artifact file, used to identify library placeholders in the
+    /// bytecode.
     known: Vec<String>,
 }
 
 impl Artifact {
-    /// Reads the artifact that `named` refers to: `FILE`, `FILE:NAME`, `FILE:SOURCE:NAME` or hex.
+    /// Loads the artifact that `named` refers to: `FILE`, `FILE:NAME`, `FILE:SOURCE:NAME` or hex bytecode.
     ///
     /// # Errors
-    /// When there is none, or several.
+    /// Fails if the input is unreadable or invalid, or does not select exactly one contract.
     pub fn load(named: &str) -> Outcome<Self> {
         if (named.starts_with("0x") || named.starts_with("0X")) && !Path::new(named).exists() {
             return Self::raw(named).ok_or_else(|| malformed("this", "it is not hex"));
@@ -66,10 +67,10 @@ impl Artifact {
         Ok(Self { name, abi, code: found.code, known })
     }
 
-    /// The bytecode that creates the contract, with the addresses of the libraries that it uses.
+    /// Returns the creation bytecode, linked with the addresses of `libraries`.
     ///
     /// # Errors
-    /// When there is no bytecode, or a library is missing.
+    /// Fails if the artifact has no bytecode, or if a required library is missing.
     pub fn creation(&self, libraries: &[Library]) -> Outcome<Bytes> {
         let name = self.name.as_deref().unwrap_or("this");
         if self.code.digits.is_empty() {
@@ -85,8 +86,8 @@ impl Artifact {
         library::link(name, &self.code, libraries, &self.known)
     }
 
-    /// Bytecode without an interface, as `solc --bin` writes it. Comments below the code name the library of each
-    /// placeholder.
+    /// Parses bytecode without an ABI, as `solc --bin` writes it. Comments below the code name the library of
+    /// each placeholder.
     fn raw(text: &str) -> Option<Self> {
         let (notes, lines): (Vec<&str>, Vec<&str>) = text.lines().partition(|line| line.starts_with("//"));
         let known =
@@ -102,7 +103,8 @@ impl Artifact {
     }
 }
 
-/// The interface, in each of its forms.
+/// Parses an ABI given as a JSON array, as a string that contains JSON, or as a list of human-readable
+/// signatures.
 fn interface(abi: Value) -> serde_json::Result<Option<JsonAbi>> {
     match abi {
         Value::Null => Ok(None),
@@ -111,7 +113,7 @@ fn interface(abi: Value) -> serde_json::Result<Option<JsonAbi>> {
         abi if nesting::of_json(&abi) > DEEPEST => {
             Err(Error::custom(format!("a type has more than {DEEPEST} arrays and structs within each other")))
         }
-        // As for ethers: `["function total() view returns (uint256)"]`.
+        // The human-readable format of ethers: `["function total() view returns (uint256)"]`.
         Value::Array(lines) if !lines.is_empty() && lines.iter().all(Value::is_string) => {
             JsonAbi::parse(lines.iter().filter_map(Value::as_str)).map(Some).map_err(Error::custom)
         }
@@ -132,14 +134,14 @@ fn split(named: &str) -> (&str, Option<&str>) {
 fn choose(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> Outcome<Found> {
     let names: Vec<String> = all.iter().map(|one| reference(one, &all)).collect();
     if let Some(contract) = contract {
-        // An exact match wins over a match of a name's end.
+        // An exact match takes precedence over a suffix match.
         let is_exact = |one: &Found| one.name == contract || whole_name(one) == contract;
         let exact = all.iter().any(is_exact);
         all.retain(
             |one| if exact { is_exact(one) } else { whole_name(one).ends_with(&format!("/{contract}")) },
         );
     }
-    // Interfaces beside the contract do not count: they cannot be deployed.
+    // Ignore interfaces if there is a deployable contract.
     if all.iter().any(has_code) {
         all.retain(has_code);
     }
@@ -166,7 +168,7 @@ fn has_code(found: &Found) -> bool {
     !found.code.digits.is_empty()
 }
 
-/// `contracts/Box.sol:Box`
+/// Returns a contract's fully qualified name, such as `contracts/Box.sol:Box`.
 fn whole_name(found: &Found) -> String {
     match &found.source {
         Some(source) => format!("{source}:{}", found.name),
@@ -174,7 +176,7 @@ fn whole_name(found: &Found) -> String {
     }
 }
 
-/// The shortest name that identifies this contract.
+/// Returns the contract's plain name if it is unique in `all`, and otherwise its fully qualified name.
 fn reference(found: &Found, all: &[Found]) -> String {
     match all.iter().filter(|other| other.name == found.name).count() {
         0 | 1 => found.name.clone(),
@@ -190,12 +192,13 @@ fn list(names: &[String]) -> String {
     }
 }
 
-/// `FILE:NAME`, quoted for the shell if needed.
+/// Formats `FILE:NAME`, quoted for the shell if needed.
 fn word(path: &str, name: &str) -> String {
     shell_word(format!("{path}:{name}"))
 }
 
-/// The failure for a source file, with the command that compiles it.
+/// Returns an error if `path` is a source file instead of an artifact. The hint gives the command that
+/// compiles it.
 fn uncompiled(path: &str, contract: Option<&str>) -> Option<Failure> {
     let file = Path::new(path);
     let compiler = match file.extension()?.to_str()? {
@@ -205,10 +208,10 @@ fn uncompiled(path: &str, contract: Option<&str>) -> Option<Failure> {
     };
     let stem = file.file_stem()?.to_str()?;
     let name = contract.unwrap_or(stem);
-    // Foundry names its folders of artifacts after the sources.
+    // Foundry names its artifact directories after the source files.
     if file.is_dir() {
         let artifact = shell_word(file.join(format!("{name}.json")).display());
-        let failure = Failure::usage("bad_artifact", format!("{} is a folder", shown(path)));
+        let failure = Failure::usage("bad_artifact", format!("{} is a directory", shown(path)));
         return Some(failure.hint(format!("give the artifact in it: {artifact}")));
     }
     let source = shell_word(path);

@@ -1,4 +1,4 @@
-//! Finds the contracts in the JSON documents of compilers and their tools.
+//! Extracts contracts from the JSON output of compilers and build tools.
 //!
 //! ```text
 //! one contract   Foundry out/*.sol/*.json, artifacts of Hardhat, Truffle, Remix and Ape, a bare interface
@@ -8,7 +8,8 @@
 //!                vyper combined_json    {file: …}
 //! ```
 //!
-//! A build-info holds megabytes of sources and syntax trees. The parser skips them and keeps only the fields below.
+//! A build-info holds megabytes of sources and syntax trees. The parser skips them and keeps only the fields
+//! below.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,42 +21,42 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
 
-/// Where library addresses go: file → library → places in the bytecode.
+/// The positions of library addresses in the bytecode, by source file and library name.
 pub(super) type Links = BTreeMap<String, BTreeMap<String, Vec<Place>>>;
 
-/// A place for an address.
+/// A position in the bytecode at which a library's address must be inserted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 pub(super) struct Place {
     /// The offset in bytes from the beginning of the code.
     pub(super) start: usize,
 }
 
-/// A contract in a document.
+/// A contract found in a compiler's JSON output.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Found {
-    /// The source file, if the document names it.
+    /// The contract's source file, if the compiler's output names it.
     pub(super) source: Option<String>,
-    /// Its name, or the file's.
+    /// The contract's name, or the file's stem if the output has no name.
     pub(super) name: String,
-    /// Its interface, as in the document.
+    /// The contract's ABI, as unparsed JSON.
     pub(super) abi: Value,
-    /// The bytecode that creates it.
+    /// The contract's creation bytecode.
     pub(super) code: Code,
 }
 
-/// The bytecode that creates a contract.
+/// A contract's creation bytecode, before libraries are linked.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Code {
-    /// Hex without 0x, with placeholders for library addresses.
+    /// The bytecode as hex without `0x`, with placeholders for library addresses.
     pub(super) digits: String,
-    /// The places of library addresses, if the document lists them.
+    /// The positions of library addresses in the bytecode, if the compiler's output lists them.
     pub(super) links: Links,
 }
 
-/// Every contract in a JSON document. `stem` is the name of a contract that has none there.
+/// Returns every contract in a JSON document. An unnamed contract gets the name `stem`.
 ///
 /// # Errors
-/// When the text is not JSON; the error names the line.
+/// Fails if the text is not valid JSON. The error includes the line number.
 pub(super) fn contracts(text: &str, stem: &str) -> serde_json::Result<Vec<Found>> {
     if text.trim_start().starts_with('[') {
         let abi = serde_json::from_str(text)?;
@@ -71,18 +72,18 @@ pub(super) fn contracts(text: &str, stem: &str) -> serde_json::Result<Vec<Found>
     Ok(files.into_iter().flat_map(|(file, entry)| entry.0.found(&file)).collect())
 }
 
-/// Hex without 0x, quotes and spaces around it.
+/// Strips surrounding whitespace, quotes and the `0x` prefix from a hex string.
 pub(super) fn digits(text: &str) -> &str {
     let text = text.trim_matches(|letter: char| letter.is_whitespace() || letter == '"');
     text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")).unwrap_or(text)
 }
 
-/// A path's last part without its extension.
+/// Returns a path's file name without its extension.
 pub(super) fn stem(path: &str) -> String {
     Path::new(path).file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default()
 }
 
-/// An object that describes one contract, or holds many.
+/// A JSON object from any supported tool, which describes one contract or contains several.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Document {
@@ -90,19 +91,20 @@ struct Document {
     source_name: Value,
     abi: Value,
     bytecode: Loose<Bytecode>,
-    /// Hardhat has them beside the bytecode.
+    /// The library positions in a Hardhat artifact, which lists them next to the bytecode instead of inside
+    /// it.
     link_references: Loose<Links>,
-    /// solc's standard output.
+    /// The bytecode in solc's standard JSON output.
     evm: Loose<Machine>,
-    /// Remix.
+    /// The bytecode in a Remix artifact.
     data: Loose<Machine>,
-    /// Ape.
+    /// The bytecode in an Ape artifact.
     deployment_bytecode: Loose<Machine>,
     contracts: Loose<Files>,
     output: Loose<Output>,
 }
 
-/// The compiler's output in a build-info; the interface in a metadata file.
+/// The `output` field, which holds the contracts in a build-info file, or the ABI in a metadata file.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Output {
@@ -123,10 +125,10 @@ struct Bytecode {
     link_references: Loose<Links>,
 }
 
-/// The entries by file name, or by `file:Name`.
+/// The contracts in a compiler's output, keyed by source file or by `file:Name`.
 type Files = BTreeMap<String, Loose<Entry>>;
 
-/// One contract, or all of a file.
+/// An entry in a compiler's output: either a single contract, or all contracts of one source file.
 #[derive(Default)]
 struct Entry {
     own: Option<(Value, Bytecode)>,
@@ -208,11 +210,12 @@ impl<'de> Deserialize<'de> for Entry {
     }
 }
 
-/// A value that is empty unless it has the expected form: other tools use the same keys for other things.
+/// A wrapper that deserialises to the default value if the JSON has an unexpected type, because different
+/// tools use the same keys for different things.
 #[derive(Default)]
 struct Loose<T>(T);
 
-/// The value of a string where an object is expected.
+/// Defines the value to use when the JSON has a string where an object is expected.
 trait OfText: Default {
     fn of_text(_text: &str) -> Self {
         Self::default()

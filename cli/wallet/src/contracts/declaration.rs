@@ -1,5 +1,5 @@
-//! Reads a function or an event from its signature or its Solidity declaration, as copied from a source or an
-//! explorer.
+//! Parses a function or an event from its signature or its Solidity declaration, as copied from source code
+//! or a block explorer.
 //!
 //! ```text
 //! transfer(address,uint)
@@ -7,16 +7,16 @@
 //! function pay(address payable to, Kind kind) public virtual onlyOwner payable {
 //! ```
 //!
-//! A type that the source declares itself (`Kind`, `IERC20`) is recognised if the interface names it.
+//! A user-defined type, such as `Kind` or `IERC20`, is recognised if the ABI lists it as an `internalType`.
 
 use alloy_json_abi::{AbiItem, EventParam, Function, InternalType, Param};
 
 use super::nesting::{self, DEEPEST};
 
-/// A declaration. Types are in their full form: `uint256` for `uint`.
+/// A parsed Solidity function or event declaration. Types are canonical, so `uint` becomes `uint256`.
 #[derive(Debug, PartialEq)]
 pub struct Declaration<'a> {
-    /// The function's name, or the event's.
+    /// The name of the function or event.
     pub name: &'a str,
     inputs: Vec<Declared<'a>>,
     outputs: Vec<Declared<'a>>,
@@ -29,13 +29,13 @@ struct Declared<'a> {
     name: &'a str,
 }
 
-/// Words between a parameter's type and its name.
+/// The Solidity keywords that may appear between a parameter's type and its name.
 const PLACES: [&str; 5] = ["memory", "calldata", "storage", "indexed", "payable"];
 const MUTABILITIES: [(&str, &str); 4] =
     [("view", "view"), ("pure", "pure"), ("payable", "payable"), ("constant", "view")];
 
 impl<'a> Declaration<'a> {
-    /// Reads `text`; `None` when it has no list of parameters, or is not a declaration.
+    /// Parses a declaration. Returns `None` if `text` has no parameter list or is malformed.
     pub fn read(text: &'a str) -> Option<Self> {
         let text = text.trim();
         let text = ["function ", "event "].iter().find_map(|word| text.strip_prefix(word)).unwrap_or(text);
@@ -63,14 +63,14 @@ impl<'a> Declaration<'a> {
         })
     }
 
-    /// Whether a function has these parameters.
+    /// Returns true if `function` has the declared parameter types.
     pub fn is_of(&self, function: &Function) -> bool {
         let types =
             function.inputs.iter().map(|param: &Param| (param.selector_type(), param.internal_type()));
         self.fits(types)
     }
 
-    /// Whether an event has these parameters.
+    /// Returns true if an event's `inputs` have the declared parameter types.
     pub fn is_of_event(&self, inputs: &[EventParam]) -> bool {
         self.fits(inputs.iter().map(|param| (param.selector_type(), param.internal_type())))
     }
@@ -88,7 +88,7 @@ impl<'a> Declaration<'a> {
             })
     }
 
-    /// The declared function, for a contract without a known interface.
+    /// Builds an ABI function from the declaration, for calling a contract whose ABI is unknown.
     pub fn function(&self) -> Option<Function> {
         let params = |list: &[Declared<'_>]| {
             list.iter()
@@ -107,7 +107,8 @@ impl<'a> Declaration<'a> {
     }
 }
 
-/// Whether `written` is the type's name in the source, with or without the contract that declares it.
+/// Returns true if `written` is the source-level name of the type, with or without the declaring contract as
+/// a prefix.
 fn is_called(internal: &InternalType, written: &str) -> bool {
     let name = match internal {
         InternalType::AddressPayable(_) => return false,
@@ -119,7 +120,7 @@ fn is_called(internal: &InternalType, written: &str) -> bool {
     written.rsplit('.').next() == Some(name)
 }
 
-/// The text between the first bracket and its partner, and the text after it.
+/// Splits text that starts with `(` into the part inside the matching parentheses and the part after them.
 fn brackets(text: &str) -> Option<(&str, &str)> {
     let mut open = 0_usize;
     for (at, letter) in text.char_indices() {
@@ -157,7 +158,7 @@ fn list(text: &str) -> Option<Vec<Declared<'_>>> {
     parts.into_iter().map(parameter).collect()
 }
 
-/// `uint[] memory amounts`, `(address,uint) order`
+/// Parses one parameter, such as `uint[] memory amounts` or `(address,uint) order`.
 fn parameter(text: &str) -> Option<Declared<'_>> {
     let text = text.trim();
     let tuple = text.strip_prefix("tuple").unwrap_or(text);

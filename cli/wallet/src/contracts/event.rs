@@ -1,4 +1,4 @@
-//! Decodes a log: the event that the contract declares for it, with its arguments in order.
+//! Decodes EVM logs into the events that a contract's ABI declares, with the arguments in declaration order.
 
 use alloy_dyn_abi::{DynSolValue, EventExt};
 use alloy_json_abi::{Event, JsonAbi};
@@ -11,18 +11,18 @@ use super::expansion::is_small;
 use super::show::{self, Titles};
 use crate::text::suggest;
 
-/// A decoded log.
+/// An EVM log, decoded with a contract's ABI.
 #[derive(Debug, Clone, PartialEq)]
 pub struct DecodedEvent {
     /// The event's name.
     pub name: String,
-    /// `Transfer(from: alice, to: bob, value: 5)`
+    /// The event formatted for display, such as `Transfer(from: alice, to: bob, value: 5)`.
     pub text: String,
-    /// The arguments for programs.
+    /// The event's arguments as JSON.
     pub arguments: Value,
 }
 
-/// Decodes a log if one of the interfaces declares its event.
+/// Decodes a log, if any ABI in `interfaces` declares its event.
 pub fn tell<'a>(
     topics: &[B256],
     data: &[u8],
@@ -32,16 +32,16 @@ pub fn tell<'a>(
     interfaces.into_iter().flat_map(JsonAbi::events).find_map(|event| read(event, topics, data, titles))
 }
 
-/// A log without a known event, as text.
+/// Formats the raw topics and data of a log that could not be decoded.
 pub fn raw_text(topics: &[B256], data: &[u8]) -> String {
     let topics: Vec<String> = topics.iter().map(ToString::to_string).collect();
     format!("topics [{}], data {}", topics.join(", "), hex::encode_prefixed(data))
 }
 
-/// The first topic of each event that matches `name`, a name or a signature.
+/// Returns the selector (first topic) of each event that matches `name`, which is a name or a signature.
 ///
 /// # Errors
-/// When the interface has none.
+/// Fails if the ABI has no such event.
 pub fn selectors(abi: &JsonAbi, name: &str) -> Outcome<Vec<B256>> {
     let declared = Declaration::read(name);
     let name = name.trim();

@@ -1,4 +1,5 @@
-//! Holds the command to the table of typed texts that the page's tests read, too.
+//! Tests the CLI's input parsing against `examples.json`. The explorer's tests use the same examples, so that
+//! both parse input alike.
 
 #![allow(clippy::unwrap_used)]
 
@@ -15,7 +16,7 @@ fn examples() -> Value {
     serde_json::from_str(include_str!("../../../../node/src/web/page/examples.json")).unwrap()
 }
 
-/// The table's names.
+/// The account names defined in `examples.json`, with their addresses.
 struct Names(Value);
 
 impl Addresses for Names {
@@ -24,7 +25,7 @@ impl Addresses for Names {
     }
 }
 
-/// A value as the table writes it.
+/// Converts an ABI value to the JSON form used in `examples.json`.
 fn written(value: &DynSolValue) -> Value {
     match value {
         DynSolValue::Bool(truth) => json!(truth),

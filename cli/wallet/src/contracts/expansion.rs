@@ -1,15 +1,16 @@
-//! A bound on what a contract's bytes decode to. Offsets may point at one value many times, so a short answer can stand for
-//! gigabytes.
+//! Limits the decoded size of ABI data from untrusted contracts. Offsets can point to the same value many
+//! times, so a short response could decode to gigabytes.
 
 use alloy_dyn_abi::{DynSolType, Specifier};
 use synod_types::U256;
 
-/// An ordinary encoding decodes to about its own length.
+/// The maximum ratio of decoded size to encoded size. For ordinary ABI data, the ratio is about 1.
 const MOST_TIMES: usize = 4;
 const ALWAYS_BYTES: usize = 1 << 20;
 const WORD: usize = 32;
 
-/// Whether `data` can be decoded as these parameters in little memory. It may be malformed all the same.
+/// Returns true if decoding `data` as `parameters` stays within the memory limit. The data may still be
+/// malformed.
 pub fn is_small<'a, P: Specifier<DynSolType> + 'a>(
     parameters: impl IntoIterator<Item = &'a P>,
     data: &[u8],
@@ -18,7 +19,8 @@ pub fn is_small<'a, P: Specifier<DynSolType> + 'a>(
     sequence(types.iter(), data, &mut (ALWAYS_BYTES + MOST_TIMES * data.len())).is_some()
 }
 
-/// Takes the size of values in a row from `left`, and returns the length of their heads. `None` if nothing is left.
+/// Subtracts the decoded size of a sequence of values from the budget `left`, and returns the length of their
+/// ABI heads. Returns `None` if the budget is exhausted.
 fn sequence<'a>(types: impl Iterator<Item = &'a DynSolType>, data: &[u8], left: &mut usize) -> Option<usize> {
     let mut at = 0;
     for of in types {
@@ -47,7 +49,8 @@ fn value(of: &DynSolType, data: &[u8], left: &mut usize) -> Option<usize> {
     }
 }
 
-/// The number in the first word. The high bytes of a larger one are left to the decoder to refuse.
+/// Reads the first 32-byte word as an offset or length. High bytes are ignored, because the decoder rejects
+/// oversized values later.
 fn number(data: &[u8]) -> usize {
     data.get(..WORD).map_or(0, |word| U256::from_be_slice(word).wrapping_to())
 }

@@ -1,8 +1,8 @@
-//! Finds the function that a command names, and encodes its call data.
+//! Selects the contract function that a command names, and encodes its call data.
 //!
-//! A function is chosen by its name, or by its signature if several share the name. Without a signature, overloads
-//! are distinguished by the number of arguments, then by which types the arguments can be read as. If several still
-//! fit, the call is refused, and the error lists their signatures.
+//! A function is selected by its name or its full signature. Given only a name, overloads are resolved first
+//! by the number of arguments, and then by the types as which the arguments can be parsed. If several
+//! overloads still match, the call is rejected, and the error lists their signatures.
 
 use alloy_dyn_abi::{DynSolType, DynSolValue, FunctionExt, JsonAbiExt, Specifier};
 use alloy_json_abi::{Function, JsonAbi, Param, StateMutability};
@@ -17,24 +17,24 @@ use crate::text::suggest;
 use crate::text::{count, shown};
 use synod_types::Bytes;
 
-/// A function with its arguments, ready to call.
+/// A contract function with parsed and encoded arguments, ready to call.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Call {
-    /// The function.
+    /// The function's ABI entry.
     pub function: Function,
-    /// The arguments.
+    /// The parsed argument values.
     pub arguments: Vec<DynSolValue>,
-    /// Selector and arguments.
+    /// The call data: the function selector followed by the encoded arguments.
     pub data: Bytes,
-    /// Warnings about numbers that may be meant otherwise than they are read.
+    /// Warnings about ambiguous numbers in the arguments, such as `1.000`.
     pub doubts: Vec<String>,
 }
 
 impl Call {
-    /// Reads a call from a function's `name` and its arguments, `words`.
+    /// Builds a call to the function `name` from the command-line arguments `words`.
     ///
     /// # Errors
-    /// When the interface has no such function, or the arguments do not fit it.
+    /// Fails if the ABI has no such function, or if the arguments do not match it.
     pub fn read(abi: &JsonAbi, name: &str, words: &[String], addresses: &dyn Addresses) -> Outcome<Self> {
         let name = name.trim();
         let mut fitting = named(abi, name)?;
@@ -48,7 +48,8 @@ impl Call {
                     let readable =
                         |function: &&Function| read_all(&function.inputs, words, addresses).is_ok();
                     let readable: Vec<&Function> = fitting.iter().copied().filter(readable).collect();
-                    // If none fits, the first one serves to say what is wrong with the arguments.
+                    // If no overload matches, keep the first, so that the error can say which argument is
+                    // wrong.
                     match readable.len() {
                         0 => fitting.truncate(1),
                         _ => fitting = readable,
@@ -66,22 +67,23 @@ impl Call {
         Ok(Self { function: function.clone(), arguments, data: data.into(), doubts })
     }
 
-    /// `transfer(to: bob (0x…), value: 5)`
+    /// Formats the call for display, such as `transfer(to: bob (0x…), value: 5)`.
     pub fn told(&self, titles: &dyn Titles) -> String {
         let names = self.function.inputs.iter().map(|param| param.name.as_str());
         let arguments = show::named_texts(names, &self.arguments, titles).join(", ");
         format!("{}({arguments})", self.function.name)
     }
 
-    /// Whether the function may change the contract's state, so that the call needs a transaction.
+    /// Returns true if the function may change the contract's state, so that calling it requires a
+    /// transaction.
     pub fn changes_state(&self) -> bool {
         matches!(self.function.state_mutability, StateMutability::NonPayable | StateMutability::Payable)
     }
 
-    /// Refuses money for a function that is not payable: the call would be reverted.
+    /// Checks that the function can receive a value. Sending coins to a non-payable function would revert.
     ///
     /// # Errors
-    /// When the function is not payable.
+    /// Fails if the function is not payable.
     pub fn demand_payable(&self) -> Outcome<()> {
         if self.function.state_mutability == StateMutability::Payable {
             return Ok(());
@@ -90,20 +92,20 @@ impl Call {
         Err(Failure::usage("not_payable", message).hint("leave out --value"))
     }
 
-    /// Decodes the contract's answer.
+    /// Decodes the function's return data.
     ///
     /// # Errors
-    /// When it does not fit the interface.
+    /// Fails if the data does not match the ABI, or would need too much memory to decode.
     pub fn returned(&self, output: &[u8]) -> Outcome<Vec<DynSolValue>> {
         let decoded = match is_small(&self.function.outputs, output) {
             true => self.function.abi_decode_output(output).map_err(|error| error.to_string()),
-            false => Err("its offsets and lengths stand for many times its bytes".to_owned()),
+            false => Err("its offsets and lengths would expand to many times its bytes".to_owned()),
         };
         decoded.map_err(|error| {
             let message =
-                format!("the contract's answer does not fit {}: {error}", self.function.signature());
+                format!("the contract's return data does not fit {}: {error}", self.function.signature());
             let hint = if output.is_empty() {
-                "the answer is empty: check that there is a contract at this address"
+                "the return data is empty: check that there is a contract at this address"
             } else {
                 "check that this is the contract's own interface"
             };
@@ -112,10 +114,11 @@ impl Call {
     }
 }
 
-/// The call data of a creation: the bytecode, then the constructor's arguments. Also returns warnings about them.
+/// Returns the data of a contract creation (the bytecode followed by the encoded constructor arguments), and
+/// any warnings about the arguments.
 ///
 /// # Errors
-/// When the arguments do not fit the constructor.
+/// Fails if the arguments do not match the constructor.
 pub fn creation(
     code: &Bytes,
     abi: Option<&JsonAbi>,
@@ -141,7 +144,7 @@ pub fn creation(
     Ok(([&code[..], &encoded].concat().into(), doubts(&constructor.inputs, words, addresses)))
 }
 
-/// The functions of an interface with their arguments, one a line.
+/// Lists an ABI's functions with their parameters, one per line.
 pub fn functions(abi: &JsonAbi) -> String {
     let line = |function: &Function| {
         format!("\n  {}", shown(format!("{} {}", function.name, arguments_of(&function.inputs)).trim_end()))
@@ -149,7 +152,8 @@ pub fn functions(abi: &JsonAbi) -> String {
     if abi.functions.is_empty() { " it has none".to_owned() } else { abi.functions().map(line).collect() }
 }
 
-/// The words, with `1 SYN` as one if only then their number `fits`.
+/// Joins each number with a following unit, as in `1 SYN`, but only if that is needed for the argument count
+/// to satisfy `fits`.
 fn with_units(words: &[String], fits: impl Fn(usize) -> bool) -> Vec<String> {
     let joined = amount::join_units(words, |_| true);
     if !fits(words.len()) && fits(joined.len()) { joined } else { words.to_vec() }
@@ -162,10 +166,10 @@ fn doubts(inputs: &[Param], words: &[String], addresses: &dyn Addresses) -> Vec<
     inputs.iter().zip(words).filter_map(of).flatten().collect()
 }
 
-/// The type of a parameter.
+/// Resolves the ABI type of a parameter.
 ///
 /// # Errors
-/// When the interface names an unknown type.
+/// Fails if the ABI names an unknown type.
 pub fn type_of(param: &Param) -> Outcome<DynSolType> {
     param.resolve().map_err(|error| {
         Failure::failed("bad_interface", format!("the interface has a parameter of an unknown type: {error}"))
@@ -253,7 +257,7 @@ fn signature_of(inputs: &[Param]) -> String {
     inputs.iter().map(|param| param.selector_type().into_owned()).collect::<Vec<_>>().join(",")
 }
 
-/// `to: address`, or the type alone if the parameter has no name.
+/// Formats a parameter like `to: address`, or as its type alone if it has no name.
 fn parameter(param: &Param) -> String {
     match param.name.as_str() {
         "" => param.selector_type().into_owned(),
@@ -370,7 +374,8 @@ pub(super) mod tests {
         assert_eq!(creation(&code, None, &["1".into()], &Nobody).unwrap_err().code(), "argument_count");
     }
 
-    /// ABITests of ethereum/tests; their byte strings are written as text there, and as hex here.
+    /// Runs the `ABITests` vectors of `ethereum/tests`. The vectors give byte strings as text, which this
+    /// test converts to hex.
     #[test]
     #[ignore = "needs SYNOD_VECTORS"]
     fn the_official_vectors() {

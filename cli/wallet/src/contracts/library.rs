@@ -1,6 +1,6 @@
-//! Fills the addresses of libraries into a contract's bytecode.
+//! Links library addresses into a contract's bytecode.
 //!
-//! The bytecode of a contract that uses a library has a placeholder of 20 bytes for each address of the library:
+//! Unlinked bytecode has a 20-byte placeholder wherever it needs a library's address:
 //!
 //! ```text
 //! __$9a8c…c1$__        34 digits of the Keccak-256 of file:Library
@@ -17,33 +17,33 @@ use crate::text::{shell_word, shown};
 
 /// The length of an address in hex digits.
 const DIGITS: usize = 40;
-/// How much of a name fits into a placeholder of solc before 0.5.
+/// The maximum length of a library name in the placeholders of solc versions before 0.5.
 const NAME_LENGTH: usize = 36;
 
-/// A deployed library: `NAME=ADDRESS`.
+/// A deployed library, given on the command line as `NAME=ADDRESS`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Library {
-    /// `Math`, or `contracts/Math.sol:Math`.
+    /// The library's plain or qualified name, such as `Math` or `contracts/Math.sol:Math`.
     pub name: String,
-    /// Its address.
+    /// The address at which the library is deployed.
     pub address: Address,
 }
 
 /// A placeholder for a library's address.
 #[derive(Debug, PartialEq)]
 struct Mark {
-    /// The first digit.
+    /// The placeholder's offset in the bytecode, in hex digits.
     at: usize,
     text: String,
-    /// `file:Library`, as far as known.
+    /// The library's `file:Library` name, or the placeholder's own text if the name is unknown.
     name: String,
 }
 
 impl Library {
-    /// Reads `NAME=ADDRESS`, or `FILE:NAME:ADDRESS` as forge writes it.
+    /// Parses `NAME=ADDRESS`, or `FILE:NAME:ADDRESS` as forge writes it.
     ///
     /// # Errors
-    /// When it is neither, or the address cannot be resolved.
+    /// Fails if `text` has neither form, or if the address cannot be resolved.
     pub fn read(text: &str, addresses: &dyn Addresses) -> Outcome<Self> {
         let bad = |problem: String| {
             Failure::usage("bad_library", problem)
@@ -60,7 +60,7 @@ impl Library {
         Ok(Self { name: name.trim().to_owned(), address })
     }
 
-    /// Whether the placeholder `mark` is for this library.
+    /// Returns true if the placeholder `mark` refers to this library.
     fn is_meant(&self, mark: &Mark) -> bool {
         self.name == mark.name || self.name == simple(&mark.name) || self.fills(&mark.text)
     }
@@ -70,11 +70,11 @@ impl Library {
     }
 }
 
-/// The bytecode with the libraries' addresses filled in. `known` lists the `file:Name`s that placeholders may refer
-/// to.
+/// Returns the bytecode with the libraries' addresses filled in. `known` lists the `file:Name`s that
+/// placeholders may refer to.
 ///
 /// # Errors
-/// When an address is missing, or a library is not used.
+/// Fails if a required library is missing, or if a given library is unused or ambiguous.
 pub(super) fn link(contract: &str, code: &Code, libraries: &[Library], known: &[String]) -> Outcome<Bytes> {
     let mut digits = code.digits.clone();
     let marks = marks(code, known);
@@ -116,12 +116,13 @@ fn marks(code: &Code, known: &[String]) -> Vec<Mark> {
     for (file, libraries) in &code.links {
         for (library, places) in libraries {
             let places = places.iter().map(|place| place.start.saturating_mul(2));
-            // An address that the compiler has already filled in stays.
+            // Keep any address that the compiler has already linked.
             let open = places.filter(|at| text(*at).len() == DIGITS && text(*at).contains('_'));
             let name = format!("{file}:{library}");
             marks.extend(open.map(|at| Mark { at, text: text(at).to_owned(), name: name.clone() }));
         }
     }
+    // Some formats list no link references, so also scan the bytecode for placeholders.
     let mut from = 0;
     while let Some(at) = digits.get(from..).and_then(|rest| rest.find("__")).map(|found| from + found) {
         if !marks.iter().any(|mark| mark.at == at) {
@@ -136,7 +137,7 @@ fn marks(code: &Code, known: &[String]) -> Vec<Mark> {
     marks
 }
 
-/// The names in `marks`, each once.
+/// Returns the distinct library names that the placeholders refer to.
 fn needed(marks: &[Mark]) -> Vec<&str> {
     let mut names: Vec<&str> = marks.iter().map(|mark| mark.name.as_str()).collect();
     names.sort_unstable();
@@ -144,7 +145,7 @@ fn needed(marks: &[Mark]) -> Vec<&str> {
     names
 }
 
-/// Refuses a library that the contract does not use, and a name that fits two libraries.
+/// Rejects a library that the contract does not use, or whose name matches several libraries.
 fn demand_one(contract: &str, library: &Library, marks: &[Mark], needed: &[&str]) -> Outcome<()> {
     let mut meant: Vec<&str> =
         marks.iter().filter(|mark| library.is_meant(mark)).map(|mark| mark.name.as_str()).collect();
@@ -180,7 +181,7 @@ fn list(names: &[&str], among: &[&str]) -> String {
     names.iter().map(|name| shortest(name, among)).collect::<Vec<_>>().join(", ")
 }
 
-/// A library's name, without its file if no other library has the same name.
+/// Returns a library's name, qualified with its file only if another library has the same name.
 fn shortest(name: &str, among: &[&str]) -> String {
     let alike = among.iter().filter(|other| simple(other) == simple(name)).count();
     shown(if alike > 1 { name } else { simple(name) }).into_owned()
@@ -194,7 +195,7 @@ fn mark_of(name: &str) -> String {
     format!("__${}$__", &hex::encode(keccak256(name))[..34])
 }
 
-/// The name in a placeholder of solc before 0.5.
+/// Extracts the library name from a placeholder of a solc version before 0.5.
 fn old_name(text: &str) -> Option<&str> {
     text.strip_prefix("__").filter(|rest| !rest.starts_with('$')).map(|rest| rest.trim_end_matches('_'))
 }

@@ -1,14 +1,15 @@
-//! Reads what users give for a contract (artifacts, functions, arguments), and shows its answers as text.
+//! Parses user input for contracts (artifacts, functions and arguments), and formats what contracts return.
 //!
-//! - [`artifact`]: the interface and the bytecode from a compiler. [`compiler`]: the formats of its documents.
-//!   [`library`]: addresses of libraries in bytecode.
-//! - [`interface`]: the function to call, and its call data. [`declaration`]: a function as Solidity declares it.
-//! - [`argument`], [`number`], [`quotes`]: a word of the command line as an ABI value.
-//! - [`show`]: ABI values as text and as JSON.
-//! - [`reason`]: why a call was reverted. [`event`]: decoded logs.
+//! - [`artifact`] loads a contract's ABI and bytecode, in the formats that [`compiler`] parses.
+//! - [`library`] links library addresses into bytecode.
+//! - [`interface`] selects a function and encodes its call data.
+//! - [`declaration`] parses Solidity declarations.
+//! - [`argument`], [`number`] and [`quotes`] parse a command-line argument into an ABI value.
+//! - [`show`] formats ABI values as text and as JSON.
+//! - [`reason`] decodes revert reasons, and [`event`] decodes logs.
 //!
-//! The rule: the signed transaction is exactly what the user typed. An ambiguous word is refused, never guessed, and
-//! numbers are exact.
+//! The signed transaction must be exactly what the user typed. Ambiguous input is rejected instead of
+//! guessed, and numbers are never rounded.
 
 pub mod argument;
 pub mod artifact;

@@ -1,11 +1,12 @@
-//! A bound on the nesting of types. The ABI library reads, encodes and drops a type by recursion.
+//! Limits the nesting depth of ABI types. The ABI library parses, encodes and drops types recursively, so a
+//! very deep type could overflow the stack.
 
 use serde_json::Value;
 
-/// The most arrays and structs within each other.
+/// The maximum nesting depth of arrays and structs in an ABI type.
 pub(crate) const DEEPEST: usize = 64;
 
-/// How deep the types in an interface's JSON are nested.
+/// Returns the greatest nesting depth of the types in a JSON ABI.
 pub(crate) fn of_json(abi: &Value) -> usize {
     match abi {
         Value::String(text) => of_text(text),
@@ -20,9 +21,10 @@ pub(crate) fn of_json(abi: &Value) -> usize {
     }
 }
 
-/// The same for a type or a declaration.
+/// Returns the nesting depth of a type or declaration given as text. Counting stops once the limit is
+/// exceeded.
 pub(crate) fn of_text(text: &str) -> usize {
-    // For each open bracket, the deepest of its types before the current one.
+    // For each open parenthesis, `open` holds the greatest depth among the members before the current one.
     let mut open = Vec::new();
     let mut current = 0;
     let mut deepest = 0;

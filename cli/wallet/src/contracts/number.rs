@@ -1,33 +1,33 @@
-//! Whole numbers as people write them: `42`, `0x2a`, `1_000`, `12e18`, `1.5syn`, `5gwei`, `-7`.
+//! Parses integer arguments such as `42`, `0x2a`, `1_000`, `12e18`, `1.5syn`, `5gwei` and `-7`.
 //!
-//! A plain number is passed as it is, in the contract's own unit. With a decimal point or an exponent, the result
-//! must be a whole number.
+//! A plain number is passed unscaled, in the contract's own unit. With a decimal point or an exponent, the
+//! result must still be an integer.
 
 use alloy_primitives::{I256, U256};
 
 /// Units that may follow a number, with their decimal places.
 const UNITS: [(&str, usize); 4] = [("gwei", 9), ("wei", 0), ("syn", 18), ("SYN", 18)];
-/// 10^77 is the largest power of ten below 2^256.
+/// The maximum decimal exponent: 10^77 is the largest power of ten below 2^256.
 const LARGEST_EXPONENT: usize = 77;
 
-/// Why a text is not a valid number.
+/// An error from parsing an integer argument.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NumberError {
-    /// The text has no known form of a number.
+    /// The text is not in any supported number format.
     #[error("is not a number: write 42, 12e18, 1.5syn, 5gwei or 0x2a")]
     Form,
-    /// `1.000`: the point may be a decimal point or a thousands separator.
+    /// The point could be a decimal point or a thousands separator, as in `1.000`.
     #[error("can mean {0} or {0}000: write one of them")]
     Point(String),
-    /// The number is not whole.
+    /// The number has a fractional part.
     #[error("is not a whole number")]
     Fraction,
-    /// Too large, too small, or negative for an unsigned type.
+    /// The number is outside the range of its type.
     #[error("does not fit: {0}")]
     Range(String),
 }
 
-/// Reads an unsigned number of `bits` bits.
+/// Parses an unsigned integer that must fit in `bits` bits.
 pub fn unsigned(text: &str, bits: usize) -> Result<U256, NumberError> {
     let (negative, magnitude) = read(text)?;
     let range = || NumberError::Range(format!("a uint{bits} is 0 to 2^{bits} - 1"));
@@ -37,11 +37,11 @@ pub fn unsigned(text: &str, bits: usize) -> Result<U256, NumberError> {
     Ok(magnitude)
 }
 
-/// Reads a signed number of `bits` bits.
+/// Parses a signed integer that must fit in `bits` bits.
 pub fn signed(text: &str, bits: usize) -> Result<I256, NumberError> {
     let (negative, magnitude) = read(text)?;
     let range = || NumberError::Range(format!("an int{bits} is -2^{0} to 2^{0} - 1", bits.saturating_sub(1)));
-    // The least number's magnitude is one more than the largest's.
+    // In two's complement, the minimum's magnitude is one greater than the maximum's.
     let least = U256::ONE << bits.saturating_sub(1);
     let fits = if negative { magnitude <= least } else { magnitude < least };
     if !fits {
@@ -51,7 +51,7 @@ pub fn signed(text: &str, bits: usize) -> Result<I256, NumberError> {
     Ok(if negative { raw.wrapping_neg() } else { raw })
 }
 
-/// The sign and the magnitude.
+/// Parses a number into its sign (true if negative) and its magnitude.
 fn read(text: &str) -> Result<(bool, U256), NumberError> {
     let text = text.trim();
     let (negative, text) = match text.strip_prefix('-') {
@@ -103,7 +103,8 @@ fn decimal(text: &str) -> Result<U256, NumberError> {
         .map_err(|_| NumberError::Range("it has more than 256 bits".to_owned()))
 }
 
-/// The short form of a number with many zeros at its end: `12e18`, `1.5e18`. `None` if it would not be clearer.
+/// Abbreviates a number with many trailing zeros, as in `12e18` or `1.5e18`. Returns `None` if that would not
+/// be easier to read.
 pub fn shortly(number: U256) -> Option<String> {
     let digits = number.to_string();
     let significant = digits.trim_end_matches('0');

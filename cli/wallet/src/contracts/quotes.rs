@@ -1,9 +1,11 @@
-//! Splits lists, as copied from Remix, explorers, Python and mails, into their values, and removes the quotes.
+//! Splits list arguments into their values and removes quotes. Lists may be copied from Remix, block
+//! explorers, Python or emails.
 //!
-//! A single quote opens a string only at the beginning of a value: the apostrophe of `don't` is a letter. A double
-//! quote opens one everywhere.
+//! A single quote opens a string only at the start of a value, so the apostrophe in `don't` is an ordinary
+//! character. A double quote opens a string anywhere.
 
-/// Opening quotes, each with its closing ones: languages and word processors pair them in several ways.
+/// Each opening quotation mark with the marks that can close it. Languages and word processors pair them in
+/// different ways.
 const QUOTES: [(char, &str); 12] = [
     ('"', "\""),
     ('\'', "'"),
@@ -19,18 +21,18 @@ const QUOTES: [(char, &str); 12] = [
     ('›', "‹"),
 ];
 
-/// Splits `text` at the commas outside of brackets and quotes.
+/// Splits `text` at the commas that are outside brackets and quotes.
 ///
 /// # Errors
-/// When brackets or quotes do not match.
+/// Fails if brackets or quotes are unbalanced.
 pub(super) fn split(text: &str) -> Result<Vec<&str>, String> {
     parts(text, false)
 }
 
-/// The same for the inside of an object, where a value follows each name.
+/// Splits the contents of an object into its `name: value` members.
 ///
 /// # Errors
-/// As [`split`].
+/// Fails in the same cases as [`split`].
 pub(super) fn split_members(text: &str) -> Result<Vec<&str>, String> {
     parts(text, true)
 }
@@ -49,13 +51,14 @@ fn parts(text: &str, is_object: bool) -> Result<Vec<&str>, String> {
     Ok(parts)
 }
 
-/// The name and the value in `name: value`.
+/// Splits `name: value` into the name and the value.
 pub(super) fn member(text: &str) -> Option<(&str, &str)> {
     let at = *places(text, ':', true).ok()?.first()?;
     Some((&text[..at], &text[at + 1..]))
 }
 
-/// The places of `mark` outside of brackets and quotes. In an object, a value also begins after a colon.
+/// Returns the byte offsets of the character `mark` outside brackets and quotes. Inside an object, a quoted
+/// value can also start after a colon.
 fn places(text: &str, mark: char, is_object: bool) -> Result<Vec<usize>, String> {
     let unbalanced = || format!("the brackets or quotes in {text:?} do not match");
     let mut places = Vec::new();
@@ -93,16 +96,16 @@ fn closers(letter: char) -> Option<&'static str> {
     QUOTES.iter().find_map(|(open, closers)| (*open == letter).then_some(*closers))
 }
 
-/// A value without the quotes around it. Inside them, backslash escapes work as in JSON and Python.
+/// Removes the quotes around a value. Inside quotes, backslash escapes work as in JSON and Python.
 ///
 /// # Errors
-/// When the quotes end before the value does.
+/// Fails if the closing quote is missing or followed by more text, or if an escape is invalid.
 pub(super) fn unquote(text: &str) -> Result<String, String> {
     let text = text.trim();
     let mut letters = text.chars();
     let Some(closers) = letters.next().and_then(closers) else { return Ok(text.to_owned()) };
     let damaged = || format!("{text} is not a quoted string");
-    // Apart from the quotes, the text is a JSON string.
+    // Rewrite the text as a JSON string, so that serde_json can decode the escapes.
     let mut json = String::from('"');
     loop {
         match letters.next().ok_or_else(damaged)? {
@@ -123,13 +126,13 @@ pub(super) fn unquote(text: &str) -> Result<String, String> {
     }
 }
 
-/// Refuses lists in which commas may be thousands separators. In `1,000, 2,500`, spaces separate the numbers, but not
-/// the digits inside them; and no number begins with `00`.
+/// Rejects a list of numbers whose commas may be thousands separators. The signs are inconsistent spacing, as
+/// in `1,000, 2,500`, or a group with a leading zero, as in `1,000`.
 ///
-/// Returns a warning for a list such as `2,500e18`, which is read as several numbers but looks like one.
+/// Returns a warning for a list such as `2,500e18`, which is parsed as several numbers but looks like one.
 ///
 /// # Errors
-/// When a part may belong to the number before it.
+/// Fails if an item may be a continuation of the number before it.
 pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<Option<String>, String> {
     let mut runs: Vec<Vec<&str>> = Vec::new();
     for part in parts {
@@ -160,7 +163,7 @@ pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<Option<String>, Str
         .then(|| format!("{text} is read as {count} numbers: {apart}; for one number, write {whole}")))
 }
 
-/// One to three digits, the first not 0.
+/// Returns true if `text` could precede a thousands separator: one to three digits without a leading zero.
 fn begins_number(text: &str) -> bool {
     let digits = text.trim_start_matches('-');
     (1..=3).contains(&digits.len())
@@ -168,7 +171,7 @@ fn begins_number(text: &str) -> bool {
         && !digits.starts_with('0')
 }
 
-/// Three digits, and at most a fraction or a unit after them.
+/// Returns true if `text` could follow a thousands separator, because it starts with exactly three digits.
 fn is_piece(text: &str) -> bool {
     text.bytes().take_while(u8::is_ascii_digit).count() == 3
 }

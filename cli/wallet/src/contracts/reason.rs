@@ -1,7 +1,7 @@
-//! Why a call was reverted: decodes the bytes that a contract returns with a revert.
+//! Decodes the revert data of a failed call into a readable reason.
 //!
-//! `revert("text")` and failed `require`s return `Error(string)`; the compiler's own checks return `Panic(uint256)`;
-//! all others are errors that contracts declare.
+//! `revert("text")` and a failed `require` return `Error(string)`. The compiler's own checks return
+//! `Panic(uint256)`. Anything else is a custom error that a contract declares.
 
 use std::fmt;
 
@@ -15,17 +15,18 @@ use super::expansion::is_small;
 use super::show::{self, Titles};
 use crate::text::{in_quotes, shown};
 
-/// `Error(string)`
+/// The selector of Solidity's `Error(string)`.
 const ERROR: [u8; 4] = [0x08, 0xc3, 0x79, 0xa0];
-/// `Panic(uint256)`
+/// The selector of Solidity's `Panic(uint256)`.
 const PANIC: [u8; 4] = [0x4e, 0x48, 0x7b, 0x71];
-/// How many bytes of unknown data a message shows.
+/// The maximum number of bytes of undecodable revert data shown in a message.
 const SHOWN_BYTES: usize = 68;
 
-/// A reason, as text and for JSON.
+/// The reason why a call failed, for text and JSON output.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Reason {
-    /// `ERC20InsufficientBalance`, `Error`, `Panic`; `None` if there is no reason or it cannot be decoded.
+    /// The error's name, such as `ERC20InsufficientBalance`, `Error` or `Panic`. `None` if the revert data is
+    /// empty or cannot be decoded.
     name: Option<String>,
     /// The error's arguments, or the bytes that could not be decoded.
     arguments: Value,
@@ -40,23 +41,25 @@ impl fmt::Display for Reason {
 }
 
 impl Reason {
-    /// The reason of a call that the virtual machine stopped: the contract gives none itself.
+    /// Creates the reason for a call that the virtual machine halted, for example because it ran out of gas.
+    /// Such a call has no revert data.
     pub fn halted(why: &str) -> Self {
         Self { name: None, arguments: Value::Null, text: format!("it was stopped: {}", shown(why)) }
     }
 
-    /// The reason of a transaction without revert data that the node cannot run again.
+    /// Creates an "unknown" reason for a failed transaction that has no revert data, and that the node cannot
+    /// re-execute.
     pub fn untraced(why: &str) -> Self {
         Self { name: None, arguments: Value::Null, text: format!("unknown: {}", shown(why)) }
     }
 
-    /// Decodes a reason that the ledger itself gives.
+    /// Decodes revert data that was produced by the ledger instead of a contract.
     pub fn of_ledger(output: &[u8]) -> Self {
         built_in(output).unwrap_or_else(|| unknown(output))
     }
 
-    /// Decodes the output of a reverted call. The interfaces are searched in order: the contract's own first, then
-    /// others, since the errors of contracts that it calls are passed on.
+    /// Decodes the output of a reverted call. The ABIs are searched in order. Pass the called contract's ABI
+    /// first and other known ABIs after it, because errors from nested calls are propagated.
     pub fn read<'a>(
         output: &[u8],
         interfaces: impl IntoIterator<Item = &'a JsonAbi>,
@@ -89,7 +92,7 @@ fn built_in(output: &[u8]) -> Option<Reason> {
     }
 }
 
-/// The codes of Solidity's documentation.
+/// Describes a panic code, following the Solidity documentation.
 fn panic_words(code: U256) -> &'static str {
     match u64::try_from(code) {
         Ok(0x00) => "a check that the compiler inserted",

@@ -1,7 +1,7 @@
-//! Shows ABI values as text and as JSON.
+//! Formats ABI values as text and as JSON.
 //!
-//! Text has names beside addresses and `12e18` beside long numbers. JSON has numbers as decimal strings, bytes as
-//! `0x` hex, and structs as objects if their members have names.
+//! Text output adds names to known addresses, and a short form such as `12e18` to long numbers. JSON output
+//! has numbers as decimal strings, bytes as `0x` hex, and structs as objects if their members have names.
 
 use alloy_dyn_abi::DynSolValue;
 use alloy_json_abi::Param;
@@ -14,11 +14,11 @@ use crate::text::in_quotes;
 
 /// Looks up the names of addresses.
 pub trait Titles {
-    /// The name of an address, if it has one.
+    /// Returns the name of an address, if it has one.
     fn title(&self, address: Address) -> Option<String>;
 }
 
-/// A value as text.
+/// Formats an ABI value for display.
 pub fn text(value: &DynSolValue, titles: &dyn Titles) -> String {
     match value {
         DynSolValue::Uint(number, _) => match number::shortly(*number) {
@@ -35,7 +35,7 @@ pub fn text(value: &DynSolValue, titles: &dyn Titles) -> String {
     }
 }
 
-/// An address with its name: `alice (0x…)`.
+/// Formats an address with its name, if known, as in `alice (0x…)`.
 pub fn address_text(address: Address, titles: &dyn Titles) -> String {
     match titles.title(address) {
         Some(name) => format!("{name} ({})", format_address(&address)),
@@ -43,7 +43,7 @@ pub fn address_text(address: Address, titles: &dyn Titles) -> String {
     }
 }
 
-/// Values with their names, as text: `to: alice (0x…), value: 5`.
+/// Formats each value with its parameter name, as in `to: alice (0x…)` or `value: 5`.
 pub fn named_texts<'a>(
     names: impl IntoIterator<Item = &'a str>,
     values: &[DynSolValue],
@@ -60,7 +60,7 @@ fn texts(values: &[DynSolValue], titles: &dyn Titles) -> Vec<String> {
     values.iter().map(|value| text(value, titles)).collect()
 }
 
-/// A value as JSON. `components` names a struct's members.
+/// Converts an ABI value to JSON. `components` provides the member names if the value is a struct.
 pub fn json(value: &DynSolValue, components: &[Param]) -> Value {
     match value {
         DynSolValue::Bool(yes) => Value::Bool(*yes),
@@ -80,7 +80,8 @@ pub fn json(value: &DynSolValue, components: &[Param]) -> Value {
     }
 }
 
-/// Values as an object with the parameters' names as keys, or as a list unless all names are different.
+/// Converts values to a JSON object keyed by parameter name, or to an array if any name is missing or
+/// repeated.
 pub fn object(params: &[Param], values: &[DynSolValue]) -> Value {
     let named =
         params.iter().zip(values).map(|(param, value)| (param.name.as_str(), json(value, &param.components)));
@@ -90,7 +91,8 @@ pub fn object(params: &[Param], values: &[DynSolValue]) -> Value {
     keyed(named.collect())
 }
 
-/// The same for pairs of names and values.
+/// Builds a JSON object from name and value pairs, or an array of the values if any name is empty or
+/// repeated.
 pub fn keyed(pairs: Vec<(&str, Value)>) -> Value {
     let mut object = Map::new();
     for (name, value) in &pairs {

@@ -1,7 +1,7 @@
-//! Finds the asset and the unit of each row.
+//! Determines the asset (SYN or a token) and the unit of each row in a payment list.
 //!
-//! Each cell that may name one is understood, or its row is refused. Only an address, or a name in this wallet, selects a
-//! token. A symbol can only confirm it.
+//! Every cell that might name an asset or unit must be understood, or its row is rejected. Only an address or
+//! a name from this wallet can select a token. A ticker symbol can only confirm that selection.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -19,25 +19,29 @@ use crate::names::as_meant;
 use crate::text::amount::{Units, is_coin_unit};
 use crate::tokens::Token;
 
-/// How many different cells are looked up as tokens; each costs a request.
+/// The maximum number of distinct cell values that are looked up as tokens. Each lookup costs a request to
+/// the node.
 const MOST_TOKENS: usize = 1_000;
-/// The same for addresses in ignored columns. A column with more of them holds no tokens.
+/// The lookup limit for addresses in ignored columns. A column with more distinct addresses is assumed not to
+/// list tokens.
 const MOST_SUSPECTS: usize = 50;
 const ONE_ASSET: &str = "all cells of a row, and --token if it is given, must name the same asset";
-const RENAME: &str = "call the column token or unit if it does; else reword or delete it";
-const NAME_IT: &str = "name a token by its address or by its name in this wallet; give a column with anything else another title";
+const RENAME: &str =
+    "if the column names the asset or unit, rename it to token or unit; otherwise reword or delete it";
+const NAME_IT: &str = "name a token by its address or by its name in this wallet; if the column holds something else, give \
+     it another title";
 
-/// The tokens in which a table may pay.
+/// A caching resolver for the tokens that a payment list refers to.
 pub struct Tokens<'a> {
-    /// That of `--token`. Then all rows must be in it.
+    /// The token given with `--token`. If set, every row must pay in this token.
     chosen: Option<Address>,
-    /// The units of the wallet's tokens.
+    /// The unit names and decimals of the tokens that the wallet knows.
     known: Vec<Units>,
     find: &'a dyn Fn(&str) -> Outcome<Token>,
     found: RefCell<HashMap<String, Outcome<Rc<Named>>>>,
 }
 
-/// A token that a cell names.
+/// A token that a cell of the payment list refers to, with its units.
 struct Named {
     token: Token,
     units: Units,
@@ -47,11 +51,11 @@ struct Named {
 pub(super) struct Amount {
     pub(super) token: Option<Address>,
     pub(super) number: Number,
-    /// Whether a cell of the row says what the asset is.
+    /// True if the asset was specified explicitly instead of assumed.
     pub(super) is_stated: bool,
 }
 
-/// The kinds of asset in Safe's files.
+/// The asset types used in the CSV files of the Safe wallet.
 #[derive(PartialEq, Eq)]
 pub(super) enum Standard {
     Coin,
@@ -71,13 +75,14 @@ impl Standard {
 }
 
 impl<'a> Tokens<'a> {
-    /// `chosen` is that of `--token`, `known` are the wallet's, and `find` looks up a name or an address.
+    /// Creates a resolver. `chosen` is the token given with `--token`, `known` lists the wallet's tokens, and
+    /// `find` looks up a token by name or address.
     pub fn new(chosen: Option<&Token>, known: &[Token], find: &'a dyn Fn(&str) -> Outcome<Token>) -> Self {
         let known = known.iter().map(Token::units).collect();
         Self { chosen: chosen.map(|token| token.contract.address), known, find, found: RefCell::default() }
     }
 
-    /// The tokens that cells have named.
+    /// Returns the tokens that were resolved while the table was read.
     pub fn into_found(self) -> Vec<Token> {
         self.found.into_inner().into_values().flatten().map(|named| named.token.clone()).collect()
     }
@@ -104,6 +109,8 @@ impl Reader<'_> {
         let mut stated: Vec<&str> = layout.units.iter().map(String::as_str).collect();
         let mut is_stated = token.is_some();
         let mut others = Vec::new();
+        // Every other cell must agree with the asset. Cells that give a unit go into `stated`, and the rest
+        // are checked below, once the amount's unit is known.
         for (column, role, cell) in layout.others(row) {
             let refusal =
                 |problem: &str| Failure::usage("foreign_unit", format!("{}: {problem}", layout.name(column)));
@@ -176,10 +183,11 @@ impl Reader<'_> {
         }
     }
 
-    /// Refuses a title above the table that gives another unit: `All amounts in EUR`.
+    /// Rejects a caption above the table that specifies a different unit, such as `All amounts in EUR`.
     pub(super) fn check_remark(&self, layout: &Layout, row: &Record) -> Outcome<()> {
         for cell in row.cells() {
-            // A header with another separator than its rows is taken for a title.
+            // A header that uses a different separator from the rows is classified as a caption, so check it
+            // for units too.
             let stray = layout.header.is_none().then(|| stray_unit(cell, self.units)).flatten();
             let after_in =
                 words(cell).zip(words(cell).skip(1)).filter(|(word, _)| word.eq_ignore_ascii_case("in"));
@@ -198,13 +206,13 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// The token that the row's columns of assets select. An address goes before a name.
+    /// Returns the token that the row's asset columns select. An address takes precedence over a name.
     fn named_token(&self, layout: &Layout, row: &Record) -> Outcome<Option<Rc<Named>>> {
         let mut cells = Vec::new();
         for (column, role, cell) in layout.others(row).filter(|(.., cell)| !cell.is_empty()) {
             if role == Role::Nft || role == Role::Standard && Standard::of(cell) == Some(Standard::Nft) {
                 let message = format!(
-                    "it moves an NFT ({} in {}), which a list cannot",
+                    "this row transfers an NFT ({} in {}), which a payment list cannot do",
                     quote(cell),
                     layout.name(column)
                 );
@@ -224,12 +232,12 @@ impl Reader<'_> {
         }
     }
 
-    /// Whether a cell that is not read names another asset or unit than that of `amount`.
+    /// Returns true if a note or an ignored cell names an asset or unit that differs from that of `amount`.
     fn contradicts(&self, cell: &str, role: Role, amount: &Amount, units: &Units) -> bool {
         if let Some(places) = units.places(cell) {
             return places != amount.number.places();
         }
-        // Dai and Gold are people, too.
+        // A capitalised word such as Dai or Gold may be a person's name.
         let is_name = cell.starts_with(char::is_uppercase) && cell.chars().skip(1).all(char::is_lowercase);
         match Standard::of(cell) {
             _ if role == Role::Note && !is_like_a_symbol(cell) => !is_name && is_currency(cell),
@@ -242,7 +250,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Whether a cell without a title may be another asset's symbol: `UNI`, or `in DAI` beside the amount.
+    /// Returns true if a cell in a column without a title might be another asset's symbol, such as `UNI`, or
+    /// `in DAI` next to the amount.
     fn may_be_symbol(&self, cell: &str, is_beside: bool, layout: &Layout, own: &Units) -> bool {
         let is_foreign = |word: &str| is_like_a_symbol(word) && own.places(word).is_none();
         let is_phrase =
@@ -251,7 +260,8 @@ impl Reader<'_> {
         if is_beside { is_symbol || is_phrase } else { is_symbol && layout.width <= 3 }
     }
 
-    /// A word of a title above the table that names another asset: `USDC payouts`, or a token's address.
+    /// Returns the word in a caption above the table that names another asset, such as a token's address or
+    /// the `USDC` in `USDC payouts`.
     fn other_asset_in<'c>(&self, cell: &'c str) -> Option<&'c str> {
         let chosen = self.tokens.and_then(|tokens| tokens.chosen);
         let says_unit = cell.to_lowercase().contains("amounts in");
@@ -265,7 +275,7 @@ impl Reader<'_> {
         })
     }
 
-    /// Whether a word is known as a unit of anything.
+    /// Returns true if `word` is a unit of the native coin, a currency or a known token.
     fn is_unit(&self, word: &str, own: &Units) -> bool {
         let mut known = self.tokens.iter().flat_map(|tokens| &tokens.known).chain([own]);
         is_coin_unit(word) || is_currency(word) || known.any(|units| units.places(word).is_some())

@@ -1,32 +1,33 @@
-//! Collects the problems of a table, so that its writer can mend all of them at once.
+//! Collects the errors in a table's rows, so that the user can fix all of them at once.
 
 use serde_json::json;
 use synod_client::failure::{Failure, Outcome};
 
 use crate::text::count;
 
-/// How many faults are told in words. The rows of the others are named, and `--json` has all.
+/// The maximum number of row errors that are printed in full. For the rest, only the row numbers are listed;
+/// `--json` includes every error.
 const TOLD: usize = 200;
 
-/// Failures, each with its row.
+/// The errors found in a table, each with its row number.
 #[derive(Debug, Default)]
 pub struct Faults(Vec<(usize, Failure)>);
 
 impl Faults {
-    /// Adds the problem of a row.
+    /// Records an error in the given row.
     pub fn add(&mut self, row: usize, failure: Failure) {
         self.0.push((row, failure));
     }
 
-    /// Whether there is none.
+    /// Returns true if no errors have been recorded.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Refuses the table in `file` if it has a fault.
+    /// Rejects the table in `file` if any of its rows has an error.
     ///
     /// # Errors
-    /// One failure that names all faults, with the code of the first.
+    /// Returns one failure that lists all row errors, and carries the code of the first.
     pub fn demand_none(mut self, file: &str) -> Outcome<()> {
         self.0.sort_by_key(|(row, _)| *row);
         let Some((_, first)) = self.0.first() else { return Ok(()) };
@@ -35,7 +36,7 @@ impl Faults {
         let mut hints: Vec<&str> = Vec::new();
         for (row, failure) in told {
             message += &format!("\n  row {row}: {failure}");
-            // A hint is given once, beside the first fault that it mends.
+            // Print each hint only once, below the first error to which it applies.
             if let Some(hint) = failure.next_step().filter(|hint| !hints.contains(hint)) {
                 message += &format!("\n    {hint}");
                 hints.push(hint);
@@ -46,12 +47,12 @@ impl Faults {
         }
         let detail = |(row, failure): &(usize, Failure)| json!({"row": row, "code": failure.code(), "message": failure.to_string(), "hint": failure.next_step()});
         Err(Failure::new(first.exit(), first.code().to_owned(), message)
-            .hint("mend these rows, and run the command again")
+            .hint("fix these rows, and run the command again")
             .details(json!({"faults": self.0.iter().map(detail).collect::<Vec<_>>()})))
     }
 }
 
-/// Rising numbers of rows as text: `row 2`, `rows 2-5, 9`.
+/// Formats ascending row numbers as ranges, such as `row 2` or `rows 2-5, 9`.
 pub fn ranges(rows: impl IntoIterator<Item = usize>) -> String {
     let mut rows: Vec<usize> = rows.into_iter().collect();
     rows.dedup();

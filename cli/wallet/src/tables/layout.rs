@@ -1,7 +1,7 @@
-//! Finds a table's separator, its header, and the columns that matter.
+//! Detects a table's separator, its header, and the columns of recipients, amounts and notes.
 //!
-//! With a header, the columns are known by their titles. Without one, they are known by their content, and only if
-//! exactly one column holds recipients and exactly one holds numbers.
+//! With a header, columns are identified by their titles. Without a header, they are identified by their
+//! content, and only if exactly one column holds recipients and exactly one holds numbers.
 
 use std::collections::BTreeSet;
 
@@ -13,46 +13,48 @@ use super::records::{PAIRS, Record, records};
 use super::titles::{Role, Titles, units_in};
 use super::{Reader, is_address_like, quote};
 
-/// Commas come late, because the cells of other files may contain them without quotes.
+/// The candidate cell separators, in order of preference. The comma comes late, because files with other
+/// separators may contain unquoted commas.
 const SEPARATORS: [u8; 4] = [b'\t', b';', b',', PAIRS];
-/// How many rows are searched for the header, and examined for the separator and the recipients.
+/// The number of leading rows that are examined to detect the header, the separator and the recipient column.
 const SAMPLE: usize = 100;
 const TOTALS: [&str; 9] =
     ["total", "totals", "subtotal", "sum", "summe", "gesamt", "gesamtsumme", "totale", "totaal"];
 const ADD_A_HEADER: &str =
-    "put a header above the payments, with the titles to, amount and, if you like, note";
+    "put a header above the payments, with the titles to, amount and, optionally, note";
 
-/// The places of a table's parts. Columns count from 0.
+/// The detected structure of a table. Column indices start at 0.
 #[derive(Debug, Default)]
 pub(super) struct Layout {
     pub(super) separator: u8,
     pub(super) header: Option<Record>,
     /// The number of the first row that may be a payment.
     pub(super) first_row: usize,
-    /// The cells of the header, or of the first payment.
+    /// The expected number of cells per row, taken from the header or else from the first payment.
     pub(super) width: usize,
     pub(super) to: usize,
     pub(super) amount: usize,
     pub(super) note: Option<usize>,
     /// The role of each column, where it is known.
     roles: Vec<Role>,
-    /// The units in the title of the amounts, as in `Amount (gwei)`.
+    /// The units named in the amount column's title, as in `Amount (gwei)`.
     pub(super) units: Vec<String>,
-    /// True if the column after the amounts numbers the rows, so that its digits are no decimal places.
+    /// True if the column after the amount holds row numbers, which must not be mistaken for the digits after
+    /// a decimal comma.
     pub(super) has_row_numbers: bool,
 }
 
 impl Layout {
-    /// Examines a table.
+    /// Detects the layout of the table in `text`.
     ///
     /// # Errors
-    /// When its columns are not clear.
+    /// Fails if the recipient and amount columns cannot be identified unambiguously.
     pub(super) fn find(text: &str, reader: &Reader<'_>) -> Outcome<Self> {
         let samples = SEPARATORS
             .map(|separator| (separator, records(text, separator).take(SAMPLE).collect::<Vec<_>>()));
         let payments = |sample: &[Record]| sample.iter().filter(|row| reader.is_payment(row.cells())).count();
         let best = samples.iter().rev().max_by_key(|(_, sample)| payments(sample)).ok_or_else(no_rows)?;
-        // Any sentence can be split at a space, so that needs payments to speak for it.
+        // Any sentence splits at a space, so consider that separator only if it yields the most payments.
         let likely = samples.iter().filter(|(separator, _)| *separator != PAIRS || best.0 == PAIRS);
         let headers = likely.flat_map(|(separator, sample)| {
             let rows = sample.iter().enumerate().filter(|(_, row)| !has_address_and_number(row));
@@ -64,13 +66,14 @@ impl Layout {
         }
     }
 
-    /// Whether a row is the header, or says the same.
+    /// Returns true if `row` is the header or a repetition of it.
     pub(super) fn is_header(&self, row: &Record) -> bool {
         !row.cell(self.to).starts_with("0x")
             && self.header.as_ref().is_some_and(|header| Titles::of(header) == Titles::of(row))
     }
 
-    /// Whether a row is a title or a comment. One with a recipient and a number never is, whatever separates them.
+    /// Returns true if `row` is a caption or a comment. A row with a recipient and a number never qualifies,
+    /// whatever separates them.
     pub(super) fn is_remark(&self, row: &Record, reader: &Reader<'_>) -> bool {
         let first = row.cell(0);
         let is_comment = (first.starts_with("# ") || first.starts_with("```")) && row.filled_width() == 1;
@@ -80,7 +83,8 @@ impl Layout {
             && !reader.is_payment(first.splitn(2, ' '))
     }
 
-    /// The cells of a row beside its recipient and its amount, with their columns and roles.
+    /// Returns the cells of `row` other than the recipient and the amount, each with its column index and
+    /// role.
     pub(super) fn others<'r>(&self, row: &'r Record) -> impl Iterator<Item = (usize, Role, &'r str)> {
         let columns =
             (0..row.width().max(self.roles.len())).filter(|column| ![self.to, self.amount].contains(column));
@@ -89,22 +93,23 @@ impl Layout {
         })
     }
 
-    /// Whether a column has this role.
+    /// Returns true if any column has the given role.
     pub(super) fn has(&self, role: Role) -> bool {
         self.roles.contains(&role)
     }
 
-    /// A column's title, if it has one.
+    /// Returns a column's title, if it has one.
     pub(super) fn title(&self, column: usize) -> Option<&str> {
         self.header.as_ref().map(|header| header.cell(column)).filter(|title| !title.is_empty())
     }
 
-    /// `column "invoice"`, or `column 3`.
+    /// Names a column for a message, as in `column "invoice"` or `column 3`.
     pub(super) fn name(&self, column: usize) -> String {
         format!("column {}", self.title(column).map_or_else(|| (column + 1).to_string(), quote))
     }
 
-    /// The amount that a row means if a comma without quotes has split it: `12,50` or `1,234.50`.
+    /// Returns the rejoined amount if an unquoted comma may have split it into two cells, as in `12,50` or
+    /// `1,234.50`.
     pub(super) fn split_amount(&self, row: &Record) -> Option<String> {
         let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         let whole = row.cell(self.amount);
@@ -116,7 +121,8 @@ impl Layout {
 
     fn of_header(separator: u8, header: &Record, below: &[Record], reader: &Reader<'_>) -> Outcome<Self> {
         let titles = Titles::of(header);
-        // A table may have a person's name as `recipient`, or a street as `address`.
+        // Check the content too: a `recipient` column may hold people's names, and an `address` column postal
+        // addresses.
         let mut recipients = titles.recipients();
         let tests: [&dyn Fn(&str) -> bool; 2] = [&is_address_like, &|cell| reader.is_recipient(cell)];
         let holding = |test: &dyn Fn(&str) -> bool| {
@@ -126,12 +132,11 @@ impl Layout {
         };
         recipients =
             tests.into_iter().map(holding).find(|found| !found.is_empty()).unwrap_or(vec![recipients[0]]);
-        let only =
-            |columns: Vec<usize>, content: &str| match columns[..] {
-                [column] => Ok(column),
-                _ => Err(several(header, &columns, content)
-                    .hint("keep one of them, or give the others other titles")),
-            };
+        let only = |columns: Vec<usize>, content: &str| match columns[..] {
+            [column] => Ok(column),
+            _ => Err(several(header, &columns, content)
+                .hint("keep one of these columns, and rename or delete the rest")),
+        };
         let amount = only(titles.amounts(), "amounts")?;
         if let Some(rival) = titles.rival_of(amount, reader.units) {
             return Err(several(header, &[rival.min(amount), rival.max(amount)], "amounts")
@@ -156,7 +161,7 @@ impl Layout {
         let is_number = |cell: &str| Number::is_one(cell, reader.units);
         let first = sample.iter().find(|row| reader.is_payment(row.cells())).ok_or_else(no_rows)?;
         if Standard::of(first.cell(0)).is_some() && is_address_like(first.cell(2)) {
-            // Safe's columns, without their header.
+            // This is the Safe wallet's CSV format, without its header.
             let roles = vec![Role::Standard, Role::Contract];
             let first_row = sample[0].number;
             return Ok(Self {
@@ -198,7 +203,7 @@ impl Layout {
         }
         let amount = numbers.first().copied().ok_or_else(no_rows)?;
         let above = Vec::from_iter(sample.iter().take_while(|row| row.number < first.number));
-        // A row with a mistyped recipient or amount is no title.
+        // A row with a mistyped recipient or amount must be reported, not skipped as a caption.
         let is_faulty = |row: &&&Record| is_number(row.cell(amount)) || is_address_like(row.cell(to));
         let first_row = above.iter().find(is_faulty).map_or(first.number, |row| row.number);
         let titles =
@@ -215,19 +220,22 @@ impl Layout {
     }
 }
 
-/// Whether a cell says that its row is one of totals.
+/// Returns true if a cell contains a word such as "total" or "sum", which marks a row of totals.
 pub(super) fn is_total(cell: &str) -> bool {
     cell.split(|character: char| !character.is_alphabetic())
         .any(|word| TOTALS.iter().any(|total| word.eq_ignore_ascii_case(total)))
 }
 
-/// The failure for a table without payments.
+/// Returns the error for a table that contains no payments.
 pub(super) fn no_rows() -> Failure {
-    Failure::usage("bad_table", "no row has a recipient and an amount")
-        .hint("write a header with the titles to, amount and, if you like, note; and one payment in each row below it")
+    Failure::usage("bad_table", "no row has a recipient and an amount").hint(
+        "write a header with the titles to, amount and, optionally, note, followed by one payment \
+             per row",
+    )
 }
 
-/// Whether the column after the amounts is filled in every row, and either counts up or stands beside a decimal point.
+/// Returns true if the column after the amount holds row numbers. It must have an integer in every row. In
+/// addition, either those integers count up, or some amount has a decimal point.
 fn numbers_rows(header: &Record, rows: &[Record], amount: usize) -> bool {
     let number =
         |row: &Record| row.cell(amount + 1).parse::<u32>().ok().filter(|_| row.width() == header.width());
@@ -237,9 +245,10 @@ fn numbers_rows(header: &Record, rows: &[Record], amount: usize) -> bool {
     numbers.len() > 1 && (has_decimal_point || counts_up && numbers[0] <= 1)
 }
 
-/// The failure for a table whose `first` payment has a row of titles above it, if it has one.
+/// Returns an error that lists the unrecognised titles, if the row above the `first` payment looks like a
+/// header.
 fn unknown_header(sample: &[Record], first: &Record, reader: &Reader<'_>) -> Option<Failure> {
-    /// How many titles the message names.
+    /// The maximum number of column titles listed in the error message.
     const NAMED: usize = 12;
     let header = sample.iter().rfind(|row| row.number < first.number)?;
     let titles: Vec<&str> = header.cells().filter(|cell| !cell.is_empty()).collect();

@@ -1,14 +1,15 @@
-//! Reads tables of recipients and amounts, as spreadsheets save them.
+//! Parses tables of recipients and amounts, as spreadsheets export them.
 //!
-//! A table gives the payments that its writer meant, or faults that name their rows. Nothing is guessed: no row with a
-//! payment is passed over, and a number that can be read in two ways is refused.
+//! Parsing yields either the payments that the author meant, or errors with row numbers. Nothing is guessed:
+//! a row with a payment is never skipped, and an ambiguous number is rejected.
 //!
-//! - [`mod@records`]: the encoding, the separator, and the cells of each row.
-//! - [`layout`]: the header, and the columns of recipients, amounts and notes. [`titles`]: their names.
-//! - [`assets`]: the asset and the unit of each row.
-//! - [`number`]: amounts with decimal commas, thousands and units.
-//! - [`faults`]: the problems, by row.
-//! - [`mod@write`]: tables for spreadsheets to open.
+//! - [`mod@records`] decodes the file and splits it into rows and cells.
+//! - [`layout`] finds the separator, the header, and the columns of recipients, amounts and notes.
+//! - [`titles`] interprets column titles.
+//! - [`assets`] determines the asset and unit of each row.
+//! - [`number`] parses amounts with decimal commas, thousands separators and units.
+//! - [`faults`] collects errors by row.
+//! - [`mod@write`] writes CSV files that spreadsheets can open safely.
 
 mod assets;
 mod faults;
@@ -43,46 +44,47 @@ use crate::text::{briefly, in_quotes};
 
 const ONE_FORM: &str = "write all rows with the same separator and the same columns";
 
-/// One payment of a table.
+/// One payment parsed from a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
-    /// Its row, as a spreadsheet counts them: from 1, with titles and empty rows.
+    /// The row number as a spreadsheet shows it: starting at 1, and counting headers and empty rows.
     pub number: usize,
-    /// The recipient.
+    /// The recipient's address.
     pub to: Address,
-    /// The token's contract; `None` for the coin.
+    /// The token's contract address, or `None` for the native coin.
     pub token: Option<Address>,
-    /// The amount, in the smallest unit.
+    /// The amount, in the asset's smallest unit.
     pub amount: U256,
-    /// The note; empty if there is none.
+    /// The payment's note, or an empty string.
     pub note: String,
 }
 
-/// The content of a table.
+/// The result of parsing a table of payments.
 #[derive(Debug, Default)]
 pub struct Table {
-    /// The rows without a fault.
+    /// The rows that were parsed successfully.
     pub rows: Vec<Row>,
-    /// The problems of the others.
+    /// The errors in the rows that could not be parsed.
     pub faults: Faults,
-    /// A warning about an amount that may be meant otherwise.
+    /// A warning about the first amount that the author may have meant differently.
     pub doubt: Option<String>,
-    /// The columns and the rows of titles that were not read: `column "invoice"`, `rows 1-2`.
+    /// Descriptions of the columns and caption rows that were ignored, such as `column "invoice"` or `rows
+    /// 1-2`.
     pub ignored: Vec<String>,
 }
 
-/// Reads tables.
+/// A parser for tables of payments.
 pub struct Reader<'a> {
     units: &'a Units,
     tokens: Option<&'a Tokens<'a>>,
     decimal: Option<Mark>,
     most_rows: usize,
     resolve: &'a dyn Fn(&str) -> Outcome<Address>,
-    /// The names that were resolved so far; each costs a look at the wallet's files.
+    /// A cache of resolved account names, because each lookup reads the wallet's files.
     resolved: RefCell<HashMap<String, Outcome<Address>>>,
 }
 
-/// A row whose amount waits for the table's decimal mark.
+/// A parsed row whose amount cannot be evaluated until the table's decimal mark is known.
 struct Candidate {
     number: usize,
     to: Option<Address>,
@@ -91,7 +93,8 @@ struct Candidate {
 }
 
 impl<'a> Reader<'a> {
-    /// A reader of amounts in `units`. `decimal` is the flag `--decimal`, and `resolve` turns a name into its address.
+    /// Creates a parser for amounts in `units`. `decimal` is the value of `--decimal`, and `resolve` maps an
+    /// account name to its address.
     pub fn new(
         units: &'a Units,
         decimal: Option<Mark>,
@@ -101,15 +104,15 @@ impl<'a> Reader<'a> {
         Self { units, tokens: None, decimal, most_rows, resolve, resolved: RefCell::default() }
     }
 
-    /// The same for rows that may be in tokens.
+    /// Allows rows to pay in tokens, which are looked up through `tokens`.
     pub fn with(self, tokens: &'a Tokens<'a>) -> Self {
         Self { tokens: Some(tokens), ..self }
     }
 
-    /// Reads the text of a table.
+    /// Parses the text of a table. Errors in individual rows are collected in the result.
     ///
     /// # Errors
-    /// When its columns are not clear, or it has no rows or too many.
+    /// Fails if the columns cannot be identified, or if the table has no rows or too many.
     pub fn read(&self, text: &str) -> Outcome<Table> {
         let layout = Layout::find(text, self)?;
         let mut table = Table::default();
@@ -122,9 +125,10 @@ impl<'a> Reader<'a> {
         for Candidate { number, to, amount, note } in candidates {
             let token = amount.token;
             match amount.number.value(&marks) {
-                // An empty cell may mean "as above".
+                // Do not assume the native coin, because an empty cell may mean "as above".
                 Ok(_) if has_tokens && !amount.is_stated => {
-                    let failure = Failure::usage("bad_row", "it names no asset, but other rows name a token");
+                    let failure =
+                        Failure::usage("bad_row", "this row names no asset, but other rows name a token");
                     table.faults.add(number, failure.hint("write SYN, or the token, in each row"));
                 }
                 Ok(amount) => table.rows.extend(to.map(|to| Row { number, to, token, amount, note })),
@@ -134,7 +138,7 @@ impl<'a> Reader<'a> {
         Ok(table)
     }
 
-    /// Reads each row, and notes in `table` what is wrong or ignored.
+    /// Parses every row, and records errors and ignored columns in `table`.
     fn candidates(&self, text: &str, layout: &Layout, table: &mut Table) -> Outcome<Vec<Candidate>> {
         let mut candidates = Vec::<Candidate>::new();
         let mut remarks = Vec::new();
@@ -150,7 +154,7 @@ impl<'a> Reader<'a> {
             }
             rows += 1;
             if rows > self.most_rows {
-                let message = format!("it has more than {} rows", self.most_rows);
+                let message = format!("the table has more than {} rows", self.most_rows);
                 return Err(Failure::usage("too_many_rows", message).hint("split it into several files"));
             }
             let unread = layout.others(&row).filter(|(column, role, cell)| {
@@ -161,7 +165,7 @@ impl<'a> Reader<'a> {
             columns.extend(unread.map(|(column, ..)| column));
             candidates.extend(self.candidate(layout, &row, table));
         }
-        // A title cannot mislead if a column says of every row what it is.
+        // A unit in a caption is harmless if the header or a column states the asset of every row.
         let has_column = layout.has(Role::Asset) || layout.has(Role::Contract);
         let are_stated =
             !layout.units.is_empty() || has_column && candidates.iter().all(|row| row.amount.is_stated);
@@ -216,7 +220,7 @@ impl<'a> Reader<'a> {
         Some(Candidate { number, to, amount, note })
     }
 
-    /// Refuses a row whose cells are not where the columns are, or that is no payment.
+    /// Rejects a row whose cells do not line up with the table's columns, or that is not a payment.
     fn check_shape(&self, layout: &Layout, record: &Record) -> Outcome<()> {
         let fault = |code, message: &str, hint: &str| Err(Failure::usage(code, message).hint(hint));
         let lines_inside = record.cells().flat_map(|cell| cell.lines().skip(1));
@@ -231,22 +235,23 @@ impl<'a> Reader<'a> {
             return match layout.header {
                 Some(_) => fault(
                     "bad_row",
-                    "it looks like a payment, but is above the header",
+                    "this row looks like a payment, but is above the header",
                     "move the header up, or delete the row",
                 ),
                 None => fault(
                     "bad_row",
-                    "it looks like a payment, but has another form than the rows below",
+                    "this row looks like a payment, but has another form than the rows below",
                     ONE_FORM,
                 ),
             };
         }
         if layout.separator == PAIRS && !is_one_number(record.cell(layout.amount)) {
-            return fault("bad_row", "it has more than a recipient and an amount", ONE_FORM);
+            return fault("bad_row", "this row has more than a recipient and an amount", ONE_FORM);
         }
         let filled = record.filled_width();
         let split = layout.split_amount(record);
-        // In Safe's files the next cell is the number of an NFT, which other rows leave empty unless the file numbers its rows.
+        // In Safe's format, the cell after the amount is an NFT id. Fungible transfers leave it empty unless
+        // the file numbers its rows, so digits there indicate a split amount.
         let is_fungible = |(_, role, cell)| {
             role == Role::Standard && Standard::of(cell).is_some_and(|kind| kind != Standard::Nft)
         };
@@ -259,11 +264,11 @@ impl<'a> Reader<'a> {
             return fault("bad_amount", &message, "put an amount with a comma in quotes");
         }
         if layout.header.is_some() && filled > layout.width {
-            let message = format!("it has {filled} cells, but the header has {}", layout.width);
+            let message = format!("this row has {filled} cells, but the header has {}", layout.width);
             return fault("bad_row", &message, "put a cell that contains the separator in quotes");
         }
         if record.cells().any(is_total) && !self.is_recipient(record.cell(layout.to)) {
-            return fault("total_row", "it is a row of totals, not a payment", "delete rows of totals");
+            return fault("total_row", "this is a row of totals, not a payment", "delete rows of totals");
         }
         Ok(())
     }
@@ -271,8 +276,8 @@ impl<'a> Reader<'a> {
     fn recipient(&self, cell: &str) -> Outcome<Address> {
         let text = as_meant(cell);
         if text.is_empty() {
-            return Err(Failure::usage("bad_row", "it has no recipient; is it a row of totals?")
-                .hint("delete rows that are no payments"));
+            return Err(Failure::usage("bad_row", "this row has no recipient; is it a row of totals?")
+                .hint("delete rows that are not payments"));
         }
         if is_mangled_address(&text) {
             let message = format!("{} is an address that the spreadsheet turned into a number", quote(&text));
@@ -280,7 +285,7 @@ impl<'a> Reader<'a> {
                 "format the column of addresses as text, and paste them again: their digits are lost",
             ));
         }
-        // Spreadsheets capitalise the first letter of a cell, and names have no capitals.
+        // Spreadsheets capitalise the first letter of a cell, but account names are always lower case.
         let name = || {
             let mut resolved = self.resolved.borrow_mut();
             resolved.entry(text.to_ascii_lowercase()).or_insert_with_key(|name| (self.resolve)(name)).clone()
@@ -288,13 +293,14 @@ impl<'a> Reader<'a> {
         address_in(&text)?.map_or_else(name, Ok)
     }
 
-    /// Whether a cell is meant as a recipient, even if it is mistyped or mangled.
+    /// Returns true if a cell is meant as a recipient, even if the address is mistyped or was converted to a
+    /// number.
     fn is_recipient(&self, cell: &str) -> bool {
         is_address_like(cell)
             || cell.starts_with(|first: char| first.is_ascii_alphabetic()) && self.recipient(cell).is_ok()
     }
 
-    /// Whether some cells hold a recipient and an amount.
+    /// Returns true if `cells` contains both a recipient and an amount.
     fn is_payment<'c>(&self, cells: impl Iterator<Item = &'c str> + Clone) -> bool {
         let mut cells = cells.map(|cell| cell.trim().trim_matches('"'));
         cells.clone().any(|cell| Number::is_one(cell, self.units))
@@ -302,7 +308,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Where spaces separate the cells, `12 500` may be two of them, and the comma in `,5` another separator.
+/// Returns true if an amount in a space-separated table is clearly a single number. `12 500` could be two
+/// cells, and the comma in `,5` could be another separator.
 fn is_one_number(cell: &str) -> bool {
     let numbers = cell.split_whitespace().filter(|word| word.starts_with(char::is_numeric));
     numbers.count() <= 1 && !cell.starts_with(',')
@@ -313,7 +320,7 @@ fn is_address_like(cell: &str) -> bool {
     text.starts_with("0x") && text.chars().all(char::is_alphanumeric) || is_mangled_address(&text)
 }
 
-/// A cell's text for a message.
+/// Shortens and quotes a cell's text for use in a message.
 fn quote(cell: &str) -> String {
     in_quotes(&briefly(cell))
 }

@@ -1,7 +1,9 @@
-//! Reads amounts as spreadsheets write them: `12.5`, `12,50`, `1,234.50`, `1.234,50`, `1 234,50`, `12.5 SYN`, `7.5e-05`.
+//! Parses amounts as spreadsheets write them: `12.5`, `12,50`, `1,234.50`, `1.234,50`, `1 234,50`, `12.5
+//! SYN`, `7.5e-05`.
 //!
-//! Most numbers show which mark is the decimal one. `1.000` and `1,000` do not: they follow the table's other amounts,
-//! or `--decimal`. The separator of the cells tells nothing, because every spreadsheet lets its user choose it.
+//! Most numbers reveal whether the decimal mark is a point or a comma. `1.000` and `1,000` do not, so they
+//! follow the table's other amounts, or `--decimal`. The cell separator is not used as evidence, because
+//! spreadsheets let the user choose it freely.
 
 use synod_client::failure::{Failure, Outcome};
 use synod_types::U256;
@@ -10,7 +12,7 @@ use super::quote;
 use crate::names::as_meant;
 use crate::text::amount::{Units, is_coin_unit, scaled};
 
-/// Well-known units that are not the coin's.
+/// Well-known currencies and units that do not belong to the native coin.
 const CURRENCIES: &[&str] = &[
     "aud",
     "avax",
@@ -60,41 +62,41 @@ const CURRENCIES: &[&str] = &[
     "weth",
     "xdai",
 ];
-/// Marks that only ever separate thousands.
+/// The characters that can separate thousands but are never a decimal mark.
 const SPACERS: [char; 3] = [' ', '\'', '_'];
 
-/// A decimal mark.
+/// The character that separates a number's integer part from its fraction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mark {
-    /// 1,234.50
+    /// A decimal point, as in 1,234.50
     Point,
-    /// 1.234,50
+    /// A decimal comma, as in 1.234,50
     Comma,
 }
 
-/// An amount as it is written.
+/// An amount as written in a cell, before its decimal mark is known.
 #[derive(Debug)]
 pub(super) struct Number {
-    /// Its digits and marks.
+    /// The amount's digits and separators, without its unit or exponent.
     text: String,
-    /// The decimal places of its unit.
+    /// The number of decimal places of the amount's unit.
     places: usize,
-    /// By how many places its negative exponent moves the decimal mark.
+    /// The magnitude of the amount's negative exponent, such as 5 for `7.5e-05`, or 0 if there is none.
     shift: usize,
 }
 
-/// The decimal mark of a table.
+/// The decimal mark of a table, and how it was determined.
 #[derive(Debug)]
 pub(super) enum Marks {
-    /// No amount shows it.
+    /// No amount in the table reveals the decimal mark.
     Unknown,
-    /// `--decimal` gives it.
+    /// The user specified the decimal mark with `--decimal`.
     Given(Mark),
-    /// The amount in this row is the first that shows it.
+    /// The decimal mark was inferred from the amount in the given row, which is the first to reveal it.
     Shown(Mark, usize),
 }
 
-/// The parts of a cell.
+/// An amount cell, split into its number, unit, sign and exponent.
 struct Parts<'a> {
     number: &'a str,
     unit: &'a str,
@@ -103,7 +105,7 @@ struct Parts<'a> {
 }
 
 impl Mark {
-    /// The character.
+    /// Returns the decimal mark as a character: `.` or `,`.
     pub fn sign(self) -> char {
         if self == Self::Point { '.' } else { ',' }
     }
@@ -118,7 +120,7 @@ impl Mark {
 }
 
 impl Marks {
-    /// The mark that the flag gives, or that the amounts show.
+    /// Determines the table's decimal mark from `--decimal`, or else from the first amount that reveals it.
     pub(super) fn of<'a>(flag: Option<Mark>, mut amounts: impl Iterator<Item = (usize, &'a Number)>) -> Self {
         let shown = |(row, amount): (usize, &Number)| match amount.readings() {
             [Some(_), None] => Some(Self::Shown(Mark::Point, row)),
@@ -130,15 +132,15 @@ impl Marks {
 }
 
 impl Number {
-    /// Reads a cell. `stated` are the units that the header and the row give beside it, or nothing.
+    /// Parses an amount cell. `stated` lists any units that the header or the row's other cells specify.
     ///
     /// # Errors
-    /// When it is no amount, or not in one of `units`.
+    /// Fails if the cell is not an amount, or if its unit is not in `units`.
     pub(super) fn read(cell: &str, stated: &[&str], units: &Units) -> Outcome<Self> {
         let wrong = |problem: &str| Failure::usage("bad_amount", format!("{} {problem}", quote(cell)));
         let text = narrow(cell);
         if text.is_empty() {
-            return Err(Failure::usage("bad_amount", "it has no amount"));
+            return Err(Failure::usage("bad_amount", "this row has no amount"));
         }
         let parts = Parts::of(&text).ok_or_else(|| wrong("is not an amount"))?;
         if parts.is_negative {
@@ -157,8 +159,10 @@ impl Number {
             let own = units.places(unit).ok_or_else(|| {
                 let message =
                     format!("{} is in a foreign unit, {}, not in {}", quote(cell), quote(unit), units.main());
-                Failure::usage("foreign_unit", message)
-                    .hint("convert the amounts, or remove the word if it is no unit; a list in a token needs --token")
+                Failure::usage("foreign_unit", message).hint(
+                    "convert the amounts, or remove the word if it is not a unit; a list in a token \
+                         needs --token",
+                )
             })?;
             if *places.get_or_insert(own) != own {
                 return Err(wrong("has another unit than its column"));
@@ -169,7 +173,8 @@ impl Number {
         if number.readings() == [None, None] { Err(wrong("is not an amount")) } else { Ok(number) }
     }
 
-    /// Whether a cell is meant as an amount, even if it is a faulty one. `Invoice 12` and `1.3.2026` are not.
+    /// Returns true if a cell is meant as an amount, even an invalid one. `Invoice 12` and `1.3.2026` are not
+    /// amounts.
     pub(super) fn is_one(cell: &str, units: &Units) -> bool {
         let text = narrow(cell);
         Parts::of(&text).is_some_and(|Parts { number, unit, .. }| {
@@ -178,10 +183,11 @@ impl Number {
         }) && !is_mangled_address(&text)
     }
 
-    /// The amount in the smallest unit.
+    /// Returns the amount in the asset's smallest unit.
     ///
     /// # Errors
-    /// When it is ambiguous, has another decimal mark than the table, or is too fine or too large.
+    /// Fails if the amount is ambiguous, uses a different decimal mark from the table, has too many decimal
+    /// places, or is too large.
     pub(super) fn value(&self, marks: &Marks) -> Outcome<U256> {
         let text = &self.text;
         let (whole, fraction) = match (marks, self.readings()) {
@@ -210,29 +216,33 @@ impl Number {
         })
     }
 
-    /// Whether its `cell` is as a spreadsheet shows a small number: with a capital E, and at most six digits.
+    /// Returns true if `cell` looks like a small number that a spreadsheet rounded for display: a capital `E`
+    /// and at most six digits.
     pub(super) fn may_be_rounded(&self, cell: &str) -> bool {
         self.shift > 0 && cell.contains('E') && self.text.len() <= "1.23456".len()
     }
 
-    /// The decimal places of its unit.
+    /// Returns the number of decimal places of the amount's unit.
     pub(super) fn places(&self) -> usize {
         self.places
     }
 
-    /// The digits before and after the decimal mark, if that is a point, and if it is a comma.
+    /// Returns the integer and fraction digits under both interpretations: first with a decimal point, then
+    /// with a decimal comma.
     fn readings(&self) -> [Option<(String, &str)>; 2] {
         [Mark::Point, Mark::Comma].map(|mark| self.reading(mark))
     }
 
-    /// A number with an exponent has no thousands.
+    /// Returns the integer and fraction digits, assuming the decimal mark `mark`. A number with an exponent
+    /// may not use the other mark to separate thousands.
     fn reading(&self, mark: Mark) -> Option<(String, &str)> {
         digits(&self.text, mark).filter(|_| self.shift == 0 || !self.text.contains(mark.other().sign()))
     }
 }
 
 impl<'a> Parts<'a> {
-    /// A cell has one number, and a unit on at most one side.
+    /// Splits a cell into its parts. Returns `None` unless the cell has one number, with a unit on at most
+    /// one side.
     fn of(text: &'a str) -> Option<Self> {
         let is_of_number = |character: char| character.is_ascii_digit() || ".,".contains(character);
         let (before, rest) = text.split_at(text.find(is_of_number)?);
@@ -253,14 +263,15 @@ impl<'a> Parts<'a> {
     }
 }
 
-/// Whether a word is a well-known foreign unit, or the sign of a currency.
+/// Returns true if `word` is a currency sign, or a well-known unit other than the native coin's.
 pub(super) fn is_currency(word: &str) -> bool {
     word.contains(|sign| matches!(sign, '$' | '¢'..='¥' | '\u{20A0}'..='\u{20CF}'))
         && !word.contains(|letter: char| letter.is_lowercase() || letter.is_ascii_digit())
         || CURRENCIES.iter().any(|currency| word.eq_ignore_ascii_case(currency))
 }
 
-/// Whether a text is a number as large as an address: `2.75917E+47`, or all of its digits.
+/// Returns true if `text` looks like an address that a spreadsheet converted to a number, such as
+/// `2.75917E+47` or the same value written out in full.
 pub(super) fn is_mangled_address(text: &str) -> bool {
     let length = text.find(|character: char| !character.is_ascii_digit() && !".,".contains(character));
     match text.split_at(length.unwrap_or(text.len())) {
@@ -269,12 +280,13 @@ pub(super) fn is_mangled_address(text: &str) -> bool {
     }
 }
 
-/// The exponent in `E+47`.
+/// Parses an exponent suffix such as `E+47`.
 fn exponent(text: &str) -> Option<i32> {
     text.strip_prefix(['e', 'E'])?.parse().ok()
 }
 
-/// The digits before and after `mark`; `None` if the number cannot have this decimal mark.
+/// Splits a number into its integer and fraction digits. Returns `None` if the number is invalid with `mark`
+/// as its decimal mark.
 fn digits(number: &str, mark: Mark) -> Option<(String, &str)> {
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let (whole, fraction) = number.split_once(mark.sign()).unwrap_or((number, "0"));
@@ -282,7 +294,7 @@ fn digits(number: &str, mark: Mark) -> Option<(String, &str)> {
         whole.split(|character| character == mark.other().sign() || SPACERS.contains(&character)).collect();
     let is_grouped = match groups[..] {
         [only] => only.is_empty() && !number.is_empty() || is_digits(only),
-        // India groups all but the last three digits in pairs.
+        // The Indian numbering system groups all but the last three digits in pairs.
         [first, ref middle @ .., last] => {
             let has = |size: usize| first.len() <= size && middle.iter().all(|group| group.len() == size);
             let is_one_mark = !(whole.contains(SPACERS) && whole.contains(mark.other().sign()));
@@ -297,7 +309,8 @@ fn digits(number: &str, mark: Mark) -> Option<(String, &str)> {
     (is_grouped && is_digits(fraction)).then(|| (groups.concat(), fraction))
 }
 
-/// A cell without invisible characters, and with ASCII for the full-width digits of East Asian keyboards.
+/// Removes invisible characters from a cell, and converts the full-width characters of East Asian keyboards
+/// to ASCII.
 fn narrow(cell: &str) -> String {
     let ascii = |character: char| match character {
         '\u{FF01}'..='\u{FF5E}' => char::from_u32(u32::from(character) - 0xFEE0).unwrap_or(character),

@@ -1,4 +1,5 @@
-//! A row's asset and amount are never other than those that were written, however a table says them.
+//! A property test of the table parser. Whatever the table's format, each row is parsed with exactly the
+//! asset and amount that were written, or the table is rejected.
 
 #![allow(clippy::unwrap_used)]
 
@@ -10,7 +11,7 @@ use synod_types::{Address, U256};
 use super::tests::{GOLD, read_with};
 use crate::text::amount::decimal;
 
-/// A word for a unit, with its asset and decimal places; `None` if no table may be paid in it.
+/// A unit's name, with its token and decimal places, or `None` if the parser must reject the unit.
 type Unit = (&'static str, Option<(Option<Address>, usize)>);
 
 const UNITS: [Unit; 10] = [
@@ -26,7 +27,8 @@ const UNITS: [Unit; 10] = [
     ("OP", None),
 ];
 
-/// A header and a row, with `|` between the cells. `{t}` is the recipient, `{n}` the number and `{u}` the unit.
+/// The table formats to test, each as a header and a row template with `|` between the cells. `{t}` is the
+/// recipient, `{n}` the number and `{u}` the unit.
 const FORMS: [(&str, &str); 16] = [
     ("to|amount|token", "{t}|{n}|{u}"),
     ("Units|Net amount|wallet", "{u}|{n}|{t}"),
@@ -45,7 +47,7 @@ const FORMS: [(&str, &str); 16] = [
     ("", "{t}|{n} {u}"),
     ("Salaries", "{t}|{n} {u}"),
 ];
-/// So many of the first forms, and of the first units, must be read and not refused.
+/// The number of leading entries in `FORMS` that the parser must accept. Later entries may be rejected.
 const SURE_FORMS: usize = 5;
 const SURE_UNITS: usize = 4;
 const SEPARATORS: &[&str] = &[",", ";", "\t", " ", "="];

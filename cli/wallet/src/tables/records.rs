@@ -1,4 +1,4 @@
-//! Turns a file into rows of cells.
+//! Decodes a table file and splits it into rows of cells.
 
 use std::path::Path;
 
@@ -6,21 +6,21 @@ use csv::{ReaderBuilder, StringRecord};
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{EncodingError, FileError, decode, read_bytes};
 
-/// The separator of lines with two cells, as Disperse takes them: `ADDRESS 12.5` or `ADDRESS=12.5`.
+/// The separator that stands for the two-cell format of the Disperse app: `ADDRESS 12.5` or `ADDRESS=12.5`.
 pub(super) const PAIRS: u8 = b'=';
 
-/// A row of a table.
+/// A row of a table, split into cells.
 #[derive(Debug, Clone)]
 pub(super) struct Record {
-    /// Its number in a spreadsheet.
+    /// The row's number as a spreadsheet shows it, starting at 1.
     pub(super) number: usize,
     cells: StringRecord,
 }
 
-/// Reads the text of a table in a file of at most `limit` bytes.
+/// Reads and decodes a table file of at most `limit` bytes.
 ///
 /// # Errors
-/// When it cannot be read, or is no text.
+/// Fails if the file is unreadable, too large, or not text.
 pub fn read_text(path: &Path, limit: usize) -> Outcome<String> {
     let bytes = read_bytes(path, limit).map_err(|error| match error {
         FileError::TooLarge { .. } => Failure::usage("file_too_long", error.to_string()),
@@ -29,10 +29,10 @@ pub fn read_text(path: &Path, limit: usize) -> Outcome<String> {
     text_of(&bytes).map_err(|failure| failure.at(&path.display().to_string()))
 }
 
-/// The text of a table: UTF-8, UTF-16, or else Windows-1252, in which Excel saves CSV files.
+/// Decodes a table as UTF-8 or UTF-16, falling back to Windows-1252, in which Excel saves CSV files.
 ///
 /// # Errors
-/// When it is no text.
+/// Fails if the bytes are not text.
 pub(super) fn text_of(bytes: &[u8]) -> Outcome<String> {
     if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xD0\xCF\x11\xE0") {
         return Err(
@@ -46,7 +46,7 @@ pub(super) fn text_of(bytes: &[u8]) -> Outcome<String> {
     text.map_err(|error| Failure::failed("file", error.to_string()))
 }
 
-/// The rows of a text whose lines end with `\n`, without the empty ones.
+/// Returns the non-empty rows of `text`, whose lines must end with `\n`.
 pub(super) fn records(text: &str, separator: u8) -> impl Iterator<Item = Record> {
     let reader = ReaderBuilder::new()
         .delimiter(separator)
@@ -56,7 +56,7 @@ pub(super) fn records(text: &str, separator: u8) -> impl Iterator<Item = Record>
     let mut number = 0;
     let numbered = reader.into_records().map(move |cells| {
         let cells = cells.expect("a text in memory is UTF-8, and rows may have any length");
-        // The reader passes over empty lines, and a spreadsheet counts them.
+        // The CSV reader skips empty lines, but a spreadsheet's row numbers include them.
         let start =
             cells.position().and_then(|position| usize::try_from(position.byte()).ok()).unwrap_or_default();
         number += 1 + text.as_bytes()[start..].iter().take_while(|byte| **byte == b'\n').count();
@@ -74,22 +74,22 @@ fn pair(cells: StringRecord) -> StringRecord {
 }
 
 impl Record {
-    /// The cells, without spaces around them.
+    /// Returns the row's cells, with surrounding whitespace removed.
     pub(super) fn cells(&self) -> impl Iterator<Item = &str> + Clone {
         self.cells.iter().map(str::trim)
     }
 
-    /// The cell in a column; empty if the row is shorter.
+    /// Returns the cell in `column`, or an empty string if the row is too short.
     pub(super) fn cell(&self, column: usize) -> &str {
         self.cells.get(column).unwrap_or_default().trim()
     }
 
-    /// The number of cells.
+    /// Returns the number of cells in the row.
     pub(super) fn width(&self) -> usize {
         self.cells.len()
     }
 
-    /// The number of cells up to the last one that is not empty.
+    /// Returns the number of cells in the row, not counting trailing empty cells.
     pub(super) fn filled_width(&self) -> usize {
         (0..self.width()).rfind(|column| !self.cell(*column).is_empty()).map_or(0, |last| last + 1)
     }

@@ -1,49 +1,53 @@
-//! The meaning of the titles in a header.
+//! Interprets the column titles in a table's header.
 
 use super::records::Record;
 use crate::names::as_meant;
 use crate::text::amount::Units;
 
-/// The titles of the recipients' column, in the order of preference.
+/// The accepted titles of the recipient column, in order of preference.
 const RECIPIENTS: &[&str] =
     &["to", "address", "recipient", "to address", "recipient address", "wallet address"];
-/// Those of other tools. They count only where the ones above are absent.
+/// The titles that other tools use for the recipient column. They apply only if no title from `RECIPIENTS` is
+/// present.
 const RECEIVERS: &[&str] = &["receiver", "wallet", "receiver address"];
-/// Words that may stand beside `amount`, and are no unit. Every other word is taken for one.
+/// The words that may appear in the amount column's title without naming a unit. Any other word is treated as
+/// a unit.
 const PLAIN_WORDS: &str = "amount value a approved at be bonus claim claimed due final for gross in invoice invoiced month \
     monthly net of open outstanding owed owing paid pay payable payment payout per refund requested reward salary send sent \
     the this to total transfer transferred q1 q2 q3 q4 january february march april may june july august \
     september october november december jan feb mar apr jun jul aug sep oct nov dec earned receive required";
-/// A title that contains one of these may name an asset.
+/// The word stems that mark a column title as possibly naming the payment's asset.
 const ASSET_STEMS: &str =
     "token asset currenc symbol ticker denom erc20 währung waehrung devise moneda moeda valuta";
-/// So may one with such a word, unless another word gives it another sense, as in `business unit`.
+/// The whole words that mark a column title as naming the payment's asset, unless an unknown word changes
+/// their meaning, as in `business unit`.
 const ASSET_WORDS: &str =
     "unit units uom einheit coin coins crypto ccy cur curr contract contractaddress mint in sym with";
 const ASSET_DETAILS: &str = "address addr name code type measure smart account";
 
-/// What a column holds, beside the recipients and the amounts.
+/// The meaning of a column other than the recipient and the amount.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
-    /// `native`, `erc20` or `nft`, as in Safe's files.
+    /// The asset type in the Safe wallet's CSV format: `native`, `erc20` or `nft`.
     Standard,
-    /// A token's address; nothing for the coin.
+    /// A token's contract address, or an empty cell for the native coin.
     Contract,
     /// A unit, or a token's name or address.
     Asset,
-    /// Perhaps one of these, as in `fee currency`. It can refuse a row, but never selects its asset.
+    /// A column that might name the asset, such as `fee currency`. It can cause a row to be rejected, but
+    /// never selects the asset.
     Doubtful,
     /// The decimal places of the row's asset.
     Decimals,
-    /// The number of an NFT.
+    /// The token id of an NFT.
     Nft,
-    /// The note.
+    /// A free-text note about the payment.
     Note,
-    /// Anything else.
+    /// A column with no recognised meaning.
     Ignored,
 }
 
-/// The titles of a row, each as words in lower case.
+/// The cells of a possible header row, each normalised to lower-case words.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Titles(Vec<String>);
 
@@ -53,7 +57,8 @@ impl Titles {
         Self(row.cells().take(row.filled_width()).map(title).collect())
     }
 
-    /// `None` if the row is no header. Of several rows, that with the lowest rank is the header.
+    /// Ranks this row as a header candidate, where the lowest rank wins. Returns `None` if the row is not a
+    /// header.
     pub(super) fn rank(&self) -> Option<usize> {
         // With the wrong separator, a cell holds several titles.
         let is_one = |column: &usize| !self.0[*column].contains([';', ',']);
@@ -62,7 +67,7 @@ impl Titles {
         Some(usize::from(RECEIVERS.contains(&to.as_str()) || !amount.starts_with("amount")))
     }
 
-    /// The columns that may hold the recipients, the likeliest first.
+    /// Returns the columns that may hold the recipients, most likely first.
     pub(super) fn recipients(&self) -> Vec<usize> {
         let titled = |names: &[&str]| {
             Vec::from_iter(names.iter().flat_map(|name| self.columns(|title| title == *name)))
@@ -70,19 +75,20 @@ impl Titles {
         [RECIPIENTS, RECEIVERS].into_iter().map(titled).find(|found| !found.is_empty()).unwrap_or_default()
     }
 
-    /// The columns that may hold the amounts.
+    /// Returns the columns that may hold the amounts.
     pub(super) fn amounts(&self) -> Vec<usize> {
         let tests: [fn(&str) -> bool; 4] = [
             |title| title == "amount",
             |title| title.starts_with("amount "),
-            // Neither `tax amount` nor `value` beats the other.
+            // Titles such as `tax amount` and `value` have equal priority.
             |title| has(title, "amount") || title == "value",
             |title| title.starts_with("value ") && !has(title, "date"),
         ];
         tests.into_iter().map(|test| self.columns(test)).find(|found| !found.is_empty()).unwrap_or_default()
     }
 
-    /// Another column that may hold the amounts just as well, if theirs has a vague title such as `value`.
+    /// Returns another plausible amount column, if the chosen column `amount` has a vague title such as
+    /// `value`.
     pub(super) fn rival_of(&self, amount: usize, own: &Units) -> Option<usize> {
         let is_rival = |title: &str| {
             !title.is_empty() && (own.places(title).is_some() || has("quantity qty salary payout net", title))
@@ -90,7 +96,7 @@ impl Titles {
         self.columns(is_rival).first().copied().filter(|_| !self.0[amount].starts_with("amount"))
     }
 
-    /// The role of any other column.
+    /// Classifies a column other than the recipient and the amount by its title.
     pub(super) fn role(&self, column: usize) -> Role {
         let title = self.0.get(column).map_or("", String::as_str);
         let is_known = |word| [ASSET_WORDS, ASSET_DETAILS, PLAIN_WORDS].iter().any(|list| has(list, word));
@@ -115,7 +121,8 @@ impl Titles {
     }
 }
 
-/// The words in the amounts' title that may be units, known or foreign: `Amount (gwei)`, `amount_dai`.
+/// Returns the words in the amount column's title that may be units, whether known or not, as in `Amount
+/// (gwei)` or `amount_dai`.
 pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
     let is_year = |word: &str| word.parse().is_ok_and(|year: u16| (2001..2100).contains(&year));
     let title = ["after tax", "After tax", "After Tax"]
@@ -128,7 +135,7 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
     let parts = title.split([' ', '(', ')']).filter(|part| !part.is_empty());
     let all =
         parts.flat_map(|part| if own.places(part).is_some() { vec![part] } else { words(part).collect() });
-    // In `Amount (PAY)`, the capitals make a symbol of a plain word.
+    // Capitals turn an ordinary word into a ticker symbol, as in `Amount (PAY)`.
     let is_symbol = |word: &str| {
         word.len() > 2
             && is_like_a_symbol(word)
@@ -140,7 +147,8 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
     units.map(|unit| if unit.eq_ignore_ascii_case("token") { "tokens" } else { unit }.to_owned()).collect()
 }
 
-/// A word that may be another unit than the main one, in a line above the table that speaks of an amount or a value.
+/// Returns a word that may be a non-default unit, if `line` is a caption above the table that mentions an
+/// amount or a value.
 pub(super) fn stray_unit(line: &str, own: &Units) -> Option<String> {
     let line = line.replace(['=', ';', ','], " ");
     words(&line).find(|word| has("amount value", word))?;
@@ -149,7 +157,7 @@ pub(super) fn stray_unit(line: &str, own: &Units) -> Option<String> {
     units_in(&line, own).into_iter().find(|word| !is_title(word) && own.places(word) != own.places(""))
 }
 
-/// Whether a text is written as tokens' symbols are: `OP`, `stETH`, `USDC.e`, `1INCH`.
+/// Returns true if `text` looks like a token's ticker symbol, such as `OP`, `stETH`, `USDC.e` or `1INCH`.
 pub(super) fn is_like_a_symbol(text: &str) -> bool {
     text.len() <= 8
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'.')
@@ -157,7 +165,7 @@ pub(super) fn is_like_a_symbol(text: &str) -> bool {
         && text.as_bytes().windows(2).any(|pair| pair.iter().all(u8::is_ascii_uppercase))
 }
 
-/// The words of a title.
+/// Splits a title into words at whitespace and punctuation.
 pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     let is_between = |character: char| character.is_whitespace() || "_-:.*/#\"()[]".contains(character);
     text.split(is_between).filter(|word| !word.is_empty())

@@ -1,26 +1,29 @@
-//! Writes tables for spreadsheets to open.
+//! Writes CSV files that spreadsheets can open safely.
 //!
-//! A spreadsheet runs a cell that begins with `=`, `+`, `-` or `@` as a formula, even in quotes, and makes a number or
-//! a date of `007` and `1/2`. A stranger chooses a token's symbol, so such texts get an apostrophe in front.
+//! A spreadsheet evaluates a cell that begins with `=`, `+`, `-` or `@` as a formula, even in quotes, and
+//! converts `007` or `1/2` to a number or a date. Text such as a token's symbol comes from untrusted parties,
+//! so these cells are prefixed with an apostrophe.
 //!
-//! Spreadsheets may split at commas, semicolons and tabs all at once. So a text with any of them is quoted, which the
-//! `csv` crate does only for the separator in use.
+//! Spreadsheets may split at commas, semicolons and tabs all at once. Tabs are therefore replaced with
+//! spaces, and text with a comma or a semicolon is quoted. The `csv` crate would quote only for the separator
+//! in use.
 
 use super::Mark;
 use crate::text::shown;
 
-/// A cell of a table.
+/// A cell to write to a CSV file. The variant determines how the cell is escaped.
 #[derive(Debug, Clone, Copy)]
 pub enum Cell<'a> {
-    /// A word, an address or a time that the wallet has made.
+    /// Trusted text that the wallet generated, such as an address or a time. It is written verbatim.
     Own(&'a str),
-    /// A number with a decimal point, or nothing.
+    /// A number that uses a decimal point, or an empty string. The point is converted to the file's decimal
+    /// mark.
     Number(&'a str),
-    /// A text from a user or a contract.
+    /// Untrusted text from a user or a contract, which must be escaped.
     Text(&'a str),
 }
 
-/// One row, with its line end. With decimal commas, semicolons separate the cells.
+/// Formats one CSV row, including its newline. With a decimal comma, the cells are separated by semicolons.
 pub fn line<'a>(cells: impl IntoIterator<Item = Cell<'a>>, mark: Mark) -> String {
     let written = |cell| match cell {
         Cell::Own(own) => own.to_owned(),
@@ -31,7 +34,8 @@ pub fn line<'a>(cells: impl IntoIterator<Item = Cell<'a>>, mark: Mark) -> String
     cells.join(if mark == Mark::Point { "," } else { ";" }) + "\n"
 }
 
-/// A whole table as its file. Excel reads text beyond ASCII only after a byte order mark, which many scripts stumble over.
+/// Finishes a CSV file by adding a byte order mark if it contains non-ASCII text. Excel needs the mark to
+/// read such text, but it is omitted otherwise because it confuses many scripts.
 pub fn file(mut lines: String) -> String {
     if !lines.is_ascii() {
         lines.insert(0, '\u{feff}');

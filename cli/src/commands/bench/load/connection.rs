@@ -1,4 +1,4 @@
-//! A kept-alive connection to a node's RPC, whose errors end the bench.
+//! A keep-alive connection to a node's RPC server. Any error on the connection ends the benchmark.
 
 use std::time::Duration;
 
@@ -8,37 +8,37 @@ use synod_api::client::{self, HttpError, Patience, Url};
 
 use crate::failure::{Exit, Failure, Outcome};
 
-/// How long an answer may take.
+/// The timeout for an RPC response.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The connection.
+/// A keep-alive HTTP connection to a node's RPC server.
 pub(crate) struct Connection(client::Connection);
 
 impl Connection {
-    /// Opens it.
+    /// Connects to the node at `url`.
     ///
     /// # Errors
-    /// When nothing listens there.
+    /// Fails if the node is unreachable.
     pub(crate) fn open(url: &Url) -> Outcome<Self> {
         client::Connection::open(url, Patience::of(PATIENCE)).map(Self).map_err(|error| silent(url, &error))
     }
 
-    /// Posts a body, and returns the answer's body.
+    /// Posts a request body, and returns the response body.
     ///
     /// # Errors
-    /// When the connection breaks, or the answer is not valid HTTP.
+    /// Fails if the connection breaks or the response is not valid HTTP.
     pub(crate) fn post(&mut self, body: &[u8]) -> Outcome<Vec<u8>> {
         self.0.post(body, Patience::of(PATIENCE)).map_err(|error| silent(self.0.url(), &error))
     }
 
-    /// One call.
+    /// Makes one JSON-RPC call and decodes its result.
     ///
     /// # Errors
-    /// When the connection fails, or the node refuses.
+    /// Fails if the connection breaks or the node rejects the call.
     pub(crate) fn call<T: DeserializeOwned>(&mut self, method: &str, params: Value) -> Outcome<T> {
         client::answer(&self.post(&client::request(1, method, params))?)
             .map_err(|error| Failure::failed("bench", format!("{method}: {error}")))?
-            .map_err(|refusal| Failure::failed("bench", format!("the node refuses {method}: {refusal}")))
+            .map_err(|refusal| Failure::failed("bench", format!("the node rejected {method}: {refusal}")))
     }
 }
 

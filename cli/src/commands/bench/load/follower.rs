@@ -11,19 +11,19 @@ use synod_api::client::{self, Patience, Url, WebSocket};
 
 use crate::failure::{Exit, Failure, Outcome};
 
-/// How long subscribing may take.
+/// The timeout for setting up the subscription.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A settled block, as the subscription reports it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Settled {
-    /// Its height.
+    /// The height of the block.
     pub(crate) height: u64,
-    /// When the event arrived.
+    /// The time at which the block's notification arrived.
     pub(crate) at: Instant,
 }
 
-/// Follows one node until it is dropped.
+/// A background subscription to one node's settled blocks. Dropping the value ends the subscription.
 pub(crate) struct Follower {
     settled: Arc<Mutex<Vec<Settled>>>,
     stop: Arc<AtomicBool>,
@@ -34,7 +34,7 @@ impl Follower {
     /// Subscribes to the node's settled blocks.
     ///
     /// # Errors
-    /// When the node does not answer, or refuses.
+    /// Fails if the node does not respond or rejects the subscription.
     pub(crate) fn start(url: &Url) -> Outcome<Self> {
         let failed = |error: Box<dyn std::error::Error>| {
             let message = format!("cannot subscribe to the blocks of the node at {url}: {error}");
@@ -52,12 +52,12 @@ impl Follower {
         Ok(Self { settled, stop, thread: Some(thread) })
     }
 
-    /// All blocks so far, in order.
+    /// Returns all settled blocks reported so far, oldest first.
     pub(crate) fn settled(&self) -> Vec<Settled> {
         self.settled.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The newest block.
+    /// Returns the most recently reported block.
     pub(crate) fn newest(&self) -> Option<Settled> {
         self.settled.lock().unwrap_or_else(PoisonError::into_inner).last().copied()
     }
@@ -67,7 +67,7 @@ impl Drop for Follower {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
-            // A panic there has been printed already, and there is nothing to clean up.
+            // If the thread panicked, the panic has already been printed, and there is nothing to clean up.
             let _ = thread.join();
         }
     }

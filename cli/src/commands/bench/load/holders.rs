@@ -1,4 +1,4 @@
-//! Accounts of Ethereum's kind that hold an ERC-20 token, and their signed transfers of it.
+//! Generates token load: Ethereum accounts that hold an ERC-20 token, and signed transfers between them.
 
 use std::time::{Duration, Instant};
 
@@ -15,14 +15,14 @@ use super::payers::{Terms, fund, nonce, pause_for_money, salt, take_turns};
 use super::step::PATIENCE;
 use crate::failure::Outcome;
 
-/// The method that takes the transfers.
+/// The RPC method used to submit the transfers.
 pub(crate) const SEND: &str = "eth_sendRawTransaction";
-/// The gas limit of a token's transfer, and of its creation.
+/// The gas limits for a token transfer and for deploying the token.
 const GAS: (u64, u64) = (80_000, 2_000_000);
-/// Each holder's tokens, in their smallest unit. A transfer moves one.
+/// Each holder's initial token balance, in the token's smallest unit. Each transfer moves one unit.
 const TOKENS: u64 = 1_000_000;
 
-/// The holders of a new token.
+/// The accounts that hold the benchmark's token.
 pub(crate) struct Holders {
     keys: Vec<(EthereumKey, Address)>,
     next_nonce: Vec<u64>,
@@ -30,7 +30,8 @@ pub(crate) struct Holders {
 }
 
 impl Holders {
-    /// New accounts with money and tokens. Every node has their balances afterwards.
+    /// Deploys a token and creates `count` accounts with coins and tokens. Returns once every node has their
+    /// balances.
     pub(crate) fn funded(count: u32, terms: &Terms, network: &Network) -> Outcome<Self> {
         let salt = salt()?;
         let key = |number: u32| {
@@ -63,7 +64,8 @@ impl Holders {
         Ok(Self { next_nonce: vec![0; keys.len()], keys, token })
     }
 
-    /// As [`Payers::transfers`](super::payers::Payers::transfers).
+    /// Signs and schedules `count` token transfers, as
+    /// [`Payers::transfers`](super::payers::Payers::transfers) does for coin transfers.
     pub(crate) fn transfers(
         &mut self,
         terms: &Terms,
@@ -83,7 +85,7 @@ impl Holders {
     }
 }
 
-/// How many senders one thread recovers from such transactions in a second.
+/// Measures how many sender addresses one thread can recover per second from signed token transfers.
 pub(crate) fn recoveries_per_second(terms: &Terms) -> f64 {
     const COUNT: u64 = 2_048;
     let key = EthereumKey::from_bytes(&[1; 32]).expect("a valid key");
@@ -97,7 +99,7 @@ pub(crate) fn recoveries_per_second(terms: &Terms) -> f64 {
     COUNT as f64 / begun.elapsed().as_secs_f64()
 }
 
-/// A payment of 1 wei, or with `data` a contract's creation or a token's transfer.
+/// Signs a payment of 1 wei or, if `data` is not empty, a contract creation or token transfer.
 pub(crate) fn signed(
     key: &EthereumKey,
     nonce: u64,
@@ -126,7 +128,7 @@ pub(crate) fn signed(
     request.sign(key)
 }
 
-/// A transaction's id, and its parameter of [`SEND`].
+/// Returns a transaction's id, and its hex encoding for use as the parameter of [`SEND`].
 pub(crate) fn in_hex(signed: &EthereumTransaction) -> (TransactionId, Box<[u8]>) {
     (Transaction::Ethereum(signed.clone()).id(B256::ZERO), hex::encode(signed.raw()).into_bytes().into())
 }

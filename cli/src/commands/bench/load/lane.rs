@@ -1,5 +1,7 @@
-//! One connection that submits items on a schedule: all items that are due go in one batch of calls. If a slow node
-//! delays the later ones, the delay counts in their times.
+//! A lane is one connection that submits transactions or payloads on a schedule.
+//!
+//! All items that are due are sent in one batch of calls. If a slow node delays later items, the delay counts
+//! towards their latency.
 
 use std::time::{Duration, Instant};
 
@@ -10,37 +12,37 @@ use super::network::go_on;
 use crate::failure::{Failure, Outcome};
 use crate::output::shown;
 
-/// The most calls in a batch (RPC-1).
+/// The maximum number of calls in one JSON-RPC batch (rule RPC-1).
 const BATCH: usize = 100;
-/// How long to wait before a temporary refusal is retried.
+/// The delay before a temporarily rejected item is submitted again.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Something to submit.
+/// A transaction or payload that is scheduled for submission.
 #[derive(Debug)]
 pub(crate) struct Item {
-    /// When it is due, after the step's start.
+    /// The time at which to submit the item, relative to the start of the load step.
     pub(crate) due: Duration,
-    /// Its number among all items of the step.
+    /// The item's index among all items of the load step.
     pub(crate) number: u32,
-    /// The call's parameter: hex digits.
+    /// The item's hex encoding, which is the parameter of the RPC call.
     pub(crate) hex: Box<[u8]>,
 }
 
-/// The result of a lane.
+/// The submission statistics of one connection.
 #[derive(Debug, Default)]
 pub(crate) struct Sent {
-    /// How long each batch took from the call to the answer.
+    /// The response time of each batch of calls.
     pub(crate) calls: Vec<Duration>,
     /// How many items the node accepted.
     pub(crate) taken: u32,
-    /// The number of temporary refusals; each item was submitted again.
+    /// The number of temporary rejections. Each rejected item was submitted again.
     pub(crate) put_off: u32,
 }
 
-/// Submits all items when they are due.
+/// Submits each item when it is due, until all are accepted or the deadline `give_up` passes.
 ///
 /// # Errors
-/// When the node does not answer, or refuses an item for good.
+/// Fails if the node does not respond, or rejects an item permanently.
 pub(crate) fn submit(
     connection: &mut Connection,
     method: &str,
@@ -96,7 +98,8 @@ fn request(method: &str, items: &[Item], batch: &[usize]) -> Vec<u8> {
     body
 }
 
-/// The items of a batch to submit again.
+/// Parses the response to a batch, and returns the items that were rejected temporarily and must be
+/// resubmitted.
 fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
     #[derive(Deserialize)]
     struct Answer<'a> {
@@ -104,8 +107,8 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
         #[serde(borrow)]
         error: Option<&'a serde_json::value::RawValue>,
     }
-    let broken = |what: String| Failure::failed("bench", format!("a bad answer to a submission: {what}"));
-    // A node refuses a whole batch with a single object.
+    let broken = |what: String| Failure::failed("bench", format!("invalid response to a submission: {what}"));
+    // A node rejects a whole batch with a single object instead of an array.
     if !answer.starts_with(b"[") {
         let text = String::from_utf8_lossy(answer).into_owned();
         return if is_passing(&text) { Ok(batch.to_vec()) } else { Err(broken(text)) };
@@ -113,7 +116,7 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
     let answers: Vec<Answer<'_>> =
         serde_json::from_slice(answer).map_err(|error| broken(error.to_string()))?;
     if answers.len() != batch.len() {
-        return Err(broken(format!("{} answers to {} calls", answers.len(), batch.len())));
+        return Err(broken(format!("{} responses to {} calls", answers.len(), batch.len())));
     }
     let mut again = Vec::new();
     for (answer, at) in answers.iter().zip(batch) {
@@ -125,7 +128,7 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
                 let read: serde_json::Value = serde_json::from_str(error).unwrap_or_default();
                 let reason = read["message"].as_str().unwrap_or(error);
                 let failure =
-                    Failure::failed("bench", format!("the node refused the load: {}", shown(reason)));
+                    Failure::failed("bench", format!("the node rejected the load: {}", shown(reason)));
                 let hint = read["data"]["hint"].as_str();
                 return Err(hint.into_iter().fold(failure, |failure, hint| failure.hint(shown(hint))));
             }
@@ -134,7 +137,8 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
     Ok(again)
 }
 
-/// Whether a refusal is temporary: the pool or the sender's share of it is full, or the node is busy.
+/// Returns true if a rejection is temporary: the mempool or the sender's share of it is full, or the node is
+/// busy.
 fn is_passing(error: &str) -> bool {
     ["nonce_too_high", "pool_full", "busy", "limit_exceeded"]
         .iter()
@@ -160,12 +164,15 @@ mod tests {
         let bad =
             br#"[{"id":4,"error":{"code":1,"message":"m","data":{"code":"bad_signature","hint":"h"}}}]"#;
         let failure = refused(bad, &[4]).unwrap_err();
-        assert_eq!((&*failure.to_string(), failure.next_step()), ("the node refused the load: m", Some("h")));
+        assert_eq!(
+            (&*failure.to_string(), failure.next_step()),
+            ("the node rejected the load: m", Some("h"))
+        );
         let whole = br#"{"jsonrpc":"2.0","id":null,"error":{"code":1,"message":"m","data":{"code":"busy"}}}"#;
         assert_eq!(refused(whole, &[4, 5]).unwrap(), [4, 5]);
     }
 
-    /// An item that a node refuses until the load gives up does not count as accepted.
+    /// An item that the node keeps rejecting until the deadline does not count as accepted.
     #[test]
     fn what_no_node_takes_in_time_does_not_count_as_taken() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

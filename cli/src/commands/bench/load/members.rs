@@ -1,4 +1,5 @@
-//! Members that order opaque bytes, started as processes by the benchmark.
+//! Starts and stops the processes of `bench ordering`: committee members that order opaque bytes and execute
+//! nothing.
 
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -19,25 +20,26 @@ use crate::client::interrupt;
 use crate::failure::{Failure, Outcome};
 use synod_api::client::Url;
 
-/// How long the members may take to start, and to end.
+/// The timeout for the member processes to start, catch up or exit.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The members.
+/// The running member processes of a benchmark committee. They are killed on drop.
 pub(crate) struct Members {
     testnet: Testnet,
     endpoints: Vec<Endpoint>,
     children: Vec<Child>,
-    /// Their RPC endpoints.
+    /// The RPC endpoint of each member.
     pub(crate) urls: Vec<Url>,
     /// The index of the leader.
     pub(crate) leader: usize,
 }
 
 impl Members {
-    /// Makes a network in a folder, starts its members, and waits until all are connected and one leads.
+    /// Creates a network in `folder`, starts its members, and waits until all are connected and have a
+    /// leader.
     ///
     /// # Errors
-    /// When they do not start.
+    /// Fails if the members do not start.
     pub(crate) fn start(folder: &Path, ordering: Ordering, nodes: usize, sync: bool) -> Outcome<Self> {
         // From here on, Ctrl-C must stop the processes.
         interrupt::arm();
@@ -67,8 +69,8 @@ impl Members {
         Ok(members)
     }
 
-    /// Waits until all members are connected and one leads. A member that connects after the first decisions would
-    /// never get them.
+    /// Waits until all members are connected and have a leader. A member that connected after the first
+    /// consensus decisions would never receive them.
     fn assemble(&mut self) -> Outcome<()> {
         let begun = Instant::now();
         while begun.elapsed() < PATIENCE {
@@ -93,34 +95,31 @@ impl Members {
             go_on()?;
             std::thread::sleep(Duration::from_millis(20));
         }
-        Err(Failure::failed(
-            "bench",
-            "the members did not connect to each other in time, or none of them leads",
-        ))
+        Err(Failure::failed("bench", "the members did not connect to each other and elect a leader in time"))
     }
 
-    /// The processor time that each member has used so far, by name.
+    /// Returns each member's name and the CPU time that it has used so far.
     pub(crate) fn cpu(&self) -> Vec<(String, Duration)> {
         let time = |child: &Child| i32::try_from(child.id()).ok().and_then(process::cpu_time);
         let all = self.endpoints.iter().zip(&self.children);
         all.map(|(node, child)| (node.name.clone(), time(child).unwrap_or_default())).collect()
     }
 
-    /// The state of each member, in order.
+    /// Queries the status of each member, in order.
     ///
     /// # Errors
-    /// When one does not answer.
+    /// Fails if a member does not respond.
     pub(crate) fn views(&self) -> Outcome<Vec<OrderedView>> {
         let view = |url| Connection::open(url)?.call("synod_ordered", json!([]));
         self.urls.iter().map(view).collect()
     }
 
-    /// Waits until all running members have everything that is final at any of them. Under protocols that tolerate
-    /// only crashes, the member that answered is ahead of the others' logs. If they do not catch up in time, the
-    /// count shows what is missing.
+    /// Waits until all running members have reached the same height. Under crash-tolerant protocols, the
+    /// member that confirmed a payload can be ahead of the other members' logs. A timeout is not an error,
+    /// because the final count shows any missing payloads.
     ///
     /// # Errors
-    /// Ctrl-C.
+    /// Fails if the user presses Ctrl-C.
     pub(crate) fn catch_up(&mut self) -> Outcome<()> {
         let begun = Instant::now();
         let height = |url| -> Outcome<u64> {
@@ -140,10 +139,10 @@ impl Members {
         Ok(())
     }
 
-    /// Kills the leader, and returns the time.
+    /// Kills the leader's process, and returns the time of its death.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// Fails if the process cannot be killed.
     pub(crate) fn kill_leader(&mut self) -> Outcome<Instant> {
         let leader = &mut self.children[self.leader];
         let killed = leader.kill().and_then(|()| leader.wait());
@@ -151,10 +150,10 @@ impl Members {
         Ok(Instant::now())
     }
 
-    /// Ends all members; their folders stay.
+    /// Stops all members, but keeps their data directories.
     ///
     /// # Errors
-    /// When one does not end.
+    /// Fails if a member does not exit in time.
     pub(crate) fn stop(&mut self) -> Outcome<&[Endpoint]> {
         for child in &self.children {
             process::terminate(child);
@@ -163,7 +162,7 @@ impl Members {
         for child in &mut self.children {
             while matches!(child.try_wait(), Ok(None)) {
                 if begun.elapsed() > PATIENCE {
-                    return Err(Failure::failed("bench", "a member did not end in time"));
+                    return Err(Failure::failed("bench", "a member did not exit in time"));
                 }
                 std::thread::sleep(Duration::from_millis(10));
             }
@@ -179,7 +178,7 @@ impl Drop for Members {
             let _ = child.kill();
             let _ = child.wait();
         }
-        // Files that cannot be removed stay in a temporary folder.
+        // Cleanup is best effort: leftovers stay in a temporary directory.
         let _ = self.testnet.remove();
     }
 }

@@ -1,14 +1,17 @@
-//! Puts load on a real network, from this process and over the shipped RPC.
+//! The load generator, which drives a real network from this process over the production RPC.
 //!
-//! All figures follow one rule. An item's time begins when it was due, not when a busy client sent it, and ends when
-//! a node reports that its block is final. Only items found in the chain afterwards count, each one once.
+//! All measurements follow one rule. An item's latency starts when the item was due, not when a busy client
+//! sent it, and ends when a node reports its block as final. Only items that are found in the chain
+//! afterwards are counted, each once.
 //!
-//! - [`network`]: a network started by the benchmark, or a running one; the processor time of its nodes.
+//! - [`network`]: the network under test, either started by the benchmark or already running, and its nodes'
+//!   CPU time.
 //! - [`members`]: a committee that orders bytes and executes nothing.
-//! - [`connection`], [`follower`]: calls over a kept connection, and a subscription to final blocks.
+//! - [`connection`], [`follower`]: calls over a keep-alive connection, and a subscription to final blocks.
 //! - [`lane`]: one connection that submits on a schedule.
-//! - [`payers`]: accounts with money, and their transfers. [`holders`]: the same for a token.
-//! - [`step`]: one rate for a fixed time, and its results. [`window`]: a fixed number in flight instead.
+//! - [`payers`], [`holders`]: funded accounts and their transfers, of coins and of a token respectively.
+//! - [`step`]: load at a fixed rate for a fixed time, and its results.
+//! - [`window`]: load with a fixed number of transfers in flight.
 
 pub(super) mod connection;
 pub(super) mod follower;

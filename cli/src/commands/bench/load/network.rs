@@ -1,4 +1,5 @@
-//! The network that a load runs on: one that the benchmark starts and deletes afterwards, or a running one.
+//! The network under test: either a temporary network that the benchmark starts and deletes, or an existing
+//! network.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,22 +18,23 @@ use synod_api::client::Url;
 
 /// The network under load.
 pub(crate) struct Network {
-    /// One address for each node that gets load.
+    /// The RPC address of each node that receives load.
     pub(crate) nodes: Vec<Url>,
     own: Option<Own>,
 }
 
-/// A network that the benchmark started.
+/// A temporary network that the benchmark started. It is deleted on drop.
 struct Own {
     testnet: Testnet,
     endpoints: Vec<Endpoint>,
 }
 
 impl Network {
-    /// Starts a committee of `nodes` members in a folder, by default enough for one fault. They run this same binary.
+    /// Starts a committee of `nodes` members in `folder`, by default enough to tolerate one fault. The
+    /// members run the current executable.
     ///
     /// # Errors
-    /// When they do not start.
+    /// Fails if the members do not start.
     pub(crate) fn start(
         folder: &Path,
         ordering: Ordering,
@@ -53,18 +55,19 @@ impl Network {
         Ok(Self { nodes, own: Some(own) })
     }
 
-    /// Uses a running network.
+    /// Targets a network that is already running at these RPC addresses.
     pub(crate) fn running(nodes: Vec<Url>) -> Self {
         interrupt::arm();
         Self { nodes, own: None }
     }
 
-    /// The network and its nodes, if the benchmark started it.
+    /// Returns the test network and its nodes, or `None` if the benchmark did not start the network.
     pub(crate) fn own(&self) -> Option<(&Testnet, &[Endpoint])> {
         self.own.as_ref().map(|own| (&own.testnet, &own.endpoints[..]))
     }
 
-    /// The processor time that each node has used so far, by name; empty for a running network.
+    /// Returns each node's name and the CPU time that it has used so far. The list is empty if the benchmark
+    /// did not start the network.
     pub(crate) fn cpu(&self) -> Vec<(String, Duration)> {
         let endpoints = self.own.iter().flat_map(|own| &own.endpoints);
         let time = |node: &Endpoint| process::running_pid(node).and_then(process::cpu_time);
@@ -74,15 +77,15 @@ impl Network {
 
 impl Drop for Own {
     fn drop(&mut self) {
-        // Files that cannot be removed stay in a temporary folder.
+        // Cleanup is best effort: leftovers stay in a temporary directory.
         let _ = self.testnet.remove();
     }
 }
 
-/// The options of a committee whose pools have room for any load.
+/// Returns the options for a test network whose mempools are large enough for any benchmark load.
 ///
 /// # Errors
-/// When no ports are free.
+/// Fails if no ports are free.
 pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<Options> {
     let first = ports()?;
     Ok(Options {
@@ -107,19 +110,19 @@ pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<O
     })
 }
 
-/// The first of the free ports for the nodes.
+/// Finds a range of free ports for the nodes, and returns its first port.
 fn ports() -> Outcome<u16> {
     block().map_err(|error| Failure::failed("bench", format!("no free ports for the nodes: {error}")))
 }
 
 fn failed(error: synod_testnet::error::TestnetError) -> Failure {
-    Failure::failed("bench", format!("the network does not start: {error}"))
+    Failure::failed("bench", format!("the network did not start: {error}"))
 }
 
-/// Ends the bench on Ctrl-C.
+/// Checks whether the benchmark has been interrupted.
 ///
 /// # Errors
-/// When Ctrl-C was pressed.
+/// Fails if the user has pressed Ctrl-C.
 pub(crate) fn go_on() -> Outcome<()> {
     if interrupt::flag().load(std::sync::atomic::Ordering::Relaxed) {
         return Err(crate::client::CallError::Interrupted.into());

@@ -1,4 +1,4 @@
-//! The accounts that pay during a load: their keys, their money, and their signed transfers.
+//! Creates and funds the sending accounts of a load test, and signs their transfers.
 
 use std::time::{Duration, Instant};
 
@@ -17,14 +17,14 @@ use super::lane::{self, Item};
 use super::network::{Network, go_on};
 use crate::failure::{Failure, Outcome};
 
-/// The money that each paying account gets, in SYN.
+/// The initial balance of each sending account, in SYN.
 const FUNDS_SYN: u128 = 10;
-/// How far a sender's nonces may run ahead of its account.
+/// The maximum number of pending transactions per funding account.
 const NONCES: u64 = 64;
-/// How long the money may take to arrive.
+/// The timeout for funding the sending accounts.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The network that a signature binds, and the fees of a transfer.
+/// The parameters needed to sign a transfer: the network's identity and the fees to offer.
 pub(crate) struct Terms {
     pub(crate) chain_id: u64,
     genesis: B256,
@@ -32,14 +32,15 @@ pub(crate) struct Terms {
     pub(crate) max_tip: u128,
 }
 
-/// The accounts that pay.
+/// The sending accounts of a load test, with their next nonces.
 pub(crate) struct Payers {
     pub(crate) keys: Vec<(SecretKey, Address)>,
     next_nonce: Vec<u64>,
 }
 
 impl Payers {
-    /// New accounts with money, so that no earlier benchmark has used their nonces.
+    /// Creates and funds `count` accounts. The keys are random, so no earlier benchmark has used their
+    /// nonces.
     pub(crate) fn funded(count: u32, terms: &Terms, network: &Network) -> Outcome<Self> {
         let salt = salt()?;
         let key = |number: u32| {
@@ -53,7 +54,8 @@ impl Payers {
         Ok(Self { keys, next_nonce: vec![0; count as usize] })
     }
 
-    /// Signs `count` transfers on every core. The accounts take turns, and each keeps to one lane.
+    /// Signs `count` transfers in parallel. The accounts send in turn, and each account always uses the same
+    /// connection (lane).
     pub(crate) fn transfers(
         &mut self,
         terms: &Terms,
@@ -69,17 +71,18 @@ impl Payers {
     }
 }
 
-/// Random bytes for new keys.
+/// Returns a random salt from which to derive new keys.
 pub(super) fn salt() -> Outcome<[u8; 32]> {
     let mut salt = [0; 32];
     getrandom::fill(&mut salt).map_err(|error| {
-        Failure::failed("bench", format!("the operating system gives no random bytes: {error}"))
+        Failure::failed("bench", format!("cannot get random bytes from the operating system: {error}"))
     })?;
     Ok(salt)
 }
 
-/// Schedules `count` transfers among accounts with these next nonces, and advances those. `sign` gets the payer, the payee
-/// and the nonce, and gives the id and the hex digits.
+/// Schedules `count` transfers round-robin among the accounts, and advances `next_nonce`. The callback `sign`
+/// takes the payer's index, the payee's index and the nonce, and returns the transaction's id and hex
+/// encoding.
 pub(super) fn take_turns(
     next_nonce: &mut [u64],
     rate: u32,
@@ -119,7 +122,7 @@ pub(super) fn take_turns(
 }
 
 impl Terms {
-    /// The terms of a node's network.
+    /// Derives the signing parameters from a node's status and its current fees.
     pub(crate) fn of(status: &StatusView, connection: &mut Connection) -> Outcome<Self> {
         let fees: FeesView = connection.call("synod_fees", json!([]))?;
         let max_tip = fees.suggested_tip.max(1);
@@ -156,8 +159,8 @@ impl Terms {
     }
 }
 
-/// Pays every account from the funded ones, and waits until every node has all these payments, since each node
-/// will get transfers from them.
+/// Funds `accounts` from the dev accounts. Waits until every node has executed these payments, because every
+/// node will receive transfers from the new accounts.
 pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Outcome<()> {
     let begun = Instant::now();
     let mut connections = network.nodes.iter().map(Connection::open).collect::<Outcome<Vec<_>>>()?;
@@ -175,6 +178,8 @@ pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Ou
         for (key, address, first, to) in &shares {
             let at = nonce(&mut connections[0], *address)?;
             let done = usize::try_from(at.saturating_sub(*first)).unwrap_or(usize::MAX).min(to.len());
+            // The mempool limits the pending transactions per sender, so submit only the next window of
+            // nonces.
             let now = &to[done..to.len().min(done + NONCES as usize)];
             open += now.len();
             let items: Vec<Item> = now
@@ -200,15 +205,15 @@ pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Ou
     Ok(())
 }
 
-/// Pauses before the next check whether the money has arrived.
+/// Pauses between two checks of whether the accounts have been funded.
 ///
 /// # Errors
-/// When it takes too long.
+/// Fails if funding has timed out, or if the user has pressed Ctrl-C.
 pub(super) fn pause_for_money(begun: Instant) -> Outcome<()> {
     if begun.elapsed() > PATIENCE {
-        let message = "the paying accounts did not get their money from dev0 to dev9 in time";
+        let message = "timed out while funding the sending accounts from dev0 to dev9";
         return Err(
-            Failure::failed("bench", message).hint("use a test network on which dev0 to dev9 have money")
+            Failure::failed("bench", message).hint("use a test network on which dev0 to dev9 are funded")
         );
     }
     go_on()?;

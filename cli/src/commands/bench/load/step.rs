@@ -1,5 +1,5 @@
-//! One step of a load: a fixed rate for a fixed time. Measures how much of it the chain included, and how long it
-//! took.
+//! Runs one step of a load test: transactions at a fixed rate for a fixed time. The step measures how many of
+//! them the chain included, and their time to finality.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -16,82 +16,87 @@ use super::lane::{self, Item, Sent};
 use super::network::{Network, go_on};
 use crate::failure::{Failure, Outcome};
 
-/// How long to wait for the rest after the last item was due, and after the last block with items in it.
+/// The timeout for outstanding transactions. It runs from when the last one was due, and again from each
+/// block that includes any.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
-/// The interval of the calls that only measure the latency of calls.
+/// The interval between the probe requests that measure RPC latency under load.
 const BETWEEN_PROBES: Duration = Duration::from_millis(20);
 
-/// A step to run.
+/// The parameters and pre-signed transactions of one load step.
 pub(crate) struct Step<'a> {
-    /// The network.
+    /// The network under load.
     pub(crate) network: &'a Network,
-    /// The RPC method that takes an item.
+    /// The RPC method used to submit each transaction.
     pub(crate) method: &'static str,
-    /// Items per second.
+    /// The number of transactions to submit per second.
     pub(crate) rate: u32,
-    /// The time at the beginning that is not measured.
+    /// The length of the warm-up period, which is not measured.
     pub(crate) warm_up: Duration,
-    /// The time that is measured.
+    /// The length of the measurement period, which follows the warm-up.
     pub(crate) steady: Duration,
-    /// The items of each connection. Connection c belongs to node c modulo the number of nodes.
+    /// The transactions to submit on each connection. Connection `c` goes to node `c` modulo the number of
+    /// nodes.
     pub(crate) lanes: Vec<Vec<Item>>,
-    /// The items' ids, by number.
+    /// The transaction ids, indexed by `Item::number`.
     pub(crate) ids: Vec<TransactionId>,
-    /// Items from this number on are lone payments: their senders send nothing else.
+    /// The index of the first lone payment. Lone payments come last, and their senders take no part in the
+    /// bulk load.
     pub(crate) first_lone: u32,
 }
 
-/// The result of a step.
+/// The measurements of one load step.
 #[derive(Debug, Serialize)]
 pub(crate) struct StepResult {
-    /// Items due per second.
+    /// The number of transactions scheduled per second.
     pub(crate) offered_per_second: u32,
-    /// Items that became final in the measured time, per second.
+    /// The number of transactions finalised per second during the measurement period.
     pub(crate) committed_per_second: f64,
-    /// All items, warm-up included.
+    /// The total number of transactions, including the warm-up.
     pub(crate) sent: u32,
-    /// Items found in the chain's blocks afterwards.
+    /// The number of transactions found in the chain's blocks afterwards.
     pub(crate) counted: u32,
-    /// How often an item was found again.
+    /// The number of duplicate inclusions of a transaction in the chain.
     pub(crate) twice: u32,
-    /// Items that a node accepted but that are not in the chain.
+    /// The number of transactions that a node accepted but that are not in the chain.
     pub(crate) lost: u32,
-    /// Items that no node accepted before the benchmark gave up: the network was too slow for the rate.
+    /// The number of transactions that no node accepted before the deadline, because the network could not
+    /// sustain the rate.
     pub(crate) untaken: u32,
-    /// Submissions that a node refused for the moment; each was retried.
+    /// The number of submissions that a node rejected temporarily. Each was retried.
     pub(crate) put_off: u32,
-    /// Blocks with items in them.
+    /// The number of blocks that contain transactions of this load step.
     pub(crate) blocks: u64,
-    /// Microseconds from when an item was due until its block was final at the node that it was sent to.
+    /// The time from when a transaction was due until its block was final at the receiving node, in
+    /// microseconds.
     pub(crate) final_after: Micros,
-    /// The same for lone payments, whose senders are not part of the load.
+    /// The time to finality of lone payments, whose senders take no part in the bulk load, in microseconds.
     pub(crate) lone_after: Micros,
-    /// Microseconds of a call that submits up to 100 items.
+    /// The latency of a request that submits up to 100 transactions, in microseconds.
     pub(crate) submit_call: Micros,
-    /// Microseconds of other calls during the load: reads of an account.
+    /// The latency of account queries during the load, in microseconds.
     pub(crate) rpc: Micros,
-    /// The number of processors that each node kept busy in the measured time.
+    /// Each node's CPU use during the measurement period.
     pub(crate) cpu: Vec<Cpu>,
-    /// The number of processors that this program kept busy.
+    /// The load generator's own CPU use, in cores.
     pub(crate) load_cpu: f64,
 }
 
-/// A node's processor use.
+/// A node's CPU use.
 #[derive(Debug, Serialize)]
 pub(crate) struct Cpu {
     /// The node's name.
     pub(crate) node: String,
-    /// The number of processors that it kept busy.
+    /// The average number of cores that the node kept busy.
     pub(crate) processors: f64,
 }
 
 impl StepResult {
-    /// Whether the network kept up with the rate.
+    /// Returns true if the network finalised at least 97% of the offered rate.
     pub(crate) fn kept_up(&self) -> bool {
         self.committed_per_second >= 0.97 * f64::from(self.offered_per_second)
     }
 
-    /// The result as text.
+    /// Formats the measurements for the terminal.
     pub(crate) fn line(&self) -> String {
         let ms = |micros: u128| micros as f64 / 1e3;
         let nodes: f64 = self.cpu.iter().map(|one| one.processors).sum();
@@ -103,10 +108,13 @@ impl StepResult {
         };
         let untaken = match self.untaken {
             0 => String::new(),
-            untaken => format!(", {untaken} taken by no node in time"),
+            untaken => format!(", {untaken} not accepted in time"),
         };
         format!(
-            "{:>7}/s offered: {:>8.0}/s final, p50 {:.1} ms, p99 {:.1} ms; {} of {} counted in {} blocks, {} twice, {} lost{untaken}\n                   a lone payment p50 {:.1} ms, longest {:.1} ms; {} refusals for the moment\n                   submit p99 {:.1} ms, other calls p50 {:.2} ms, p99 {:.1} ms; processors: {cpu}",
+            "{:>7}/s offered: {:>8.0}/s final, p50 {:.1} ms, p99 {:.1} ms; {} of {} counted in {} \
+             blocks, {} twice, {} lost{untaken}\n                   a lone payment p50 {:.1} ms, \
+             longest {:.1} ms; {} temporary rejections\n                   submit p99 {:.1} ms, \
+             other calls p50 {:.2} ms, p99 {:.1} ms; processors: {cpu}",
             self.offered_per_second,
             self.committed_per_second,
             ms(self.final_after.p50),
@@ -126,25 +134,26 @@ impl StepResult {
     }
 }
 
-/// The ids in a block.
+/// The part of a `synod_block` response that lists the transaction ids.
 #[derive(serde::Deserialize)]
 pub(super) struct Block {
     pub(super) transactions: Vec<TransactionId>,
 }
 
-/// The blocks that hold the items.
+/// The result of searching the chain for the submitted transactions.
 struct Counted {
-    /// The height of each item's block, by number; 0 if it was not found.
+    /// The height of each transaction's block, indexed by `Item::number`, or 0 if the transaction was not
+    /// found.
     heights: Vec<u64>,
     twice: u32,
     blocks: u64,
 }
 
 impl Step<'_> {
-    /// Runs the step.
+    /// Runs the load step and returns its measurements.
     ///
     /// # Errors
-    /// When a node does not answer, or refuses an item for good.
+    /// Fails if a node does not respond, or rejects a transaction permanently.
     pub(crate) fn run(self) -> Outcome<StepResult> {
         let nodes = &self.network.nodes;
         let followers = nodes.iter().map(Follower::start).collect::<Outcome<Vec<_>>>()?;
@@ -193,6 +202,8 @@ impl Step<'_> {
         let taken: u32 = sent.iter().map(|lane| lane.taken).sum();
         let counted = self.count(&mut reader, &followers[0], first, taken)?;
         agree(self.network, counted.heights.iter().max().copied().unwrap_or_default())?;
+        // A transaction counts as final when the node that received it reports its block, as a client would
+        // see it.
         let told: Vec<HashMap<u64, Instant>> = followers
             .iter()
             .map(|follower| follower.settled().into_iter().map(|one| (one.height, one.at)).collect())
@@ -232,7 +243,8 @@ impl Step<'_> {
         })
     }
 
-    /// Reads the chain's final blocks from `first` on, until all accepted items are found or no more arrive.
+    /// Reads the final blocks from height `first` onwards, until all accepted transactions are found or the
+    /// search times out.
     fn count(
         &self,
         reader: &mut Connection,
@@ -273,7 +285,7 @@ impl Step<'_> {
     }
 }
 
-/// Checks that all nodes reach a height, and hold the same block there.
+/// Checks that all nodes reach height `last` and have the same block there.
 pub(crate) fn agree(network: &Network, last: u64) -> Outcome<()> {
     let mut hashes = Vec::new();
     for url in &network.nodes {
@@ -310,7 +322,7 @@ fn probe(connection: &mut Connection, from: Instant, to: Instant) -> Outcome<Vec
     let mut due = from;
     while due < to {
         sleep_until(due)?;
-        // Measured from when it was due, like everything here.
+        // Measure from the scheduled time, so that a slow call also counts against the calls that it delays.
         connection.call::<serde_json::Value>("synod_account", json!([synod_types::Address::ZERO]))?;
         times.push(due.elapsed());
         due += BETWEEN_PROBES;

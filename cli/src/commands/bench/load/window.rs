@@ -1,4 +1,5 @@
-//! Keeps one transfer of each account in flight at one node: the next follows when the last one is final there.
+//! Generates closed-loop load on one node. Each account has one transfer in flight, and sends its next
+//! transfer when the previous one is final at that node.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -15,20 +16,20 @@ use super::step::{Block, PATIENCE, tip};
 use crate::failure::Outcome;
 use synod_api::client::Url;
 
-/// How often to look for a final block.
+/// The interval between checks for a new final block.
 const GLANCE: Duration = Duration::from_millis(2);
 
-/// One transfer.
+/// The submission and finality times of one transfer.
 pub(crate) struct Timed {
     pub(crate) submitted: Instant,
-    /// When it was found in a final block; `None` if it is lost.
+    /// The time at which the transfer's block was reported final, or `None` if the transfer was lost.
     pub(crate) settled: Option<Instant>,
 }
 
-/// Lets new accounts pay each other until `end`, and waits for their last transfers.
+/// Makes the unused accounts `payers` pay each other until `end`, and waits for their last transfers.
 ///
 /// # Errors
-/// When the node does not answer, or refuses a transfer for good.
+/// Fails if the node does not respond, or rejects a transfer permanently.
 pub(crate) fn keep(
     url: &Url,
     payers: &[(SecretKey, Address)],

@@ -1,9 +1,9 @@
-//! Measures every ordering under the same load, with the same payloads, batches, syncs and duration, each with enough
-//! members for one fault.
+//! Measures every ordering (consensus protocol) with the same payloads, batches, syncs and duration. Each
+//! protocol gets enough members to tolerate one fault.
 //!
-//! Each ordering gets the same number of payloads in flight, since a rate that is too high for one of them would
-//! measure its queue. Other systems can be measured beside them ([`super::beside`]). Proof of work is left out, and
-//! the result says why.
+//! The load is a fixed number of payloads in flight, because a fixed rate that overloads one protocol would
+//! only measure its queue. Other systems can be measured for comparison ([`super::beside`]). Proof of work is
+//! omitted, and the output says why.
 
 use std::fmt::Write as _;
 
@@ -17,10 +17,10 @@ use crate::commands::bench::{DiskSync, Figures, Scratch};
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
-/// Why the table has no row for proof of work.
+/// The explanation, shown to the user, of why the table has no row for proof of work.
 const NO_MINING: &str =
     "there is no leader to send payloads to, and the difficulty alone sets the rate of blocks";
-/// The words in the picture.
+/// The labels of the chart.
 const WORDS: Words = Words { things: "payloads", steps: "payloads in flight" };
 
 #[derive(Serialize)]
@@ -39,7 +39,7 @@ struct LeftOut {
 }
 
 impl OrderingBench {
-    /// Measures every ordering, and draws the picture if `--svg` is given.
+    /// Measures every committee protocol, and draws the chart if `--svg` is given.
     pub(super) fn measure_all(
         &self,
         scratch: &Scratch,
@@ -63,7 +63,7 @@ impl OrderingBench {
     }
 }
 
-/// The lines of the picture.
+/// Converts the results into one chart series per protocol.
 fn series(orderings: &[OrderingResult]) -> Vec<chart::Series> {
     let point = |step: &StepResult| {
         let Load::InFlight(in_flight) = step.load else { return None };

@@ -1,8 +1,9 @@
-//! Kills the leader under load, and measures how long nothing becomes final and whether final payloads are lost.
+//! Kills the leader under load, and measures how long finality stalls and whether any final payloads are
+//! lost.
 //!
-//! The clients try the other members until one leads and accepts their payloads. A payload that they had sent to the
-//! old leader may be decided already, and is then ordered twice. Opaque payloads have no ids, so the benchmark counts
-//! duplicates but cannot prevent them.
+//! The clients try the other members until a new leader accepts their payloads. A payload that was sent to
+//! the old leader may already be decided, and is then ordered twice. Opaque payloads have no ids, so the
+//! benchmark counts duplicates but cannot prevent them.
 
 use std::time::{Duration, Instant};
 
@@ -16,19 +17,21 @@ use crate::failure::{Failure, Outcome};
 
 /// The number of connections, with one payload each in flight.
 const LANES: u32 = 16;
-/// How long the load runs before the leader is killed, and after.
+/// The duration of the load before the leader is killed.
 const BEFORE: Duration = Duration::from_secs(1);
 const AFTER: Duration = Duration::from_secs(5);
 
-/// The result.
+/// The measurements of a leader failover.
 #[derive(Serialize)]
 pub(super) struct Gap {
-    /// The longest time without an answer, beginning with the last answer before the kill.
+    /// The longest interval between two responses, starting from the last response before the leader was
+    /// killed.
     gap_ms: f64,
     sent: u64,
-    /// Payloads that were answered but are not in the logs of a quorum.
+    /// The number of payloads that were acknowledged but are not in the logs of a quorum.
     lost: u64,
-    /// Payloads found twice in one log, summed over all logs: they were sent again after a lost answer.
+    /// The number of duplicate payloads, summed over all logs. Duplicates arise when a payload is resent
+    /// after a lost response.
     twice: u64,
 }
 
@@ -41,7 +44,7 @@ impl Gap {
     }
 }
 
-/// Kills the leader of these members.
+/// Puts the members under load, kills their leader, and measures the failover.
 pub(super) fn measure(mut members: Members, quorum: usize) -> Outcome<Gap> {
     let begun = Instant::now() + Duration::from_millis(100);
     let window = Window { begun, from: begun, to: begun + BEFORE + AFTER };
@@ -73,7 +76,7 @@ pub(super) fn measure(mut members: Members, quorum: usize) -> Outcome<Gap> {
     Ok(Gap { gap_ms: gap.as_secs_f64() * 1e3, sent, lost: sent - found.counted, twice: found.twice })
 }
 
-/// The longest time between two successive answers of which the second came after `killed`.
+/// Returns the longest interval between two successive responses that ends after `killed`.
 fn longest(mut answers: Vec<Instant>, killed: Instant) -> Option<Duration> {
     answers.sort_unstable();
     let gaps = answers.windows(2).filter(|pair| pair[1] > killed);

@@ -1,11 +1,13 @@
-//! A story as a sequence diagram in SVG. A message is drawn where it arrives, or where it is lost or delayed.
+//! Renders a story (the events of a scene or simulator run) as an SVG sequence diagram. A message is drawn at
+//! the step where it arrives, is lost or is delayed.
 
 use synod_consensus::sim::scene::{Act, Event, Kind, Step, Story};
 
 use super::wrapped;
 use crate::output::shown;
 
-/// Sizes in pixels. `LETTER` is a generous mean, because the reader's fonts are not known.
+/// The assumed width of a character, in pixels. The estimate is generous, because the reader's fonts are
+/// unknown.
 const LETTER: usize = 7;
 const LINE: usize = 16;
 const MARGIN: usize = 16;
@@ -21,7 +23,8 @@ svg{font:12.5px system-ui,sans-serif}text{fill:#1c2330}.paper{fill:#fff}.title{f
 .write{fill:#493b17}.decide{fill:#1b4a2e}.object{fill:#5c2420}.arrow{stroke:#86aefc;fill:#86aefc}\
 .lost{stroke:#ff8b80;fill:#ff8b80}}";
 
-/// The events of a step that share a row: one message with several ends, or the same deed of several members.
+/// The events that share one row of the diagram: one message with several recipients, or the same action by
+/// several members.
 struct Row<'a> {
     event: &'a Event,
     from: Vec<usize>,
@@ -55,13 +58,13 @@ pub(super) fn draw(story: &Story) -> String {
     )
 }
 
-/// Text stays text. XML has no way to write the last two characters.
+/// Escapes text for XML. U+FFFE and U+FFFF cannot be represented in XML, so they are replaced.
 fn escaped(text: &str) -> String {
     let text = shown(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     text.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }
 
-/// A step's rows: what the script does, then the messages, then their effects.
+/// Groups a step's events into rows: first the script's actions, then the messages, and then their effects.
 fn rows(step: &Step) -> Vec<Row<'_>> {
     let mut rows: Vec<Row<'_>> = Vec::new();
     for event in step.events.iter().filter(|event| !matches!(event.kind, Kind::Send | Kind::Know)) {
@@ -124,7 +127,7 @@ impl Canvas {
         self.band(&format!("Result: {}", act.result));
     }
 
-    /// A text across the whole width.
+    /// Draws a caption on a shaded band across the full width of the diagram.
     fn band(&mut self, text: &str) {
         let lines = wrapped(text, (self.width - 3 * MARGIN) / LETTER);
         if lines.is_empty() {

@@ -1,4 +1,5 @@
-//! The flags that draw a story, and the page with the player.
+//! The `--svg` and `--html` flags, which render a scene or a simulator run as a sequence diagram or as an
+//! interactive web page.
 
 use std::path::{Path, PathBuf};
 
@@ -12,13 +13,13 @@ use crate::failure::{Failure, Outcome};
 
 #[derive(Debug, Args)]
 pub(in crate::commands::sim) struct Pictures {
-    /// Draw it as a sequence diagram
+    /// Write a sequence diagram to this SVG file
     #[arg(long, value_name = "FILE")]
     pub(super) svg: Option<PathBuf>,
-    /// Write a page that plays it in a browser, without a server
+    /// Write a self-contained HTML page that replays the events in a browser
     #[arg(long, value_name = "FILE")]
     pub(super) html: Option<PathBuf>,
-    /// Include the housekeeping: heartbeats, attestations, repetitions
+    /// Include housekeeping messages: heartbeats, attestations and retransmissions
     #[arg(long)]
     pub(super) all: bool,
 }
@@ -28,18 +29,21 @@ impl Pictures {
         self.svg.is_some() || self.html.is_some()
     }
 
-    /// Refuses the flags where nothing is drawn. `is_one_run`: the command shows a single run.
+    /// Rejects drawing flags that cannot take effect. `is_one_run` is true if the command shows a single run.
     pub(in crate::commands::sim) fn check(&self, is_one_run: bool) -> Outcome<()> {
         if self.are_wanted() && !is_one_run {
             return Err(Failure::usage("seed", "--svg and --html draw one run: give --seed N"));
         }
         if self.all && !self.are_wanted() {
-            return Err(Failure::usage("all", "--all belongs to --svg and --html; a trace has every event"));
+            return Err(Failure::usage(
+                "all",
+                "--all requires --svg or --html; a trace always includes every event",
+            ));
         }
         Ok(())
     }
 
-    /// Refuses to draw over the script.
+    /// Fails if `--svg` or `--html` would overwrite the scene's script file.
     pub(super) fn spare(&self, script: &Path) -> Outcome<()> {
         let Ok(script) = script.canonicalize() else { return Ok(()) };
         match self.svg.iter().chain(&self.html).find(|path| path.canonicalize().is_ok_and(|it| it == script))
@@ -49,12 +53,13 @@ impl Pictures {
         }
     }
 
-    /// Draws a run that has a trace.
+    /// Draws a simulator run if `--svg` or `--html` was given. The report must include a trace.
     pub(in crate::commands::sim) fn draw_run(&self, report: &Report, context: &Context) -> Outcome<()> {
         if self.are_wanted() { self.draw(&[Story::of_run(report, self.all)], context) } else { Ok(()) }
     }
 
-    /// The page has all stories, and the diagram the first.
+    /// Writes the requested files. The HTML page contains all of `stories`, and the SVG diagram only the
+    /// first.
     pub(super) fn draw(&self, stories: &[Story], context: &Context) -> Outcome<()> {
         if self.svg.is_some() && self.svg == self.html {
             return Err(Failure::usage("file", "--svg and --html need two files"));
@@ -69,7 +74,8 @@ impl Pictures {
     }
 }
 
-/// The stories come last, so that no text in them is taken for a placeholder.
+/// Builds the HTML player page. The stories are substituted last, so that their text cannot be mistaken for a
+/// placeholder.
 fn page(stories: &[Story]) -> String {
     let stories = serde_json::to_string(stories).expect("stories serialize").replace('<', "\\u003c");
     include_str!("player.html")

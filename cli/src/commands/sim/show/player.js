@@ -1,19 +1,26 @@
-// Plays stories step by step. The picture depends only on the step, and the address names it: #paxos/3.
+// Plays stories (recorded scenes or simulator runs) step by step. The picture depends only on the current step,
+// which the URL fragment identifies, as in #paxos/3.
 
 const byId = (id) => document.getElementById(id);
 const stories = JSON.parse(byId("stories").textContent);
-/** Where on its way a message waits, and where one ends that left and arrived in the same step. */
+/**
+ * Label positions as fractions of the arrow's length: for a message in flight, and for a message that is sent and
+ * delivered in the same step.
+ */
 const [WAITING, ARRIVED] = [0.36, 0.7];
 const MOVE_MS = matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : 650;
 
-/** A value's sign and hue. Signs, and light against dark labels, tell values apart without colours. */
+/**
+ * The symbol and hue of each proposed value. The symbols, and alternating light and dark labels, distinguish the
+ * values without relying on colour.
+ */
 const LOOKS = [["●", 220], ["▲", 38], ["■", 160], ["◆", 325], ["★", 275], ["▼", 185], ["✚", 15], ["◐", 80]];
 
 let story, frames, values, at, timer;
-/** Where each message's label stands, so that it moves on from there. */
+/** The current position of each message's label, from which its next animation starts. */
 let spots = new Map();
 
-/** Strings become text nodes, so a story's text is never markup. */
+/** Creates an HTML element. Strings become text nodes, so a story's text is never parsed as markup. */
 function make(name, className, ...children) {
   const element = Object.assign(document.createElement(name), { className });
   element.append(...children.flat().filter(Boolean));
@@ -27,7 +34,10 @@ function draw(name, attributes, ...children) {
   return element;
 }
 
-/** Every step, with the messages that move or wait in it. As in the text, only steps that tell something count. */
+/**
+ * Returns one frame per step, with the messages that move or are in flight during that step. As in the CLI's
+ * output, only steps with narration get their own number.
+ */
 function framesOf({ acts }) {
   let [number, silent] = [0, -1];
   return acts.flatMap((act) => {
@@ -49,16 +59,16 @@ function framesOf({ acts }) {
   });
 }
 
-/** The payload, order or block that a text is about. */
+/** Returns the name of the payload, order or block that a text mentions. */
 const valueIn = (text) => text.match(/\b([A-Z]{1,2}|no-op|attack|retreat|\d+[a-z])\b/)?.[0];
 
-/** A message's name and value. A CAS names two values, so it gets none. */
+/** Returns a message's name and value. A CAS mentions two values, so neither is returned. */
 function short(text) {
   const [name, ...rest] = text.split("(");
   return { name, value: name === "CAS" ? undefined : valueIn(rest.join()) };
 }
 
-/** The story's values, with A and B first. */
+/** Returns the distinct values in a story, with short names such as A and B first. */
 function valuesOf(frames) {
   const all = frames.flatMap(({ messages, step }) => [
     ...messages.map(({ text }) => short(text).value),
@@ -67,7 +77,7 @@ function valuesOf(frames) {
   return [...new Set(all.filter(Boolean))].sort().sort((one, other) => one.length - other.length);
 }
 
-/** Gives an element the look of its value. */
+/** Applies a value's symbol and colour to an element. */
 function marked(element, value) {
   const index = values.indexOf(value);
   if (index < 0) return element;
@@ -102,7 +112,7 @@ function words({ act, step }) {
     make("ul", "", lines.map((line) => make("li", line.startsWith("because") ? "why" : "", line))),
   ];
   const isLast = at === frames.length - 1;
-  const start = `${act.protocol}: ${act.cast.join(", ")}. Go on with Next or the arrow keys. Space plays and pauses.`;
+  const start = `${act.protocol}: ${act.cast.join(", ")}. Use Next or the arrow keys to continue. Space plays and pauses.`;
   return [
     step.note && make("p", "note", step.note),
     step === act.steps[0] && make("p", "quiet", start),
@@ -113,7 +123,7 @@ function words({ act, step }) {
   ];
 }
 
-/** The points of a curve from one circle's edge to another's. */
+/** Returns a function that maps 0..1 to the points of a quadratic curve between the edges of two circles. */
 function curve(from, to, bend) {
   const towards = (circle) => {
     const share = circle.radius / Math.hypot(bend.x - circle.x, bend.y - circle.y);
@@ -124,7 +134,7 @@ function curve(from, to, bend) {
   return (t) => ({ x: along(t, "x"), y: along(t, "y") });
 }
 
-/** A point beside the middle, on the right of the direction. So the two directions do not share a line. */
+/** Returns a point to the right of a line's midpoint, so that arrows in opposite directions do not overlap. */
 function beside(from, to, distance) {
   const share = distance / Math.hypot(to.x - from.x, to.y - from.y);
   return { x: (from.x + to.x) / 2 - (to.y - from.y) * share, y: (from.y + to.y) / 2 + (to.x - from.x) * share };
@@ -139,7 +149,7 @@ function arrow(point, className, hasTip) {
   return hasTip ? [line, draw("path", { class: "tip", d: "M0 0l-11 -5v10z", transform })] : [line];
 }
 
-/** An element's middle and size on the stage. */
+/** Returns an element's centre and size, relative to the stage. */
 function boxOf(element, stage) {
   const { x, y, width, height } = element.getBoundingClientRect();
   return { x: x + width / 2 - stage.x, y: y + height / 2 - stage.y, width, height };
@@ -149,7 +159,7 @@ const overlap = (one, other) =>
   Math.abs(one.x - other.x) < (one.width + other.width) / 2 + 1 &&
   Math.abs(one.y - other.y) < (one.height + other.height) / 2 + 1;
 
-/** A free spot for a label: on its wire and near `wanted` if there is room, or else above or below the wire. */
+/** Finds a free position for a label: on its arrow near `wanted` if possible, and otherwise above or below it. */
 function freeSpot(point, wanted, { width, height }, taken, stage) {
   const shares = Array.from({ length: 41 }, (_, index) => 0.1 + index / 50);
   shares.sort((one, other) => Math.abs(one - wanted) - Math.abs(other - wanted));
@@ -184,7 +194,7 @@ function showMessages({ messages }, moves) {
     // Solid arrows lie on top of dashed ones.
     wires[arrives ? "push" : "unshift"](...arrow(point, fate, arrives).map((it) => marked(it, short(text).value)));
     const isGone = chip.matches(".gone");
-    // A label stays between the cards, even where its wire runs close to them.
+    // Keep the label between the members' cards, even where its arrow runs close to them.
     const edge = cards[0].width + sizes[index].width / 2 + 2;
     const track = (share) => ({ ...point(share), x: Math.max(edge, Math.min(stage.width - edge, point(share).x)) });
     const end = isGone ? { share: 1, shift: 0 } : freeSpot(track, arrives ? ARRIVED : WAITING, sizes[index], taken, stage);
@@ -203,7 +213,7 @@ function showMessages({ messages }, moves) {
   byId("wires").replaceChildren(...wires);
 }
 
-/** The miners' tree grows to the right. EPaxos' instances stand in a column for each member. */
+/** Draws the block tree from left to right, or the EPaxos dependency graph with one column per member. */
 function graph({ act, step: { graph: vertices = [] } }) {
   if (vertices.length === 0) return [];
   const isTree = act.protocol === "pow";
@@ -261,7 +271,7 @@ function pause() {
   byId("play").textContent = "Play";
 }
 
-/** A step stays for as long as its words take to skim. */
+/** Plays the story automatically, showing each step long enough to skim its text. */
 function play() {
   show(at === frames.length - 1 ? 0 : at + 1, true);
   if (at === frames.length - 1) return pause();
@@ -274,7 +284,7 @@ function go(index) {
   show(index, index === at + 1 && index < frames.length);
 }
 
-/** One section for each topic, with its scenes and what they show. */
+/** Builds the table of contents, with one section of scenes per topic. */
 function contents() {
   const entry = ({ name, title, shows }) => {
     const link = Object.assign(make("a", "", title), { href: `#${encodeURIComponent(name)}` });
@@ -285,7 +295,10 @@ function contents() {
   );
 }
 
-/** An address without a known scene opens the list, unless the page has only one story. */
+/**
+ * Opens the scene and step in a URL fragment. An unknown scene opens the table of contents, unless the page has
+ * only one story.
+ */
 function open(address) {
   const [name, step] = address.split("/");
   pause();
@@ -323,7 +336,7 @@ addEventListener("keydown", (event) => {
 byId("back").onclick = KEYS.ArrowLeft;
 byId("next").onclick = KEYS.ArrowRight;
 byId("play").onclick = toggle;
-// After a click, the keys belong to the player again.
+// Remove the focus after a mouse click, so that the keyboard shortcuts keep working.
 document.querySelector("footer").onclick = (event) => event.detail > 0 && event.target.blur();
 byId("slider").oninput = (event) => go(Number(event.target.value));
 byId("theme").onclick = () => {

@@ -1,6 +1,7 @@
-//! `synod testnet attack --all`: the leader lies in each way in turn, while payments go on.
+//! `synod testnet attack --all`: makes the leader run each kind of attack in turn, while payments continue.
 //!
-//! After each kind the liar rejoins. That begins a new epoch, in which everybody votes again.
+//! After each attack, the Byzantine member rejoins the committee. This begins a new epoch, in which all
+//! members vote again.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -20,14 +21,14 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 
-/// How long a node may take to catch up, or to vote again.
+/// The timeout for a node to catch up, or to resume voting.
 const PATIENCE: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Shows these kinds of attacks, each for this long.
+/// Runs each attack in `kinds` for the duration `length`, and prints the results.
 ///
 /// # Errors
-/// When a node fails, after Ctrl-C, and when a payment was lost.
+/// Fails if a node fails, if the user presses Ctrl-C, or if a payment is lost.
 pub(super) fn run(
     testnet: &Testnet,
     context: &Context,
@@ -42,7 +43,7 @@ pub(super) fn run(
         guard::check(testnet, &liar, force)?;
         progress.say(format!("{kind}: {} {}", liar.name, kind.does()));
         let drill = attack(testnet, &liar, *kind, length);
-        // Whatever happened, no liar stays behind.
+        // Restore the node even if the attack failed, so that no Byzantine member is left running.
         let restored = restore(testnet, &liar);
         let drill = drill?;
         restored?;
@@ -61,7 +62,7 @@ pub(super) fn run(
     Ok(())
 }
 
-/// The node that leads now.
+/// Returns the node that is currently the leader.
 fn leader(testnet: &Testnet) -> Outcome<Endpoint> {
     let nodes = testnet.endpoints().map_err(failure)?.nodes;
     let ask = |node: &Endpoint| {
@@ -82,7 +83,7 @@ fn attack(testnet: &Testnet, liar: &Endpoint, kind: Attack, length: Duration) ->
     let mut others: Vec<&Endpoint> = nodes.iter().filter(|node| node.name != liar.name).collect();
     let witness = Witness::new(testnet, liar)?;
     begin(testnet, liar, kind)?;
-    // Lies about old blocks need a node that lacks them.
+    // False sync responses only matter to a node that lags, so one honest node is stopped during the attack.
     let absent = if kind == Attack::LyingSync { others.pop() } else { None };
     if let Some(absent) = absent {
         testnet.stop(&absent.name, false).map_err(failure)?;
@@ -99,7 +100,7 @@ fn attack(testnet: &Testnet, liar: &Endpoint, kind: Attack, length: Duration) ->
     })
 }
 
-/// Starts a node, and returns how long it takes until it has all blocks that another one has.
+/// Starts the node `absent`, and returns the milliseconds that it takes to catch up with `other`.
 fn catch_up(testnet: &Testnet, absent: &Endpoint, other: &Endpoint) -> Outcome<u64> {
     let goal = client(other)?.status();
     let begun = Instant::now();
@@ -111,7 +112,7 @@ fn catch_up(testnet: &Testnet, absent: &Endpoint, other: &Endpoint) -> Outcome<u
     Ok(begun.elapsed().as_millis() as u64)
 }
 
-/// Restarts the liar as an honest node, and has the committee readmit it.
+/// Restarts the Byzantine member as an honest node, and has the committee readmit it.
 fn restore(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
     end(testnet, liar)?;
     // The payments do not use this account, so their nonces cannot conflict.
@@ -133,13 +134,14 @@ fn until(what: &str, holds: impl Fn() -> Outcome<bool>) -> Outcome<()> {
     Ok(())
 }
 
-/// The demonstration's result. As text, each kind is printed as soon as it is over.
+/// The results of all attacks. The text form is only a summary, because each attack's result is printed as
+/// soon as it ends.
 #[derive(Serialize)]
 struct Shown {
     drills: Vec<Drill>,
 }
 
-/// One kind of attack.
+/// The result of one kind of attack.
 #[derive(Serialize)]
 struct Drill {
     kind: &'static str,
@@ -147,7 +149,7 @@ struct Drill {
     does: &'static str,
     #[serde(flatten)]
     paid: Paid,
-    /// How long a node took to catch up that was away during the attack.
+    /// The catch-up time of the node that was stopped during the attack, if there was one.
     #[serde(skip_serializing_if = "Option::is_none")]
     caught_up_ms: Option<u64>,
     #[serde(flatten)]
@@ -160,8 +162,8 @@ impl fmt::Display for Shown {
         let slowest = self.drills.iter().map(|drill| drill.paid.longest_wait_ms).max().unwrap_or(0);
         write!(
             formatter,
-            "{} became final under {}, the slowest after {slowest} ms; every member votes again\n\
-             `synod testnet attack --split` shows what more liars can do",
+            "{} became final under {}, the slowest after {slowest} ms; every member votes \
+             again\n`synod testnet attack --split` shows what happens with too many Byzantine members",
             count(payments, "payment"),
             count(self.drills.len() as u64, "attack")
         )
@@ -174,7 +176,7 @@ impl fmt::Display for Drill {
         writeln!(formatter, "{kind}: {liar} {does}")?;
         writeln!(formatter, "  the others   {seen}")?;
         if let Some(caught_up_ms) = caught_up_ms {
-            writeln!(formatter, "  catching up  took {caught_up_ms} ms for a node that had been away")?;
+            writeln!(formatter, "  catching up  took {caught_up_ms} ms for a node that had been stopped")?;
         }
         let Paid { payments, longest_wait_ms, lost } = paid;
         write!(formatter, "  payments     {payments} became final, the slowest after {longest_wait_ms} ms")?;

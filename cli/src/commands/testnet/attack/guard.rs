@@ -1,4 +1,4 @@
-//! Refuses attacks outside a local test network, and those that the committee does not tolerate.
+//! Rejects attacks outside a local test network, and attacks that exceed the committee's fault tolerance.
 
 use synod_api::types::CommitteeView;
 use synod_node::attack::Attack;
@@ -13,11 +13,11 @@ use synod_types::genesis::Ordering;
 use super::{client, failure};
 use crate::failure::{Exit, Failure, Outcome};
 
-/// Checks that a node may lie. `force` allows an attack that the others may not survive, but never one outside a local
-/// test network. Returns the committee.
+/// Checks that a node may be made Byzantine, and returns the committee. `force` allows an attack that exceeds
+/// the committee's fault tolerance, but never one outside a local test network.
 ///
 /// # Errors
-/// The reason, before anything has changed.
+/// Fails if the attack is not allowed. Nothing has been changed in that case.
 pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<CommitteeView> {
     let damaged = |error: String| Failure::failed("damaged", error);
     let config = liar.settings().map_err(|error| damaged(error.to_string()))?;
@@ -29,24 +29,29 @@ pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<
     let others: Vec<Endpoint> = nodes.into_iter().filter(|node| node.name != liar.name).collect();
     let ask = |node: &Endpoint| client(node).ok()?.validators().ok();
     let Some(committee) = others.iter().find_map(ask) else {
-        return Err(Failure::failed("not_running", "no other node answers, so nobody could go on")
-            .hint("start the network with `synod testnet up`"));
+        return Err(Failure::failed(
+            "not_running",
+            "no other node answers, so the network could not continue during an attack",
+        )
+        .hint("start the network with `synod testnet up`"));
     };
     match untolerated(&committee, &others) {
         Some(problem) if !force => Err(Failure::new(Exit::Refused, "not_tolerated", problem).hint(
-            "--force lies all the same; if the members disagree afterwards, `synod testnet reset` makes a new network",
+            "--force runs the attack anyway; if the members disagree afterwards, `synod testnet \
+             reset` creates a new network",
         )),
         _ => Ok(committee),
     }
 }
 
-/// Why the committee does not tolerate one more liar.
+/// Returns the reason why the committee cannot tolerate one more Byzantine member, or `None` if it can.
 fn untolerated(committee: &CommitteeView, others: &[Endpoint]) -> Option<String> {
     let CommitteeView { ordering, faults, members, .. } = committee;
     let model = Ordering::from_name(ordering).and_then(fault_model)?;
     if let Some(assumption) = model.assumption() {
         return Some(format!(
-            "{ordering} assumes that {assumption}: a single member that lies can make the others disagree for good"
+            "{ordering} assumes that {assumption}: a single Byzantine member can make the other \
+             members disagree permanently"
         ));
     }
     let is_faulty = |node: &&Endpoint| {
@@ -56,9 +61,9 @@ fn untolerated(committee: &CommitteeView, others: &[Endpoint]) -> Option<String>
     };
     let faulty: Vec<&str> = others.iter().filter(is_faulty).map(|node| node.name.as_str()).collect();
     (faulty.len() >= *faults as usize).then(|| match &faulty[..] {
-        [] => format!("a committee of {} tolerates no liar", members.len()),
+        [] => format!("a committee of {} tolerates no Byzantine member", members.len()),
         faulty => format!(
-            "{} already lies, is stopped or has no vote, and {} members tolerate {faults}",
+            "{} is already Byzantine, is stopped or has no vote, and {} members tolerate {faults}",
             faulty.join(" and "),
             members.len()
         ),

@@ -1,8 +1,11 @@
-//! `synod testnet attack`: makes a member of the local network lie, and shows that the others go on.
+//! `synod testnet attack`: makes a member of the local test network Byzantine, and shows that the honest
+//! members continue.
 //!
-//! - [`guard`]: when an attack is refused.
-//! - [`witness`]: what the others see of it. [`payments`]: whether payments still become final.
-//! - [`drill`]: the demonstration of all kinds. [`split`]: the one with too many liars.
+//! - [`guard`] decides whether an attack is allowed.
+//! - [`witness`] collects what the honest members observe.
+//! - [`payments`] checks that payments still become final.
+//! - [`drill`] demonstrates every kind of attack.
+//! - [`split`] demonstrates a fork caused by too many Byzantine members.
 
 mod drill;
 mod guard;
@@ -29,43 +32,45 @@ use crate::client::{CallError, Settle, interrupt};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// How long each kind lasts with `--all`.
+/// The default duration of each attack with `--all`.
 const EACH: Duration = Duration::from_secs(5);
 
-/// Make a member lie to the others
+/// Make a member of the test network Byzantine
 ///
-/// The node restarts as a member that really lies, and the others must go on without it. It lies until you stop it, or
-/// for the time that --for gives. Afterwards it follows the chain without a vote, because nobody can trust its old votes:
-/// `synod validator rejoin` gives it new ones. Only nodes of a local test network can lie, and only to each other.
+/// The node restarts and really misbehaves, and the honest members must continue despite it. The attack lasts
+/// until you stop the node, or for the time given by --for. Afterwards, the node follows the chain without
+/// voting, because its earlier votes cannot be trusted. `synod validator rejoin` lets it vote again. Attacks
+/// work only between nodes of a local test network.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet attack 3 equivocate\n  synod testnet attack 3 silent --for 60s\n  synod testnet attack --all\n  synod testnet attack --split --force"
 )]
 pub(crate) struct AttackCommand {
-    /// The node that lies: node3, or just 3
+    /// Node to make Byzantine, such as node3 or just 3
     #[arg(required_unless_present_any = ["all", "split"], conflicts_with_all = ["all", "split"])]
     node: Option<String>,
-    /// How it lies
+    /// Kind of attack
     #[arg(required_unless_present_any = ["all", "split"], value_parser = kinds())]
     kind: Option<Attack>,
-    /// How long it lies, such as 60s or 5m [default: until you stop it; with --all, 5s for each kind]
+    /// Duration of the attack, such as 60s or 5m [default: until you stop the node; with --all, 5s for each
+    /// kind]
     #[arg(long = "for", value_name = "TIME", value_parser = crate::duration::positive)]
     length: Option<Duration>,
-    /// Show all kinds, one after another: the leader lies, payments go on, and it rejoins
+    /// Run every kind of attack in turn: the leader misbehaves while payments continue, and then rejoins
     #[arg(long)]
     all: bool,
-    /// With --all: only these kinds, separated by commas
+    /// With --all, run only these kinds of attack, separated by commas
     #[arg(long, value_name = "KINDS", requires = "all", value_delimiter = ',', value_parser = kinds())]
     only: Vec<Attack>,
-    /// Show more liars than the committee tolerates: two blocks become final in one place
+    /// Use more Byzantine members than the committee tolerates, so that two blocks become final at one height
     #[arg(long, conflicts_with_all = ["all", "length"])]
     split: bool,
-    /// Lie even if the committee does not tolerate it: the members may disagree for good
+    /// Attack even if the committee cannot tolerate it; the members may disagree permanently
     #[arg(long)]
     force: bool,
 }
 
-/// Reads the name of an attack. The help shows what each one does.
+/// Returns a parser for attack names. The help text describes each attack.
 pub(crate) fn kinds() -> Choice<Attack> {
     one_of(Attack::ALL, |attack| PossibleValue::new(attack.name()).help(attack.does()))
 }
@@ -94,7 +99,7 @@ impl AttackCommand {
         };
         if let Some(length) = self.length {
             progress.say(format!("{} {}", liar.name, kind.does()));
-            // After Ctrl-C the attack ends early, and its result is the same.
+            // Ctrl-C only ends the attack early. The node is still restored and the result printed.
             let _ = client(&liar)?.pause(length);
             lied.seen = Some(witness.seen());
             lied.no_chance = lied.seen.as_ref().and_then(|seen| seen.no_chance(kind));
@@ -106,18 +111,19 @@ impl AttackCommand {
     }
 }
 
-/// Names the members that run without a vote, because they have lied.
+/// Warns about each member that cannot vote because it was Byzantine in an earlier attack.
 pub(super) fn remind(testnet: &Testnet, context: &Context) {
     let nodes = testnet.endpoints().map(|endpoints| endpoints.nodes).unwrap_or_default();
     for Endpoint { name, .. } in nodes.iter().filter(|node| has_lied(&node.folder)) {
         context.output.warning(format_args!(
-            "{name} was made to lie (`synod testnet attack`), so it follows without a vote; give it a new one \
-             with `synod validator rejoin {name}`"
+            "{name} was made Byzantine (`synod testnet attack`), so it follows without a vote; \
+             restore its vote with `synod validator rejoin {name}`"
         ));
     }
 }
 
-/// Restarts a node as a member that lies. A node without a vote has nothing to lie with, so it restarts as it was.
+/// Restarts a node as a Byzantine member. If the node cannot vote, restarts it again as an honest node and
+/// fails.
 fn begin(testnet: &Testnet, liar: &Endpoint, kind: Attack) -> Outcome<()> {
     testnet.attack(&liar.name, kind).map_err(failure)?;
     let votes = client(liar)?.status().map(|status| is_voting(&status.facts));
@@ -125,9 +131,9 @@ fn begin(testnet: &Testnet, liar: &Endpoint, kind: Attack) -> Outcome<()> {
         Ok(true) => Ok(()),
         Ok(false) => {
             end(testnet, liar)?;
-            let message = format!("{} has no vote, so it cannot lie", liar.name);
+            let message = format!("{} has no vote, so it cannot attack", liar.name);
             Err(Failure::new(Exit::Refused, "no_vote", message)
-                .hint(format!("give it a vote with `synod validator rejoin {}`", liar.name)))
+                .hint(format!("restore its vote with `synod validator rejoin {}`", liar.name)))
         }
         Err(error) => {
             end(testnet, liar)?;
@@ -140,23 +146,23 @@ fn is_voting(facts: &std::collections::BTreeMap<String, String>) -> bool {
     facts.get("votes").is_some_and(|votes| votes == "true")
 }
 
-/// Restarts the node as an honest one. It follows without a vote.
+/// Restarts the Byzantine member as an honest node, which follows the chain without voting.
 fn end(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
     testnet.stop(&liar.name, false).map_err(failure)?;
     testnet.start(&liar.name).map_err(failure)?;
     Ok(())
 }
 
-/// The result for one node: it lies now, or it has lied.
+/// The report on one node's attack, which is either still running or finished.
 #[derive(Serialize)]
 struct Lied {
     node: String,
     kind: &'static str,
     does: &'static str,
-    /// The others' findings, once it is over.
+    /// The honest members' observations, available once the attack has ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     seen: Option<Seen>,
-    /// Why it had no chance to lie.
+    /// The reason why the node had no opportunity to misbehave, if it had none.
     #[serde(skip_serializing_if = "Option::is_none")]
     no_chance: Option<&'static str>,
 }
@@ -165,10 +171,10 @@ impl fmt::Display for Lied {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, does, seen, .. } = self;
         let Some(seen) = seen else {
-            writeln!(formatter, "{node} lies from now on: it {does}")?;
+            writeln!(formatter, "{node} is now Byzantine: it {does}")?;
             writeln!(
                 formatter,
-                "  it needs     payments to lie about: synod wallet send --from dev0 --to dev1 1"
+                "  it needs     payments to attack: synod wallet send --from dev0 --to dev1 1"
             )?;
             writeln!(formatter, "  see it       synod chain evidence; synod chain status")?;
             writeln!(formatter, "  end it       synod testnet stop {node} && synod testnet start {node}")?;
@@ -178,14 +184,14 @@ impl fmt::Display for Lied {
             );
         };
         if let Some(reason) = self.no_chance {
-            writeln!(formatter, "{node} had no chance to lie: {reason}")?;
+            writeln!(formatter, "{node} had no chance to attack: {reason}")?;
             let command = format!("synod testnet attack --all --only {}", self.kind);
             writeln!(
                 formatter,
                 "  see it       after it has rejoined, with payments and as the leader: {command}"
             )?;
         } else {
-            writeln!(formatter, "{node} has lied: it {does}")?;
+            writeln!(formatter, "{node} ran the attack: it {does}")?;
             writeln!(formatter, "  the others   {seen}")?;
         }
         write!(formatter, "  its vote     is void: it follows until `synod validator rejoin {node}`")

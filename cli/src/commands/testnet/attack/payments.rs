@@ -1,7 +1,8 @@
-//! Payments during an attack: whether all become final, and how long the slowest takes.
+//! Sends payments during an attack, and measures whether all become final and how long the slowest takes.
 //!
-//! Each payment also goes to the leader itself. The others gossip nothing to a peer that has just misbehaved, and would
-//! replace a leader that knows no payments before it can do anything else wrong.
+//! Each payment is also submitted directly to the leader. Honest members stop gossiping to a peer that has
+//! just misbehaved. Without direct submissions, the leader would have no payments to propose, and would be
+//! replaced before it could continue its attack.
 
 use std::time::{Duration, Instant};
 
@@ -17,28 +18,29 @@ use super::client;
 use crate::client::{CallError, Node, Settle};
 use crate::failure::{Failure, Outcome};
 
-/// The funded accounts that pay, `dev4` to `dev7`.
+/// The numbers of the dev accounts that send the payments: `dev4` to `dev7`.
 const PAYERS: std::ops::Range<u8> = 4..8;
-/// A payment that takes longer is lost.
+/// The timeout after which a payment that is not final counts as lost.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// How often a payment is looked up.
+/// The interval between queries for a payment's status.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// The payments of all accounts.
+/// Statistics on the payments made during an attack.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
 pub(super) struct Paid {
-    /// How many became final.
+    /// The number of payments that became final.
     pub(super) payments: u64,
-    /// How many did not become final in time.
+    /// The number of payments that did not become final in time.
     pub(super) lost: u64,
-    /// The slowest one's time from its submission until it was final.
+    /// The slowest payment's time from submission to finality.
     pub(super) longest_wait_ms: u64,
 }
 
-/// Pays for this long and at least once, one payment after another from each account, through these nodes in turn.
+/// Sends payments for the duration `length`. Each account pays at least once, one payment at a time, and the
+/// accounts are spread over `nodes`.
 ///
 /// # Errors
-/// When a node does not answer, or after Ctrl-C.
+/// Fails if a node does not respond, or if the user presses Ctrl-C.
 pub(super) fn pay(nodes: &[&Endpoint], leader: &Endpoint, length: Duration) -> Outcome<Paid> {
     let until = Instant::now() + length;
     std::thread::scope(|scope| {
@@ -57,10 +59,10 @@ pub(super) fn pay(nodes: &[&Endpoint], leader: &Endpoint, length: Duration) -> O
     })
 }
 
-/// Makes one payment through a node, from the first or the second of the paying accounts, and waits until it is final.
+/// Makes one payment through `node`, and waits until it is final. `payer` is an index into `PAYERS`.
 ///
 /// # Errors
-/// When it is not final in time.
+/// Fails if the payment does not become final in time.
 pub(super) fn pay_once(payer: u8, node: &Endpoint) -> Outcome<()> {
     let payer = Payer::new(PAYERS.start + payer, node, node)?;
     let (id, payment) = payer.sign(payer.nonce()?)?;
@@ -99,7 +101,7 @@ impl Payer {
     fn submit(&self, payment: &Transaction) -> Result<(), CallError> {
         let bytes = payment.to_bytes();
         self.node.submit(&bytes)?;
-        // The leader may be the liar, so its answer does not count.
+        // The leader may be the Byzantine member, so ignore its response.
         let _ = self.leader.submit(&bytes);
         Ok(())
     }
@@ -121,7 +123,7 @@ impl Payer {
         Ok(paid)
     }
 
-    /// Submits a payment, and returns how long it took to become final.
+    /// Submits a payment, and returns its time to finality, or `None` on timeout.
     fn wait(&self, id: TransactionId, payment: &Transaction) -> Outcome<Option<Duration>> {
         let begun = Instant::now();
         let mut is_submitted = false;
@@ -129,7 +131,7 @@ impl Payer {
             if !is_submitted {
                 is_submitted = match self.submit(payment) {
                     Ok(()) => true,
-                    // A busy node takes it later.
+                    // The node may only be busy, so try again in the next iteration.
                     Err(CallError::Refused(_) | CallError::Silent(_)) => false,
                     Err(error) => return Err(error.into()),
                 };

@@ -1,8 +1,10 @@
-//! `synod testnet attack --split`: with more liars than the committee tolerates, two blocks become final in one place.
+//! `synod testnet attack --split`: shows that with more Byzantine members than the committee tolerates, two
+//! different blocks become final at the same height.
 //!
-//! The honest members form two sides, and each side is a quorum together with the liars. The liars decide a payment
-//! with the first side. Then they go back to their earlier disks, and decide another one with the second side. A side
-//! is stopped while it is not its turn; a slow network would do the same.
+//! The honest members form two groups, and each group makes a quorum together with the Byzantine members. The
+//! Byzantine members finalise one payment with the first group. They then roll their data back to a snapshot,
+//! and finalise a different payment with the second group. Each group is stopped during the other group's
+//! turn, which has the same effect as a slow network.
 
 use std::fmt;
 
@@ -21,25 +23,25 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 
-/// Saves the network, splits its chain, and leaves all nodes stopped.
+/// Takes a snapshot of the network, forks its chain, and leaves all nodes stopped.
 ///
 /// # Errors
-/// Without `force`, and unless all members run and vote.
+/// Fails unless `force` is set and all members are running and voting.
 pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<()> {
     let committee = guard::check(testnet, &testnet.find("0").map_err(failure)?, true)?;
     let members = committee.members.iter().map(|member| voter(testnet, &member.name));
     let members: Vec<Endpoint> = members.collect::<Outcome<_>>()?;
-    // Two quorums share this many members.
+    // Any two quorums overlap in this many members, and all of those must be Byzantine for a fork.
     let (liars, honest) = members.split_at(2 * committee.quorum as usize - members.len());
     if honest.is_empty() {
-        let message = "every decision of this committee needs all members, so it has no two sides";
+        let message = "every decision of this committee needs all members, so the committee cannot be split";
         return Err(Failure::new(Exit::Refused, "no_attack", message));
     }
     if !force {
         let liars = count(liars.len() as u64, "liar");
         let message = format!("{liars} among {} members will break this chain", members.len());
         return Err(Failure::new(Exit::Refused, "not_tolerated", message)
-            .hint("--force does it, after it has saved the network in a snapshot"));
+            .hint("add --force to proceed; the network is saved in a snapshot first"));
     }
     let progress = context.output.progress("saving the network");
     let (snapshot, tip) = save(testnet, context)?;
@@ -73,7 +75,7 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
     Ok(())
 }
 
-/// The node of a member that runs, votes and may lie.
+/// Returns a member's node, after checking that it is running, voting and allowed to attack.
 fn voter(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
     let node = testnet.find(name).map_err(failure)?;
     guard::check(testnet, &node, true)?;
@@ -83,12 +85,12 @@ fn voter(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
     Err(Failure::new(
         Exit::Refused,
         "no_vote",
-        format!("{name} has lied or has no vote, and this needs all members"),
+        format!("{name} has been Byzantine or has no vote, but --split needs all members"),
     )
-    .hint(format!("give it a vote with `synod validator rejoin {name}`")))
+    .hint(format!("restore its vote with `synod validator rejoin {name}`")))
 }
 
-/// Saves the network under a name that is free. Returns the name, and the tip's height.
+/// Saves a snapshot of the network under an unused name. Returns the name and the chain's height.
 fn save(testnet: &Testnet, context: &Context) -> Outcome<(String, u64)> {
     let taken: Vec<String> =
         testnet.snapshots().map_err(failure)?.into_iter().flatten().map(|one| one.name).collect();
@@ -98,14 +100,14 @@ fn save(testnet: &Testnet, context: &Context) -> Outcome<(String, u64)> {
     Ok((name, saved.height.unwrap_or(0)))
 }
 
-/// Two final blocks in one place.
+/// The result of the attack: two different final blocks at the same height.
 #[derive(Serialize)]
 struct Split {
     height: Height,
     blocks: [Final; 2],
-    /// The members that signed both.
+    /// The members that signed the certificates of both blocks.
     liars: Vec<String>,
-    /// The snapshot of the network before the attack.
+    /// The name of the snapshot taken before the attack.
     snapshot: String,
 }
 
@@ -115,7 +117,7 @@ struct Final {
     node: String,
     block_hash: BlockHash,
     signers: Vec<String>,
-    /// The certificate's canonical bytes, which anybody can check.
+    /// The certificate in its canonical encoding, for independent verification.
     certificate: Bytes,
 }
 

@@ -1,4 +1,4 @@
-//! What the other members see of an attack.
+//! Collects what the honest members observe during an attack, from their RPC, metrics and logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -21,67 +21,67 @@ use crate::output::count;
 /// The metric that counts provably wrong messages from peers.
 const INVALID: &str = "synod_network_demerits_total{reason=\"invalid\"} ";
 
-/// The alarm in a node's log when two peers introduce themselves as one member.
+/// The text that a node logs when two peers identify themselves as the same member.
 const TWINS: &str = "TWO PEERS CLAIM TO BE ONE MEMBER";
 
-/// The other members, and what they had seen before the attack.
+/// An observer of the honest members, with their state from before the attack as a baseline.
 pub(super) struct Witness {
     liar: String,
     others: Vec<Endpoint>,
     before: Glance,
 }
 
-/// What some nodes know at one moment. Nodes that do not answer know nothing.
+/// The combined observations of several nodes at one moment. Nodes that do not respond contribute nothing.
 #[derive(Default)]
 struct Glance {
-    /// What each piece of evidence proves.
+    /// A description of the misbehaviour that each piece of evidence proves, by evidence id.
     evidence: BTreeMap<B256, String>,
-    /// The highest view, ballot or epoch of a leader.
+    /// The highest leader term (view, ballot or epoch) that any node reports.
     term: u64,
-    /// How many messages were provably wrong.
+    /// The number of provably invalid messages that the nodes have received.
     refused: u64,
-    /// How often a member introduced itself a second time.
+    /// The number of log entries about two peers that claim to be the same member.
     twins: usize,
-    /// The highest block.
+    /// The greatest chain height among the nodes.
     height: u64,
-    /// Whether a transaction waits for a block.
+    /// True if any node has a pending transaction.
     has_waiting: bool,
-    /// Whether the liar may be the one who proposes.
+    /// True if the Byzantine member may currently be a proposer.
     liar_leads: bool,
 }
 
-/// What the others saw since then.
+/// The honest members' observations since the attack began.
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct Seen {
-    /// The proven lies.
+    /// Descriptions of the misbehaviour for which there is signed evidence.
     evidence: BTreeSet<String>,
-    /// How many messages they refused, because these were provably wrong or contradicted others.
+    /// The number of messages that honest members rejected as provably invalid or contradictory.
     refused_messages: u64,
-    /// How often they changed the leader.
+    /// The number of leader changes during the attack.
     leader_changes: u64,
-    /// Whether two nodes had its key at the same time.
+    /// True if two nodes used the Byzantine member's key at the same time.
     twins: bool,
-    /// How many blocks they made.
+    /// The number of blocks produced during the attack.
     blocks: u64,
     #[serde(skip)]
     has_waiting: bool,
-    /// Whether the liar led at the beginning.
+    /// True if the Byzantine member was a proposer when the attack began.
     #[serde(skip)]
     liar_led: bool,
 }
 
 impl Witness {
-    /// Begins to watch.
+    /// Records the honest members' current state as the baseline.
     ///
     /// # Errors
-    /// When there is no network.
+    /// Fails if there is no test network.
     pub(super) fn new(testnet: &Testnet, liar: &Endpoint) -> Outcome<Self> {
         let nodes = testnet.endpoints().map_err(failure)?.nodes;
         let others: Vec<Endpoint> = nodes.into_iter().filter(|node| node.name != liar.name).collect();
         Ok(Self { before: Glance::at(&others, &liar.name), liar: liar.name.clone(), others })
     }
 
-    /// What the others saw so far.
+    /// Returns what the honest members have observed since the baseline was recorded.
     pub(super) fn seen(&self) -> Seen {
         let now = Glance::at(&self.others, &self.liar);
         let fresh = now.evidence.into_iter().filter(|(id, _)| !self.before.evidence.contains_key(id));
@@ -98,15 +98,16 @@ impl Witness {
 }
 
 impl Seen {
-    /// Why the liar had no chance to lie in this way, if that is certain.
+    /// Returns the reason why the Byzantine member had no opportunity for this attack, or `None` if it may
+    /// have had one.
     pub(super) fn no_chance(&self, kind: Attack) -> Option<&'static str> {
         let needs_lead = matches!(kind, Attack::Slow | Attack::Censor | Attack::Withhold);
         if !self.evidence.is_empty() || self.refused_messages > 0 || self.twins {
             None
         } else if self.blocks == 0 && !self.has_waiting {
-            Some("no payment came, and an idle committee has nothing to lie about")
+            Some("no payment came, and an idle committee has no decisions to attack")
         } else if needs_lead && !self.liar_led && self.leader_changes == 0 {
-            Some("only a leader can lie in this way, and another member led")
+            Some("only a leader can run this attack, and another member was the leader")
         } else {
             None
         }
@@ -140,7 +141,7 @@ impl Glance {
     }
 }
 
-/// Whether the member with this index may be the one called `name`.
+/// Returns true unless the member at `index` is known to have a name other than `name`.
 fn is_member(client: &Node, index: u64, name: &str) -> bool {
     let members = client.validators().map(|view| view.members).unwrap_or_default();
     members.iter().find(|member| u64::from(member.index) == index).is_none_or(|member| member.name == name)

@@ -8,7 +8,7 @@ use super::place::offset;
 use super::units::{kilobits, milliseconds, percent};
 use crate::choice::word_of;
 
-/// The names by which faults are healed.
+/// The fault names that `synod testnet fault heal` accepts.
 const NAMES: [&str; 12] = [
     "partition",
     "cut",
@@ -24,32 +24,33 @@ const NAMES: [&str; 12] = [
     "disk",
 ];
 
-/// When a fault ends.
+/// The `--for` flag, which limits the duration of a fault.
 #[derive(Debug, Args)]
 pub(crate) struct Lasting {
-    /// End the fault after this time: 500ms, 30s, 2m, 1h
+    /// End the fault after this time, such as 500ms, 30s, 2m or 1h
     #[arg(long = "for", value_name = "TIME", value_parser = crate::duration::positive)]
     pub(super) time: Option<Duration>,
 }
 
-/// The links of a fault.
+/// The argument that selects the network links affected by a fault.
 #[derive(Debug, Args)]
 pub(crate) struct Where {
-    /// A node's links (2), a link (0-1), or one direction of it (0:1) [default: all links]
+    /// All links of a node (2), one link (0-1), or one direction of a link (0:1) [default: all links]
     #[arg(value_name = "WHERE")]
     pub(super) places: Vec<String>,
 }
 
-/// Cut the network into groups
+/// Partition the network into groups
 ///
-/// Nodes reach each other if a group has both. So a node in two groups is a bridge, and pairs can form a ring. Nodes that
-/// are in no group form one more. Without --for, the partition replaces earlier cuts and delays.
+/// Two nodes can reach each other if they share a group. A node in two groups is therefore a bridge, and
+/// pairs can form a ring. Nodes that are not listed form one additional group. Without --for, the partition
+/// replaces earlier cuts and delays.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet fault partition 0,1 2,3\n  synod testnet fault partition 0 1,2,3 --hold\n  synod testnet fault partition 0,1,2 2,3          # node2 is a bridge\n  synod testnet fault partition 0,1 1,2 2,3 3,0    # a ring"
 )]
 pub(crate) struct Partition {
-    /// Groups of node numbers: 0,1 2,3
+    /// Groups of node numbers, such as 0,1 2,3
     #[arg(required = true, num_args = 2..)]
     pub(super) groups: Vec<String>,
     /// Hold all data back instead of closing the connections
@@ -59,10 +60,11 @@ pub(crate) struct Partition {
     pub(super) lasting: Lasting,
 }
 
-/// Cut single links, or one direction of them
+/// Cut individual links, in one or both directions
 ///
-/// Connections over the link are closed, and new ones refused. With --hold, and in a single direction, data vanishes
-/// instead, as behind a firewall that drops packets: TCP keeps it and sends it when the fault ends.
+/// Connections over the link are closed, and new ones are refused. With --hold, or in a single direction,
+/// data is held back instead, as if a firewall dropped the packets. TCP delivers the data when the fault
+/// ends.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet fault cut 0-1 2-3\n  synod testnet fault cut 0:1 --for 30s"
@@ -86,7 +88,7 @@ pub(crate) struct Cut {
     after_help = "Examples:\n  synod testnet fault delay 200\n  synod testnet fault delay 500 0-1 --for 30s"
 )]
 pub(crate) struct Delay {
-    /// The delay in milliseconds, or such as 0.5s; at most a minute
+    /// Delay in milliseconds, or with a unit such as 0.5s; at most one minute
     #[arg(value_parser = milliseconds)]
     pub(super) milliseconds: u64,
     #[command(flatten)]
@@ -95,13 +97,14 @@ pub(crate) struct Delay {
     pub(super) lasting: Lasting,
 }
 
-/// Lose packets
+/// Simulate packet loss
 ///
-/// TCP sends a lost packet again after 0.2 s, then after 0.4 s, and so on. All data behind it waits.
+/// TCP retransmits a lost packet after 0.2 s, then after 0.4 s, and so on. All later data waits for the lost
+/// packet.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault loss 10 2")]
 pub(crate) struct Loss {
-    /// How many of 100 packets are lost
+    /// Percentage of packets to lose
     #[arg(value_parser = percent::<99>)]
     pub(super) percent: u8,
     #[command(flatten)]
@@ -110,14 +113,14 @@ pub(crate) struct Loss {
     pub(super) lasting: Lasting,
 }
 
-/// Flip bits in the data
+/// Flip bits in the data between nodes
 ///
-/// The data is encrypted, so the receiver notices it and closes the connection. The nodes connect again. Above about 10 of
-/// 100 pieces, most attempts fail.
+/// The connections are encrypted, so the receiver detects the damage and closes the connection. The nodes
+/// then reconnect. Above about 10%, most connection attempts fail.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault corrupt 1 0-1")]
 pub(crate) struct Corrupt {
-    /// How many of 100 pieces of data are damaged
+    /// Percentage of data chunks to corrupt
     #[arg(value_parser = percent::<100>)]
     pub(super) percent: u8,
     #[command(flatten)]
@@ -130,7 +133,7 @@ pub(crate) struct Corrupt {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault bandwidth 256 2")]
 pub(crate) struct Bandwidth {
-    /// Kilobits a second, or such as 2Mbit/s
+    /// Bandwidth in kbit/s, or with a unit such as 2Mbit/s
     #[arg(value_parser = kilobits)]
     pub(super) kilobits: u64,
     #[command(flatten)]
@@ -141,11 +144,12 @@ pub(crate) struct Bandwidth {
 
 /// Deliver short messages twice
 ///
-/// TCP never does this, so the receiving node does it to itself. Under proof of work there is no such fault.
+/// TCP never duplicates data, so the receiving node injects this fault itself. The fault is not available
+/// under proof of work.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault duplicate 20")]
 pub(crate) struct Duplicate {
-    /// How many of 100 messages arrive twice
+    /// Percentage of messages to deliver twice
     #[arg(value_parser = percent::<100>)]
     pub(super) percent: u8,
     /// The receiving nodes [default: all]
@@ -154,13 +158,14 @@ pub(crate) struct Duplicate {
     pub(super) lasting: Lasting,
 }
 
-/// Deliver short messages after the next one
+/// Deliver short messages out of order
 ///
-/// TCP never does this, so the receiving node does it to itself. Under proof of work there is no such fault.
+/// An affected message is delivered after the next message. TCP never reorders data, so the receiving node
+/// injects this fault itself. The fault is not available under proof of work.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault reorder 20")]
 pub(crate) struct Reorder {
-    /// How many of 100 messages arrive late
+    /// Percentage of messages to deliver late
     #[arg(value_parser = percent::<100>)]
     pub(super) percent: u8,
     /// The receiving nodes [default: all]
@@ -169,29 +174,29 @@ pub(crate) struct Reorder {
     pub(super) lasting: Lasting,
 }
 
-/// Stop the processes of nodes (SIGSTOP), and continue them at the end
+/// Suspend node processes (SIGSTOP), and resume them when the fault ends
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault pause 2 --for 30s")]
 pub(crate) struct Pause {
-    /// The nodes: node2, or just 2
+    /// Nodes to suspend, such as node2 or just 2
     #[arg(required = true)]
     pub(super) nodes: Vec<String>,
     #[command(flatten)]
     pub(super) lasting: Lasting,
 }
 
-/// Kill nodes (SIGKILL), and start them again at the end
+/// Kill nodes (SIGKILL), and restart them when the fault ends
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault crash 2 --for 30s")]
 pub(crate) struct Crash {
-    /// The nodes: node2, or just 2
+    /// Nodes to kill, such as node2 or just 2
     #[arg(required = true)]
     pub(super) nodes: Vec<String>,
     #[command(flatten)]
     pub(super) lasting: Lasting,
 }
 
-/// Set the clocks of nodes wrong
+/// Skew the clocks of nodes
 ///
 /// To pass a contract's deadline, move the whole network's time with `synod testnet time +7d` instead.
 #[derive(Debug, Args)]
@@ -202,36 +207,37 @@ pub(crate) struct Clock {
     /// How far the clock is ahead (+1h) or behind (-90s)
     #[arg(allow_hyphen_values = true, value_parser = offset)]
     pub(super) offset: i64,
-    /// The nodes: node2, or just 2
+    /// Nodes whose clocks to skew, such as node2 or just 2
     #[arg(required = true)]
     pub(super) nodes: Vec<String>,
     #[command(flatten)]
     pub(super) lasting: Lasting,
 }
 
-/// Fill the disks of nodes: their files cannot grow
+/// Simulate a full disk, so that the nodes' files cannot grow
 ///
-/// The disk of this machine is not filled. A node that needs room waits, and continues when the fault ends.
+/// This machine's disk is not really filled. A node that needs space waits, and continues when the fault
+/// ends.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault disk 2 --for 30s")]
 pub(crate) struct Disk {
-    /// The nodes: node2, or just 2
+    /// Nodes whose disks appear full, such as node2 or just 2
     #[arg(required = true)]
     pub(super) nodes: Vec<String>,
     #[command(flatten)]
     pub(super) lasting: Lasting,
 }
 
-/// End faults: all, or those of some kinds
+/// End all faults, or only faults of the given kinds
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod testnet fault heal\n  synod testnet fault heal loss delay")]
 pub(crate) struct Heal {
-    /// The kinds of faults [default: all]
+    /// Kinds of fault to end [default: all]
     #[arg(value_parser = word_of(NAMES))]
     pub(super) names: Vec<String>,
 }
 
-/// Show the present faults, and when they end
+/// List the active faults and when they end
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault show")]
 pub(crate) struct Show {}

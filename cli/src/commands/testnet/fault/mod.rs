@@ -1,11 +1,12 @@
-//! `synod testnet fault`: breaks links and nodes of a test network on purpose, for a time or until it is healed.
+//! `synod testnet fault`: injects faults into the links and nodes of a test network, for a fixed time or
+//! until they are healed.
 //!
-//! The process that keeps the faults (`synod_testnet::proxy`) also ends them. So they end in time even if this command
-//! was killed.
+//! The fault proxy (`synod_testnet::proxy`) is a separate process that applies the faults and also ends them.
+//! Faults therefore end on time even if this command is killed.
 //!
-//! - [`kinds`]: the arguments of each fault.
-//! - [`place`]: which links and nodes a fault is for.
-//! - [`show`]: the list of faults.
+//! - [`kinds`] defines the arguments of each fault.
+//! - [`place`] parses the links and nodes that a fault affects.
+//! - [`show`] formats the list of active faults.
 
 mod kinds;
 mod place;
@@ -36,10 +37,11 @@ use super::failure;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
-/// Break links and nodes on purpose, for a time or until healed
+/// Inject faults into links and nodes, for a fixed time or until healed
 ///
-/// Faults of links need a network that was made with `synod testnet up --faults`. WHERE is a node (2: all its links), a
-/// link (0-1), or one direction of it (0:1, from node0 to node1). Without WHERE, all links have the fault.
+/// Link faults require a network created with `synod testnet up --faults`. WHERE selects all links of a node
+/// (2), one link (0-1), or one direction of a link (0:1, from node0 to node1). Without WHERE, the fault
+/// affects all links.
 #[derive(Debug, Subcommand)]
 #[command(
     after_help = "Examples:\n  synod testnet fault partition 0,1 2,3 --for 30s\n  synod testnet fault delay 200\n  synod testnet fault loss 10 2\n  synod testnet fault pause 3 --for 1m\n  synod testnet fault show\n  synod testnet fault heal"
@@ -71,6 +73,7 @@ impl Fault {
         let order = self.order(&places, &endpoints, network.options.ordering.has_committee())?;
         let control = testnet.fault_control().map_err(failure)?;
         let ask = |order: &Order| proxy::command(control, order).map_err(failure);
+        // Note which nodes are down, so that `heal` can wait until they are ready again.
         let before = match order {
             Order::Heal { .. } => resting(&ask(&Order::Show)?, &endpoints),
             _ => Vec::new(),
@@ -86,8 +89,9 @@ impl Fault {
         Ok(())
     }
 
-    /// The kinds of faults that this one ends. A partition, and a delay of all links, say how every link behaves from now
-    /// on. If they are for a time only, the others come back after it.
+    /// Returns the kinds of fault that this fault replaces. A permanent partition, or a permanent delay of
+    /// all links, redefines the behaviour of every link. A timed fault replaces nothing, so earlier faults
+    /// still apply after it ends.
     fn replaced(&self) -> &'static [&'static str] {
         match self {
             Self::Partition(Partition { lasting: Lasting { time: None }, .. }) => &["cut", "delay"],
@@ -100,7 +104,7 @@ impl Fault {
         }
     }
 
-    /// The command to the process that keeps the faults.
+    /// Converts the arguments into a command for the fault proxy.
     fn order(self, places: &Places, endpoints: &[Endpoint], has_committee: bool) -> Outcome<Order> {
         let links = |name, effect, wanted: Where, lasting| -> Outcome<Order> {
             Ok(begin(name, effect, places.links(&wanted.places)?, Vec::new(), lasting))
@@ -115,7 +119,8 @@ impl Fault {
             }
             Self::Cut(Cut { places: wanted, hold, lasting }) => {
                 let wanted = places.links(&wanted)?;
-                // TCP needs both directions. If only one is cut, the connection is not closed: its data vanishes.
+                // A TCP connection cannot be closed in only one direction, so a one-way cut holds the data
+                // back instead.
                 let is_one_way = wanted.iter().any(|(from, to)| !wanted.contains(&(*to, *from)));
                 let effect = if hold || is_one_way { Effect::Hold } else { Effect::Cut };
                 Ok(begin("cut", effect, wanted, Vec::new(), lasting))
@@ -136,7 +141,7 @@ impl Fault {
                 "no_committee",
                 "only the members of a committee can get messages twice or out of order",
             )
-            .hint("make a network with a committee, or try `synod testnet fault loss` and `delay`")),
+            .hint("create a network with a committee, or try `synod testnet fault loss` and `delay`")),
             Self::Duplicate(Duplicate { percent, nodes: wanted, lasting }) => {
                 nodes("duplicate", Effect::Duplicate(percent), places.nodes_or_all(&wanted)?, lasting)
             }
@@ -159,7 +164,8 @@ impl Fault {
     }
 }
 
-/// Runs a step that may stop the process that keeps the faults, and names those that ended with it. Returns their names, too.
+/// Runs `step`, which may stop the fault proxy, and warns about each fault that ended as a result. Returns
+/// the step's result and the names of those faults.
 pub(super) fn name_ended<T>(
     testnet: &Testnet,
     context: &Context,
@@ -173,13 +179,14 @@ pub(super) fn name_ended<T>(
     let outcome = step();
     let ended: Vec<String> = before.difference(&active().unwrap_or_default()).cloned().collect();
     for name in &ended {
-        let advice = if name == "clock" { "; `synod testnet time +1h` moves the time for good" } else { "" };
+        let advice =
+            if name == "clock" { "; `synod testnet time +1h` moves the time permanently" } else { "" };
         context.output.warning(format_args!("the fault `{name}` has ended{advice}"));
     }
     Ok((outcome?, ended))
 }
 
-/// The command that begins a fault of links, or of nodes.
+/// Builds the proxy command that starts a fault on the given links or nodes.
 fn begin(
     name: &str,
     effect: Effect,
@@ -191,7 +198,7 @@ fn begin(
     Order::Begin(proxy::Fault { name: name.to_owned(), effect, links, nodes, ends_in_ms })
 }
 
-/// Refuses nodes that do not run: they can be neither paused nor killed.
+/// Fails if any of `nodes` is not running, because such a node can be neither paused nor killed.
 fn running(nodes: Vec<usize>, endpoints: &[Endpoint]) -> Outcome<Vec<usize>> {
     match nodes.iter().find(|node| running_pid(&endpoints[**node]).is_none()) {
         None => Ok(nodes),
@@ -200,7 +207,8 @@ fn running(nodes: Vec<usize>, endpoints: &[Endpoint]) -> Outcome<Vec<usize>> {
     }
 }
 
-/// The nodes that do not work because of a fault: they were killed, or may wait for room on their disks.
+/// Returns the nodes that a fault has put out of service: killed nodes, and nodes that may be waiting for
+/// disk space.
 fn resting(answer: &Answer, endpoints: &[Endpoint]) -> Vec<usize> {
     let runs = |node: &usize| endpoints.get(*node).is_some_and(|node| running_pid(node).is_some());
     let of = |fault: &proxy::Fault| -> Vec<usize> {
@@ -213,7 +221,7 @@ fn resting(answer: &Answer, endpoints: &[Endpoint]) -> Vec<usize> {
     answer.faults.iter().flat_map(of).collect()
 }
 
-/// Waits until these nodes work again.
+/// Waits until all of `nodes` are ready, or until the timeout.
 fn wait_for(nodes: &[&Endpoint]) {
     let begun = Instant::now();
     while begun.elapsed() < PATIENCE && !nodes.iter().all(|node| matches!(state(node), State::Ready(_))) {
@@ -221,10 +229,10 @@ fn wait_for(nodes: &[&Endpoint]) {
     }
 }
 
-/// Runs the process that keeps the faults, until it is told to stop.
+/// Runs the fault proxy until it is told to stop.
 ///
 /// # Errors
-/// When there is no network, or a port is taken.
+/// Fails if there is no test network, or if a port is in use.
 pub(super) fn run_proxy(root: &Path) -> Outcome<()> {
     let network = Folder::read_network(root).map_err(failure)?;
     let system = |error: std::io::Error| Failure::failed("system", error.to_string());
@@ -232,13 +240,14 @@ pub(super) fn run_proxy(root: &Path) -> Outcome<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(system)?;
     let served = runtime.block_on(proxy::serve(network.links, Some(nodes), |control| {
         let mut stdout = std::io::stdout();
-        // The starting process reads this line. If it has gone, an error here does not matter.
+        // The parent process reads the control address from this line. If the parent has exited, a write
+        // error does not matter.
         let _ = writeln!(stdout, "{control}").and_then(|()| stdout.flush());
     }));
     served.map_err(|error| Failure::failed("proxy", error.to_string()))
 }
 
-/// The error for a fault of links on a network that has no proxy.
+/// Returns the error for a link fault on a network that was created without `--faults`.
 fn no_proxy() -> Failure {
     failure(TestnetError::NoProxy)
 }

@@ -1,4 +1,4 @@
-//! Reads which links and nodes a fault is for, and for how long.
+//! Parses the arguments that select the links and nodes of a fault, and clock offsets.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +8,11 @@ use super::no_proxy;
 use crate::duration;
 use crate::failure::{Failure, Outcome};
 
-/// The places that can have a fault.
+/// The nodes and links of the test network into which faults can be injected.
 #[derive(Debug)]
 pub(super) struct Places {
     nodes: usize,
-    /// The links through the proxy: (from, to).
+    /// The directed links that pass through the fault proxy, as `(from, to)` node numbers.
     links: BTreeSet<(usize, usize)>,
 }
 
@@ -21,12 +21,12 @@ impl Places {
         Self { nodes, links: links.iter().map(|link| (link.from, link.to)).collect() }
     }
 
-    /// Whether these are all links.
+    /// Returns true if `links` covers every link of the network.
     pub(super) fn are_all(&self, links: &[(usize, usize)]) -> bool {
         !links.is_empty() && links.len() == self.links.len()
     }
 
-    /// The links of a list such as `2 0-1 0:1`; without any, all.
+    /// Parses a list of links such as `2 0-1 0:1`. An empty list selects all links.
     pub(super) fn links(&self, texts: &[String]) -> Outcome<Vec<(usize, usize)>> {
         if self.links.is_empty() {
             return Err(no_proxy());
@@ -58,7 +58,7 @@ impl Places {
         self.proxied(known, one.max(other))
     }
 
-    /// Refuses places without a link through the proxy.
+    /// Fails if `links` is empty, which means that `node` is not connected through the fault proxy.
     fn proxied(&self, links: Vec<(usize, usize)>, node: usize) -> Outcome<Vec<(usize, usize)>> {
         if links.is_empty() {
             return Err(wrong(format!("node{node} joined later, so its links do not go through the proxy")));
@@ -66,7 +66,8 @@ impl Places {
         Ok(links)
     }
 
-    /// The links between nodes that have no group in common. Nodes that are in no group form one more.
+    /// Parses the groups of a partition, and returns the links between nodes that share no group. Unlisted
+    /// nodes form one additional group.
     pub(super) fn between(&self, texts: &[String]) -> Outcome<Vec<(usize, usize)>> {
         if self.links.is_empty() {
             return Err(no_proxy());
@@ -93,13 +94,13 @@ impl Places {
         Ok(between)
     }
 
-    /// The nodes of a list such as `2 node3`.
+    /// Parses a list of nodes such as `2 node3`.
     pub(super) fn nodes(&self, texts: &[String]) -> Outcome<Vec<usize>> {
         let nodes = texts.iter().map(|text| self.node(text)).collect::<Outcome<BTreeSet<usize>>>()?;
         Ok(nodes.into_iter().collect())
     }
 
-    /// The same; without any, all.
+    /// Parses a list of nodes. An empty list selects all nodes.
     pub(super) fn nodes_or_all(&self, texts: &[String]) -> Outcome<Vec<usize>> {
         if texts.is_empty() { Ok((0..self.nodes).collect()) } else { self.nodes(texts) }
     }
@@ -117,14 +118,14 @@ impl Places {
 
 fn wrong(problem: String) -> Failure {
     Failure::usage("place", problem)
-        .hint("write nodes (2), links (0-1), or one direction of a link (0:1, from node0 to node1)")
+        .hint("specify nodes (2), links (0-1), or one direction of a link (0:1, from node0 to node1)")
 }
 
 fn wrong_groups(problem: String) -> Failure {
-    Failure::usage("groups", problem).hint("write groups of node numbers, for example: 0,1 2,3")
+    Failure::usage("groups", problem).hint("specify groups of node numbers, for example: 0,1 2,3")
 }
 
-/// Reads `+1h` or `-90s` as milliseconds.
+/// Parses a clock offset such as `+1h` or `-90s` into milliseconds.
 pub(super) fn offset(text: &str) -> Result<i64, String> {
     let text = text.trim();
     let (sign, amount) = match text.strip_prefix(['-', '−']) {

@@ -1,4 +1,4 @@
-//! The list of faults.
+//! Formats the list of active faults.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,7 +8,7 @@ use synod_testnet::proxy::{Answer, Effect, Fault, Rule};
 
 use super::place::Places;
 
-/// The faults, as text and as JSON.
+/// The active faults, printed as text or as JSON.
 #[derive(Debug, Serialize)]
 pub(super) struct Shown {
     /// The links that are cut, held or delayed: (from, to, rule).
@@ -67,7 +67,7 @@ fn amount(effect: Effect) -> String {
     }
 }
 
-/// The places, in the form in which the command takes them.
+/// Formats a fault's nodes or links in the syntax of the command line.
 fn place(fault: &Fault, places: &Places) -> String {
     if fault.links.is_empty() {
         return fault.nodes.iter().map(|node| format!("node{node}")).collect::<Vec<_>>().join(" ");

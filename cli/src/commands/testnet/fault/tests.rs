@@ -1,4 +1,4 @@
-//! How places and times are read and shown.
+//! Tests the parsing and formatting of a fault's nodes, links and times.
 
 #![allow(clippy::unwrap_used)]
 

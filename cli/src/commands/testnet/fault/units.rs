@@ -1,29 +1,30 @@
-//! Reads the strength of a fault, with its unit or without.
+//! Parses the magnitude of a fault, with an optional unit.
 
 use std::ops::RangeInclusive;
 
-/// A delay: 200, 200ms or 0.2s.
+/// Parses a delay such as `200`, `200ms` or `0.2s` into milliseconds.
 pub(super) fn milliseconds(text: &str) -> Result<u64, &'static str> {
     number(text, &[("ms", 1.0), ("s", 1e3)], 0..=60_000)
         .ok_or("write a delay such as 200ms or 0.5s, at most 60s")
 }
 
-/// A share: 10 or 10%.
+/// Parses a percentage such as `10` or `10%`, from 1 to `MOST`.
 pub(super) fn percent<const MOST: u8>(text: &str) -> Result<u8, String> {
     let share = number(text, &[("%", 1.0)], 1..=MOST.into()).and_then(|share| share.try_into().ok());
     share.ok_or_else(|| format!("write a whole number from 1 to {MOST}, such as 10%"))
 }
 
-/// A bandwidth: 256, 256kbit/s or 2Mbit/s.
+/// Parses a bandwidth such as `256`, `256kbit/s` or `2Mbit/s` into kilobits per second.
 pub(super) fn kilobits(text: &str) -> Result<u64, &'static str> {
     let units =
         [("kbit", 1.0), ("kbit/s", 1.0), ("kbps", 1.0), ("mbit", 1e3), ("mbit/s", 1e3), ("mbps", 1e3)];
-    // A capital B means bytes.
+    // A capital B means bytes, so reject it instead of reading it as bits.
     let bits = number(text, &units, 8..=10_000_000).filter(|_| !text.contains("Bps"));
     bits.ok_or("write a bandwidth such as 256kbit/s or 2Mbit/s, from 8 kbit/s to 10000 Mbit/s")
 }
 
-/// A whole number of the smallest unit. Without a unit it has no point, because 1.000 may mean a thousand.
+/// Parses a quantity into a whole number of the smallest unit. A decimal point requires a unit, because
+/// `1.000` may mean one thousand.
 fn number(text: &str, units: &[(&str, f64)], range: RangeInclusive<u64>) -> Option<u64> {
     let text = text.trim().to_lowercase();
     let with_unit = |(unit, factor): &(&str, f64)| {

@@ -25,7 +25,7 @@ pub(super) fn drive(address: SocketAddr, shares: &[u32], window: Window) -> Outc
         let mut writers = JoinSet::new();
         for (share, lane) in shares.iter().zip(0_u32..) {
             let sender = timeout(PATIENCE, connect(address)).await;
-            let sender = sender.unwrap_or_else(|_| Err("no answer".to_owned())).map_err(broken)?;
+            let sender = sender.unwrap_or_else(|_| Err("no response".to_owned())).map_err(broken)?;
             for _ in 0..*share {
                 writers.spawn(write(sender.clone(), address, put(&format!("synod-bench-{lane}")), window));
             }
@@ -50,7 +50,7 @@ async fn connect(address: SocketAddr) -> Result<SendRequest<Bytes>, String> {
     Ok(sender)
 }
 
-/// Writes one value after another.
+/// Writes values sequentially, with one request in flight, until the measurement period ends.
 async fn write(
     mut sender: SendRequest<Bytes>,
     address: SocketAddr,
@@ -63,7 +63,7 @@ async fn write(
         let sent = Instant::now();
         sender = sender.ready().await.map_err(|error| error.to_string())?;
         let answer = timeout(PATIENCE, one(&mut sender, address, body.clone())).await;
-        answer.unwrap_or_else(|_| Err("no answer".to_owned()))?;
+        answer.unwrap_or_else(|_| Err("no response".to_owned()))?;
         written.answered(sent, window);
     }
     Ok(written)
@@ -89,11 +89,11 @@ async fn one(sender: &mut SendRequest<Bytes>, address: SocketAddr, body: Bytes) 
     let status = trailers.and_then(|trailers| trailers.get("grpc-status").cloned()).or(failed_at_once);
     match status {
         Some(status) if status == "0" => Ok(()),
-        status => Err(format!("etcd refused a write: gRPC status {status:?}")),
+        status => Err(format!("etcd rejected a write: gRPC status {status:?}")),
     }
 }
 
-/// A gRPC frame with a `PutRequest`.
+/// Encodes a gRPC frame with a `PutRequest` for `key`.
 fn put(key: &str) -> Bytes {
     let mut message = Vec::new();
     for (field, bytes) in [(1_u8, key.as_bytes()), (2, &value())] {

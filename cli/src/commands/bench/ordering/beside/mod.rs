@@ -1,9 +1,11 @@
-//! Measures etcd and ZooKeeper in the same run, with the same numbers in flight. Payloads of the same length are
-//! written to the first server named, and each is acknowledged when a majority has it on disk.
+//! Measures etcd and ZooKeeper for comparison, in the same run and with the same number of payloads in
+//! flight. Payloads of the same length are written to the first server listed, and each is acknowledged when
+//! a majority has it on disk.
 //!
-//! Two differences remain in the figures. First, those systems get one request per payload, many at a time on each
-//! connection, as their own clients send them; Synod gets the payloads of one connection in one call. Second, those
-//! systems also apply the payloads to a map in memory; Synod's opaque members only append to a log.
+//! The comparison has two remaining differences. First, etcd and ZooKeeper receive one request per payload,
+//! many at a time on each connection, as their own clients send them. Synod receives the payloads of one
+//! connection in a single call. Second, etcd and ZooKeeper also apply the payloads to an in-memory map, while
+//! Synod's benchmark members only append to a log.
 
 mod etcd;
 mod zookeeper;
@@ -22,21 +24,21 @@ use crate::commands::bench::Micros;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
-/// How long an answer may take before the benchmark gives up.
+/// The timeout for a response from etcd or ZooKeeper.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The other systems to measure.
+/// The etcd and ZooKeeper clusters to measure for comparison.
 #[derive(Debug, Args)]
 pub(super) struct Beside {
-    /// Also put the same load on this etcd cluster: its members' client addresses, the leader's first
+    /// Also measure the etcd cluster with these client addresses, leader first
     #[arg(long, value_name = "IP:PORT", value_delimiter = ',', requires = "all")]
     etcd: Vec<SocketAddr>,
-    /// Also put the same load on this ZooKeeper ensemble: its servers' client addresses, the leader's first
+    /// Also measure the ZooKeeper ensemble with these client addresses, leader first
     #[arg(long, value_name = "IP:PORT", value_delimiter = ',', requires = "all")]
     zookeeper: Vec<SocketAddr>,
 }
 
-/// The results of one system.
+/// The measurements of one comparison system, either etcd or ZooKeeper.
 #[derive(Serialize)]
 pub(super) struct BesideResult {
     name: &'static str,
@@ -48,15 +50,15 @@ pub(super) struct BesideResult {
 struct BesideStep {
     in_flight: u32,
     committed_per_second: f64,
-    /// Microseconds from sending to the acknowledgement.
+    /// The time from sending a write until its acknowledgement, in microseconds.
     final_after: Micros,
 }
 
-/// The results of one connection.
+/// The measurements of one writer.
 #[derive(Default)]
 struct Written {
     times: Vec<Duration>,
-    /// The number of payloads acknowledged in the measured time.
+    /// The number of payloads acknowledged during the measurement period.
     steady: u64,
 }
 
@@ -70,12 +72,12 @@ impl Written {
     }
 }
 
-/// Keeps payloads in flight until the window is over. There is one connection for each number, which says how many it
-/// keeps in flight.
+/// A function that puts write load on one system until the measurement period ends. The slice has one entry
+/// per connection: the number of payloads to keep in flight on it.
 type Drive = fn(SocketAddr, &[u32], Window) -> Outcome<Vec<Written>>;
 
 impl Beside {
-    /// Measures the systems that were named.
+    /// Measures each comparison system whose addresses the user specified.
     pub(super) fn measure(
         &self,
         in_flight: &[u32],
@@ -121,7 +123,7 @@ fn failed(name: &str, address: SocketAddr, problem: impl std::fmt::Display) -> F
 }
 
 impl BesideResult {
-    /// Its rows of the table.
+    /// Formats this system's rows of the results table.
     pub(super) fn rows(&self) -> String {
         let mut text = String::new();
         let ms = |micros: u128| micros as f64 / 1e3;
@@ -140,7 +142,7 @@ impl BesideResult {
         text
     }
 
-    /// Its line of the picture.
+    /// Returns this system's series for the chart.
     pub(super) fn series(&self) -> chart::Series {
         let ms = |micros: u128| micros as f64 / 1e3;
         let point = |step: &BesideStep| chart::Point {
@@ -154,7 +156,8 @@ impl BesideResult {
     }
 }
 
-/// Compares each ordering with the best of the other systems, at the highest and the lowest number in flight.
+/// Compares each protocol with the better of etcd and ZooKeeper: throughput at the highest load, and latency
+/// at the lowest load.
 pub(super) fn ratios(orderings: &[OrderingResult], beside: &[BesideResult]) -> String {
     let mut text = String::new();
     let steps = || beside.iter().flat_map(|one| one.steps.iter().map(move |step| (one.name, step)));
@@ -169,7 +172,7 @@ pub(super) fn ratios(orderings: &[OrderingResult], beside: &[BesideResult]) -> S
     if let Some((name, best)) = numbers.iter().max().and_then(|most| by_rate(*most)) {
         let _ = write!(
             text,
-            "at {} in flight, times the {:.0}/s of {name}:",
+            "at {} in flight, relative to the {:.0}/s of {name}:",
             best.in_flight, best.committed_per_second
         );
         for one in orderings {
@@ -182,8 +185,12 @@ pub(super) fn ratios(orderings: &[OrderingResult], beside: &[BesideResult]) -> S
     }
     if let Some((name, best)) = numbers.iter().min().and_then(|least| by_time(*least)) {
         let p50 = best.final_after.p50.max(1) as f64;
-        let _ =
-            write!(text, "at {} in flight, times the p50 of {name} ({:.2} ms):", best.in_flight, p50 / 1e3);
+        let _ = write!(
+            text,
+            "at {} in flight, relative to the p50 of {name} ({:.2} ms):",
+            best.in_flight,
+            p50 / 1e3
+        );
         for one in orderings {
             if let Some(step) = one.in_flight(best.in_flight) {
                 let _ = write!(text, " {} {:.2}", one.protocol, step.final_after.p50 as f64 / p50);
@@ -194,7 +201,7 @@ pub(super) fn ratios(orderings: &[OrderingResult], beside: &[BesideResult]) -> S
     text
 }
 
-/// The value of every write.
+/// Returns the constant value that every write stores.
 fn value() -> [u8; PAYLOAD] {
     [b'0'; PAYLOAD]
 }

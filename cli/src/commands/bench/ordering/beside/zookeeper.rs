@@ -1,7 +1,8 @@
-//! The part of ZooKeeper's protocol that writing needs: a session, one node for each connection, and `setData` on it,
-//! with many requests in flight, answered in order.
+//! A minimal ZooKeeper client for write load. Each connection opens a session, creates a znode, and pipelines
+//! `setData` requests to it. Responses arrive in order.
 //!
-//! Records use the jute encoding: integers in network byte order, and a length before each string, buffer and packet.
+//! Records use the jute encoding: integers in network byte order, and a length before each string, buffer and
+//! packet.
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
@@ -13,24 +14,24 @@ use crate::commands::bench::load::network::go_on;
 use crate::commands::bench::load::step::sleep_until;
 use crate::failure::Outcome;
 
-/// Codes of operations.
+/// The ZooKeeper opcode that creates a znode.
 const CREATE: i32 = 1;
 const SET_DATA: i32 = 5;
-/// The error code for a node that exists already.
+/// The error code for a znode that already exists.
 const NODE_EXISTS: i32 = -110;
-/// All permissions.
+/// The ACL bit mask that grants all permissions.
 const ALL: i32 = 31;
 const SESSION_MS: i32 = 30_000;
-/// The longest answer that is read.
+/// The maximum size of a response, in bytes.
 const ANSWER_LIMIT: usize = 64 * 1024;
 
-/// One connection, with its session.
+/// A connection to a ZooKeeper server, with an open session.
 struct Session {
     stream: TcpStream,
     number: i32,
 }
 
-/// A packet to write.
+/// A builder for an outgoing jute-encoded packet.
 #[derive(Default)]
 struct Packet(Vec<u8>);
 
@@ -74,7 +75,7 @@ impl Session {
         self.stream.read_exact(&mut length)?;
         let length = u32::from_be_bytes(length) as usize;
         if length > ANSWER_LIMIT {
-            return Err(io::Error::other(format!("an answer of {length} bytes")));
+            return Err(io::Error::other(format!("a response of {length} bytes is too large")));
         }
         let mut bytes = vec![0; length];
         self.stream.read_exact(&mut bytes).map(|()| bytes)
@@ -85,17 +86,17 @@ impl Session {
         Packet::default().int(self.number).int(operation)
     }
 
-    /// An answer's error code.
+    /// Reads the next response and returns its error code, which is 0 on success.
     fn answer(&mut self) -> io::Result<i32> {
         let bytes = self.read()?;
-        // An answer begins with the request's number, the zxid and the code.
+        // A response begins with the request's number, the zxid and the error code.
         let code = bytes.get(12..16).and_then(|code| code.try_into().ok());
-        code.map(i32::from_be_bytes).ok_or_else(|| io::Error::other("an answer without a code"))
+        code.map(i32::from_be_bytes).ok_or_else(|| io::Error::other("a response has no error code"))
     }
 
     fn create(&mut self, path: &str) -> io::Result<()> {
         let packet = self.request(CREATE).buffer(path.as_bytes()).buffer(&value());
-        // One entry that gives everybody all permissions; and flags 0, for a node that outlives the session.
+        // One ACL entry that gives everybody all permissions, and then flags 0 for a persistent znode.
         self.write(packet.int(1).int(ALL).buffer(b"world").buffer(b"anyone").int(0))?;
         match self.answer()? {
             0 | NODE_EXISTS => Ok(()),
@@ -138,7 +139,13 @@ fn one(address: SocketAddr, lane: u32, share: u32, window: Window) -> Outcome<Wr
         let Some(first) = sent.pop_front() else { return Ok(written) };
         match session.answer().map_err(broken)? {
             0 => written.answered(first, window),
-            code => return Err(failed("zookeeper", address, format!("it refused a write: error {code}"))),
+            code => {
+                return Err(failed(
+                    "zookeeper",
+                    address,
+                    format!("the server rejected a write: error {code}"),
+                ));
+            }
         }
     }
 }
