@@ -4,11 +4,11 @@ use std::path::Path;
 
 use crate::faults;
 
-/// A node needs this many free inodes to create the files of a start.
+/// The minimum number of free inodes that a node needs to create its files at startup.
 const NEEDED_INODES: u64 = 64;
 
-/// How many bytes the node can use on the directory's disk, or `None` if the system does not say. A disk without free
-/// inodes has no usable space.
+/// Returns the free space on the directory's disk in bytes, or `None` if it cannot be determined. A disk with
+/// too few free inodes counts as having no space.
 pub(crate) fn free_bytes(folder: &Path) -> Option<u64> {
     if faults::is_disk_full() {
         return Some(0);

@@ -107,7 +107,7 @@ fn a_member_that_lost_its_disk_votes_again_once_the_committee_took_it_back() {
     let alone = net.synod(&["validator", "rejoin", "3", "--json", "--rpc", &net.rpc(0)]);
     assert!(!alone.status.success(), "{alone:?}");
     let said = String::from_utf8_lossy(&alone.stderr).into_owned();
-    assert!(said.contains("of 4 members told their height, and 3 must"), "{said}");
+    assert!(said.contains("of 4 members reported their height, but 3 are needed"), "{said}");
     assert!(!folder.join("votes").exists());
     net.json(&["testnet", "start", "2"]);
     net.pay(0);

@@ -30,7 +30,7 @@ pub fn goes_on_without_its_leader(ordering: &str) -> Net {
     let read = net.synod(&[&balance[..], &["--rpc", &net.rpc(one)]].concat());
     assert!(!read.status.success(), "no quorum told its height: {read:?}");
     let said = String::from_utf8_lossy(&read.stderr).into_owned() + &String::from_utf8_lossy(&read.stdout);
-    assert!(said.contains("1 of 3 members told their height, and 2 must"), "{said}");
+    assert!(said.contains("1 of 3 members reported their height, but 2 are needed"), "{said}");
     net.json(&["testnet", "start", &leader.to_string()]);
     net.until("the payment that waited", || net.head(one).0 >= 3);
     net.json(&["testnet", "start", &other.to_string()]);

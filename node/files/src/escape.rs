@@ -1,37 +1,40 @@
-//! Makes texts from files, nodes and contracts safe to show, at a terminal and in the log.
+//! Escapes untrusted text from files, nodes and contracts so that it is safe to print to a terminal or the
+//! log.
 //!
-//! Control characters, escape codes, direction marks and invisible characters are escaped (`\u{202e}`): they could
-//! reverse, hide or forge the text beside them. The writing of every script stays as it is, with its combining marks
-//! and joiners. Rust's `{:?}` does not do that: it escapes the vowel signs of Hindi and Thai.
+//! Control characters, escape codes, direction marks and invisible characters are escaped (`\u{202e}`),
+//! because they could reverse, hide or forge the surrounding text. Ordinary text in any script is left
+//! unchanged, including its combining marks and joiners. Rust's `{:?}` is unsuitable because it escapes the
+//! vowel signs of Hindi and Thai.
 
 use std::borrow::Cow;
 
 use crate::read::is_invisible;
 
-/// The flags of England, Scotland and Wales. No other emoji is written with invisible tags.
+/// The flag emoji of England, Scotland and Wales. These are the only emoji that contain invisible tag
+/// characters.
 const FLAGS: [&str; 3] = [
     "🏴\u{e0067}\u{e0062}\u{e0065}\u{e006e}\u{e0067}\u{e007f}",
     "🏴\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f}",
     "🏴\u{e0067}\u{e0062}\u{e0077}\u{e006c}\u{e0073}\u{e007f}",
 ];
 
-/// A text for one line.
+/// Escapes `text` for display on a single line.
 pub fn shown(text: &str) -> Cow<'_, str> {
     escape(text, char::is_control)
 }
 
-/// A text in double quotes. Quotes and backslashes inside it are escaped, too.
+/// Escapes `text`, including its quotes and backslashes, and wraps it in double quotes.
 pub fn in_quotes(text: &str) -> String {
     format!("\"{}\"", escape(text, |character| character.is_control() || matches!(character, '"' | '\\')))
 }
 
-/// A whole message that contains such texts: line breaks and tabs stay.
+/// Escapes a multi-line message for display, keeping its line breaks and tabs.
 pub fn shown_lines(text: &str) -> Cow<'_, str> {
     escape(text, |character| character.is_control() && !matches!(character, '\n' | '\t'))
 }
 
-/// A JSON document, with JSON's own escapes. The characters that JSON permits and a terminal must not get can only
-/// occur inside its strings.
+/// Escapes a JSON document for display, using JSON's own escape syntax. The document stays valid, because
+/// characters that are unsafe for a terminal can only occur inside its strings.
 pub fn shown_json(text: &str) -> Cow<'_, str> {
     let is_escaped = |character| is_hidden(character) || matches!(character, '\u{7f}'..='\u{9f}');
     if !text.contains(is_escaped) {
@@ -75,8 +78,9 @@ fn is_hidden(character: char) -> bool {
     is_invisible(character) || matches!(character, '\u{2028}' | '\u{2029}')
 }
 
-/// Whether a character is a joiner at a place where it is part of the writing. Persian, the scripts of India and many
-/// emoji have joiners between other characters. In India a word may also end with a virama and a joiner.
+/// Returns true if `character` is a zero-width joiner or non-joiner in a legitimate position. Persian, Indic
+/// scripts and many emoji use joiners between characters. An Indic word may also end with a virama and a
+/// joiner.
 fn is_joining(before: char, character: char, after: char) -> bool {
     let is_virama = matches!(before, '\u{900}'..='\u{D7F}' if u32::from(before) % 0x80 == 0x4D);
     matches!(character, '\u{200C}' | '\u{200D}') && (is_virama || joins(before) && joins(after))

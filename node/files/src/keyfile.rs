@@ -1,9 +1,9 @@
-//! The key file, version 1: one secret key, encrypted with a password.
+//! Version 1 of the key file format, which stores one secret key encrypted with a password.
 //!
 //! Argon2id (64 MiB, 3 passes, 1 lane) derives a key from the password, and XChaCha20-Poly1305 encrypts the
-//! 32-byte secret with it. All other fields of the file are associated data, so decryption fails if any of them
-//! is changed. The wallet's keys use this format, and so do nodes' keys on real networks. The secret is the seed
-//! of an ed25519 key, or a secp256k1 key as Ethereum's accounts have it.
+//! 32-byte secret with that key. All other fields of the file are associated data, so decryption fails if any
+//! of them is changed. Wallet keys use this format, and so do node keys on production networks. The secret is
+//! either an ed25519 seed or the secp256k1 key of an Ethereum account.
 //!
 //! ```json
 //! {"version": 1, "kind": "ed25519", "address": "0x…",
@@ -29,13 +29,13 @@ const NATIVE: &str = "ed25519";
 const ETHEREUM: &str = "secp256k1";
 const KDF: &str = "argon2id";
 const AEAD: &str = "xchacha20-poly1305";
-/// The encrypted seed and its tag.
+/// The length of the encrypted secret plus its authentication tag, in bytes.
 const CIPHERTEXT_LENGTH: usize = 32 + 16;
-/// Key files have about 500 bytes. Anything longer is not a key file.
+/// The maximum size of a key file, in bytes. A typical file has about 500 bytes.
 const LENGTH_LIMIT: usize = 4096;
 
-/// Argon2id's cost. Other values than the default are accepted within limits, so that a file cannot use all
-/// memory or run for hours.
+/// The Argon2id cost parameters. Non-default values are accepted within limits, so that a key file cannot
+/// exhaust memory or take hours to decrypt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cost {
     memory_kib: u32,
@@ -56,14 +56,14 @@ impl Cost {
 /// The secret key of an account.
 #[derive(Debug, Clone)]
 pub enum AccountKey {
-    /// Signs native transactions.
+    /// An ed25519 key, which signs native transactions.
     Native(SecretKey),
-    /// Signs Ethereum transactions.
+    /// A secp256k1 key, which signs Ethereum transactions.
     Ethereum(EthereumKey),
 }
 
 impl AccountKey {
-    /// The account that it owns.
+    /// Returns the address of the account that this key controls.
     pub fn address(&self) -> Address {
         match self {
             Self::Native(key) => address_of(&key.public()),
@@ -71,7 +71,7 @@ impl AccountKey {
         }
     }
 
-    /// The 32 bytes that a key file encrypts.
+    /// Returns the 32 secret bytes that a key file encrypts.
     pub fn secret(&self) -> Zeroizing<[u8; 32]> {
         match self {
             Self::Native(key) => key.seed(),
@@ -94,7 +94,7 @@ impl AccountKey {
     }
 }
 
-/// Randomness for one encryption. A nonce and a salt are never used twice.
+/// The random salt and nonce for encrypting one key. They must never be reused.
 #[derive(Debug, Clone, Copy)]
 pub struct Freshness {
     /// The salt for deriving the key from the password.
@@ -126,7 +126,7 @@ struct Kdf {
     salt: Bytes,
 }
 
-/// Everything except the ciphertext, in canonical bytes. This is the cipher's associated data.
+/// All fields of a key file except the ciphertext. Their canonical encoding is the cipher's associated data.
 #[derive(Serialize)]
 struct Header<'a> {
     version: u32,
@@ -140,27 +140,27 @@ struct Header<'a> {
     nonce: &'a [u8],
 }
 
-/// Why a key file cannot be used.
+/// An error from parsing, encrypting or decrypting a key file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyFileError {
-    /// Not JSON, or not a key file's fields.
+    /// The text is not JSON, or does not have the fields of a key file.
     #[error("not a key file: {0}")]
     Form(String),
-    /// Ethereum's own format, in any version.
+    /// The file is an Ethereum keystore (of any version).
     #[error("this is an Ethereum keystore, not a key file of synod: `synod wallet import` can read it")]
     Ethereum,
-    /// A later version of this format.
+    /// The file uses an unsupported version of the key file format.
     #[error("this key file has version {0}, and this synod reads only version 1: use a newer synod")]
     Version(u32),
     /// A field has a value that is not allowed in this version.
     #[error("not a key file of version 1: {field} {problem}")]
     Field {
-        /// The field's path.
+        /// The path of the invalid field, such as `kdf.salt`.
         field: &'static str,
-        /// The rule that its value breaks.
+        /// The requirement that the field's value violates.
         problem: &'static str,
     },
-    /// Decryption failed.
+    /// Decryption failed because the password is wrong or the file was modified.
     #[error("wrong password, or the key file was changed")]
     Password,
     /// There is not enough memory for Argon2.
@@ -169,23 +169,23 @@ pub enum KeyFileError {
 }
 
 impl KeyFile {
-    /// Encrypts the native key of `seed` with `password`.
+    /// Encrypts the ed25519 key derived from `seed` with `password`.
     ///
     /// # Errors
-    /// [`KeyFileError::Memory`].
+    /// Returns [`KeyFileError::Memory`] if key derivation runs out of memory.
     pub fn seal(seed: &[u8; 32], password: &[u8], fresh: &Freshness) -> Result<Self, KeyFileError> {
         Self::seal_key(&AccountKey::Native(SecretKey::from_seed(seed)), password, fresh)
     }
 
-    /// Whether the key signs Ethereum's transactions.
+    /// Returns true if the file holds an Ethereum (secp256k1) key.
     pub fn is_ethereum(&self) -> bool {
         self.kind == ETHEREUM
     }
 
-    /// Encrypts a key of either kind with `password`.
+    /// Encrypts a native or Ethereum key with `password`.
     ///
     /// # Errors
-    /// [`KeyFileError::Memory`].
+    /// Returns [`KeyFileError::Memory`] if key derivation runs out of memory.
     pub fn seal_key(key: &AccountKey, password: &[u8], fresh: &Freshness) -> Result<Self, KeyFileError> {
         let cost = Cost::DEFAULT;
         let address = key.address();
@@ -214,10 +214,10 @@ impl KeyFile {
         Ok(file)
     }
 
-    /// Reads and checks the JSON form.
+    /// Parses and validates a key file.
     ///
     /// # Errors
-    /// [`KeyFileError`], which names the field.
+    /// Returns a [`KeyFileError`] if the file is malformed. The error names the invalid field.
     pub fn from_json(text: &str) -> Result<Self, KeyFileError> {
         if text.len() > LENGTH_LIMIT {
             return Err(KeyFileError::Form(format!(
@@ -243,28 +243,28 @@ impl KeyFile {
         Ok(file)
     }
 
-    /// The JSON form, one field on each line.
+    /// Serialises the key file as pretty-printed JSON.
     pub fn to_json(&self) -> String {
         serde_json::to_string_pretty(self).expect("a key file always serializes") + "\n"
     }
 
-    /// The key's address.
+    /// Returns the account address of the stored key.
     pub fn address(&self) -> Address {
         parse_address(&self.address).expect("checked when read, formatted when made")
     }
 
-    /// Decrypts a native key with any form of the password that fits.
+    /// Decrypts a native key, trying each Unicode representation of the password.
     ///
     /// # Errors
-    /// As [`KeyFile::open`].
+    /// Fails in the same cases as [`KeyFile::open`].
     pub fn open_with(&self, password: &Password) -> Result<SecretKey, KeyFileError> {
         self.open_key(password).and_then(native)
     }
 
-    /// Decrypts a key of either kind with any form of the password that fits.
+    /// Decrypts a native or Ethereum key, trying each Unicode representation of the password.
     ///
     /// # Errors
-    /// [`KeyFileError::Password`], also when anything in the file was changed.
+    /// Returns [`KeyFileError::Password`] if the password is wrong or the file was modified.
     pub fn open_key(&self, password: &Password) -> Result<AccountKey, KeyFileError> {
         for form in password.forms() {
             match self.unseal(form.as_bytes()) {
@@ -278,7 +278,8 @@ impl KeyFile {
     /// Decrypts a native key.
     ///
     /// # Errors
-    /// [`KeyFileError::Password`], also when anything in the file was changed; a key of the other kind.
+    /// Returns [`KeyFileError::Password`] if the password is wrong or the file was modified. Also fails if
+    /// the file holds an Ethereum key.
     pub fn open(&self, password: &[u8]) -> Result<SecretKey, KeyFileError> {
         self.unseal(password).and_then(native)
     }
@@ -330,7 +331,7 @@ impl KeyFile {
     }
 }
 
-/// Keys of nodes and validators are always native.
+/// Unwraps a native (ed25519) key, and rejects an Ethereum key. Node and validator keys are always native.
 fn native(key: AccountKey) -> Result<SecretKey, KeyFileError> {
     match key {
         AccountKey::Native(key) => Ok(key),
@@ -340,7 +341,7 @@ fn native(key: AccountKey) -> Result<SecretKey, KeyFileError> {
     }
 }
 
-/// Ethereum's keystores have a field `crypto`, or `Crypto` in the first version.
+/// Returns true if `text` is an Ethereum keystore, which has a `crypto` field (`Crypto` in version 1).
 fn is_ethereum(text: &str) -> bool {
     let document: Option<serde_json::Value> = serde_json::from_str(text).ok();
     document.is_some_and(|document| document.get("crypto").or(document.get("Crypto")).is_some())
@@ -360,7 +361,7 @@ fn cipher(password: &[u8], salt: &[u8], cost: Cost) -> Result<XChaCha20Poly1305,
 mod tests {
     use super::*;
 
-    /// The text of an official vector file.
+    /// Reads a file of official test vectors.
     fn vectors(file: &str) -> String {
         let folder =
             std::env::var_os("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
@@ -415,8 +416,8 @@ mod tests {
         }
     }
 
-    /// Release 0.1.0 encrypted these keys with "grüne Wiese" from two files: one with a byte order mark, one
-    /// with the "ü" as a u and two dots. It used the exact bytes.
+    /// Release 0.1.0 encrypted these fixtures with the unnormalised bytes of the password "grüne Wiese". One
+    /// password file had a byte order mark, and the other stored the "ü" in decomposed form.
     #[test]
     fn keys_that_an_earlier_version_sealed_open() {
         let typed = Password::new("gr\u{FC}ne Wiese");
@@ -467,8 +468,8 @@ mod tests {
         }
     }
 
-    /// RFC 9106 and related vectors: the cases that our crate can express (Argon2id, with and without secret
-    /// and data).
+    /// Checks Argon2id against the vectors of RFC 9106 and related sources, with and without a secret and
+    /// associated data.
     #[test]
     #[ignore = "needs SYNOD_VECTORS"]
     fn argon2id_passes_the_official_vectors() {
@@ -504,7 +505,7 @@ mod tests {
         assert!(checked >= 3, "{checked} cases");
     }
 
-    /// The example of draft-irtf-cfrg-xchacha, appendix A.3.1.
+    /// Checks the cipher against the example in draft-irtf-cfrg-xchacha, appendix A.3.1.
     #[test]
     fn xchacha20_poly1305_seals_the_drafts_example() {
         let key: [u8; 32] = std::array::from_fn(|index| 0x80 + index as u8);

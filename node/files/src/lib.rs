@@ -1,11 +1,11 @@
-//! The small files that the node, the test network and the command share.
+//! File utilities shared by the node, the test network and the CLI.
 //!
-//! - [`read`]: reads files that users supply, however their editor saved them. `write`: writes a file whole or
-//!   not at all.
-//! - [`keyfile`]: keys that are encrypted with a password. [`password`]: the forms in which a typed password may
-//!   match.
-//! - `escape`: makes texts from others safe to show.
-//! - `full_disk`: the fault of a test network that keeps files from growing.
+//! - [`read`] reads user-supplied files in any common text encoding.
+//! - `write` writes files atomically.
+//! - [`keyfile`] stores keys encrypted with a password.
+//! - [`password`] normalises passwords.
+//! - `escape` makes untrusted text safe to display.
+//! - `full_disk` simulates a full disk on test networks.
 
 #[doc(hidden)]
 pub mod escape;

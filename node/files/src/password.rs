@@ -1,12 +1,12 @@
-//! Passwords, typed or from a file, and all forms that may have encrypted a key.
+//! Reads and normalises passwords that are typed or stored in a file.
 //!
-//! The first line of a file is used without a byte order mark, encoding or line end. The text is normalised
-//! to Unicode's form NFC, because some keyboards and editors write an "ä" as one character and others as two.
-//! Spaces and everything else stay. So a key that was encrypted with a password file opens with the same
-//! password typed, and the other way round.
+//! The password in a file is its first line, decoded and stripped of any byte order mark and line ending.
+//! Passwords are normalised to Unicode NFC, because some keyboards and editors write "ä" as one character and
+//! others as two. Spaces and all other characters are kept. A key encrypted with a password file can
+//! therefore be opened by typing the password, and vice versa.
 //!
-//! Earlier versions used the exact bytes, including a byte order mark. Their keys still open, because all
-//! [`Password::forms`] are tried in turn. Nothing tells which one worked.
+//! Earlier releases encrypted keys with the exact input bytes, including any byte order mark. Such keys still
+//! open, because all [`Password::forms`] are tried in turn. The form that matched is not reported.
 
 use std::fmt;
 
@@ -20,24 +20,24 @@ const BYTE_ORDER_MARK: char = '\u{FEFF}';
 /// A password. Its memory is wiped when it is dropped.
 #[derive(Clone)]
 pub struct Password {
-    /// The normalised text, which encrypts new keys.
+    /// The normalised password, which is used to encrypt new keys.
     text: Zeroizing<String>,
-    /// The exact input.
+    /// The password exactly as it was entered.
     exact: Zeroizing<String>,
 }
 
 impl Password {
-    /// A password that was typed.
+    /// Creates a password from typed input.
     pub fn new(typed: impl Into<String>) -> Self {
         let exact = Zeroizing::new(typed.into());
         let text = exact.trim_start_matches(BYTE_ORDER_MARK).nfc().collect::<String>();
         Self { text: Zeroizing::new(text), exact }
     }
 
-    /// The password in the first line of a file.
+    /// Reads a password from the first line of a file's contents.
     ///
     /// # Errors
-    /// The file is not text.
+    /// Fails if the file is not text.
     pub fn from_file(bytes: &[u8]) -> Result<Self, EncodingError> {
         let exact = std::str::from_utf8(bytes).ok().map(first_line);
         match (read::decode(bytes).map(Zeroizing::new), exact) {
@@ -52,23 +52,23 @@ impl Password {
         }
     }
 
-    /// The bytes that encrypt new keys.
+    /// Returns the normalised password bytes, which are used to encrypt new keys.
     pub fn as_bytes(&self) -> &[u8] {
         self.text.as_bytes()
     }
 
-    /// Whether it is empty.
+    /// Returns true if the password is empty.
     pub fn is_empty(&self) -> bool {
         self.text.is_empty()
     }
 
-    /// Its length in characters.
+    /// Returns the length of the password in characters.
     pub fn length(&self) -> usize {
         self.text.chars().count()
     }
 
-    /// All forms that may have encrypted a key, each once, the most likely first. There are at most six, and
-    /// two for plain ASCII.
+    /// Returns the distinct Unicode representations of the password that may have been used to encrypt a key,
+    /// most likely first. There are at most six, and two for plain ASCII.
     pub fn forms(&self) -> Vec<Zeroizing<String>> {
         let marked = |text: &str| Zeroizing::new(format!("{BYTE_ORDER_MARK}{text}"));
         let apart = Zeroizing::new(self.text.nfd().collect::<String>());
@@ -91,7 +91,7 @@ impl Password {
     }
 }
 
-/// Two passwords are equal if they encrypt new keys alike.
+/// Two passwords are equal if their normalised forms are equal.
 impl PartialEq for Password {
     fn eq(&self, other: &Self) -> bool {
         self.text == other.text
@@ -142,7 +142,8 @@ mod tests {
         assert!(Password::from_file(b"Z\xFCrich").is_err());
     }
 
-    /// Earlier versions used the exact bytes of the first line.
+    /// Earlier releases encrypted keys with the exact bytes of the password file's first line, so those bytes
+    /// must be tried.
     #[test]
     fn whatever_was_sealed_with_before_is_tried() {
         let apart: String = ONE.nfd().collect();

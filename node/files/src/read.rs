@@ -1,16 +1,17 @@
-//! Reads files that users supply: settings, a genesis, lists, words, passwords, artifacts, hex.
+//! Reads user-supplied files: settings, genesis files, lists, recovery phrases, passwords, artifacts and hex
+//! data.
 //!
-//! Editors, shells and spreadsheets save the same text in several ways: with a byte order mark, as UTF-16,
-//! with `\r\n` or `\r` at line ends. [`read_text`] returns the intended text, or an error that names the
-//! cause. It reads at most one byte more than its limit, so a wrong file costs nothing. Pipes and
-//! `/dev/stdin` work.
+//! Editors, shells and spreadsheets save the same text in several ways: with a byte order mark, as UTF-16, or
+//! with `\r\n` or `\r` line endings. [`read_text`] returns the intended text, or an error that names the
+//! cause. It reads at most one byte beyond its limit, so passing a huge file by mistake is harmless. Pipes
+//! and `/dev/stdin` are supported.
 //!
-//! Web pages and chats add invisible characters: no-break and zero-width spaces, direction marks. They are
-//! removed only where they cannot be content: between the values of a document ([`json`], [`toml()`]), in the
-//! lines of a list ([`entries`]) and in plain values ([`plain`], [`hex`]). Strings inside a document stay as
-//! they are.
+//! Text copied from web pages and chats often contains invisible characters, such as no-break spaces,
+//! zero-width spaces and direction marks. These are removed only where they cannot be content: between the
+//! values of a document ([`json`], [`toml()`]), in the lines of a list ([`entries`]) and in plain values
+//! ([`plain`], [`hex`]). Strings inside a document are left unchanged.
 //!
-//! Signed and hashed content is not read with these functions, because its exact bytes count.
+//! Do not use these functions for signed or hashed content, whose exact bytes matter.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -19,78 +20,78 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 
-/// Why a file is refused. Each sentence names the file.
+/// An error from reading a user-supplied file. Every message includes the file's path.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
-    /// It cannot be opened or read.
+    /// The file cannot be opened or read.
     #[error("{}: {source}", path.display())]
     Read {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// The system's error.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// The file is larger than any valid one.
+    /// The file exceeds the size limit.
     #[error("{}: larger than {limit} bytes, the limit for this kind of file; is it the right file?", path.display())]
     TooLarge {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// The limit in bytes.
+        /// The size limit in bytes.
         limit: usize,
     },
     /// The file is not text.
     #[error("{}: {problem}", path.display())]
     Encoding {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// The problem, and how to solve it.
+        /// The reason why the file could not be decoded.
         problem: EncodingError,
     },
     /// The text is malformed.
     #[error("{}: {problem}", path.display())]
     Content {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// The problem, with line and column.
+        /// The parser's error message, including the line and column.
         problem: String,
     },
 }
 
-/// Why bytes cannot be read as text.
+/// An error from decoding bytes as text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodingError {
-    /// UTF-32. Hardly anybody saves in it on purpose.
+    /// The text is encoded as UTF-32, which is rarely intended and is not supported.
     #[error("the file is saved as UTF-32; save it as UTF-8")]
     Utf32,
-    /// UTF-16 that is cut off or damaged.
+    /// The text is truncated or invalid UTF-16.
     #[error("the file looks like UTF-16, but is damaged; save it as UTF-8")]
     Utf16,
-    /// Latin-1, Windows-1252 and similar encodings.
+    /// The text uses another encoding, such as Latin-1 or Windows-1252.
     #[error("line {line} is not UTF-8; save the file as UTF-8")]
     NotUtf8 {
-        /// The line, from 1.
+        /// The 1-based number of the first line that is not valid UTF-8.
         line: usize,
     },
-    /// An archive, a program, an image.
-    #[error("the file is not text: it holds zero bytes")]
+    /// The file holds binary data, such as an archive, a program or an image.
+    #[error("the file is not text: it contains NUL bytes")]
     Binary,
 }
 
 /// Reads a file of at most `limit` bytes.
 ///
 /// # Errors
-/// [`FileError::Read`] or [`FileError::TooLarge`].
+/// Returns [`FileError::Read`] if reading fails, or [`FileError::TooLarge`] if the file exceeds the limit.
 pub fn read_bytes(path: &Path, limit: usize) -> Result<Vec<u8>, FileError> {
     let file = File::open(path).map_err(|source| FileError::Read { path: path.to_owned(), source })?;
     read_from(file, path, limit)
 }
 
-/// Reads a text of at most `limit` bytes, without a byte order mark and with `\n` at line ends.
+/// Reads a text file of at most `limit` bytes. Strips any byte order mark and converts line endings to `\n`.
 pub fn read_text(path: &Path, limit: usize) -> Result<String, FileError> {
     text_of(read_bytes(path, limit)?, path)
 }
 
-/// As [`read_text`], but `-` is standard input.
+/// Reads a text file like [`read_text`], but treats the path `-` as standard input.
 pub fn read_input(path: &Path, limit: usize) -> Result<String, FileError> {
     if path.as_os_str() != "-" {
         return read_text(path, limit);
@@ -102,7 +103,7 @@ pub fn read_input(path: &Path, limit: usize) -> Result<String, FileError> {
 /// Reads a JSON document of at most `limit` bytes.
 ///
 /// # Errors
-/// [`FileError`]. Syntax errors have a line and column.
+/// Returns a [`FileError`] if the file cannot be read or parsed. Syntax errors include the line and column.
 pub fn read_json<T: DeserializeOwned>(path: &Path, limit: usize) -> Result<T, FileError> {
     let text = read_text(path, limit)?;
     serde_json::from_str(&json(&text))
@@ -124,7 +125,7 @@ fn read_from(source: impl Read, path: &Path, limit: usize) -> Result<Vec<u8>, Fi
 }
 
 fn text_of(bytes: Vec<u8>, path: &Path) -> Result<String, FileError> {
-    // Most files are plain UTF-8. A large one is then not copied.
+    // Most files are plain UTF-8, and can be converted without a copy.
     let is_plain = !bytes.starts_with("\u{FEFF}".as_bytes()) && memchr::memchr2(0, b'\r', &bytes).is_none();
     let text = if is_plain {
         String::from_utf8(bytes).or_else(|error| decode(error.as_bytes()))
@@ -134,13 +135,14 @@ fn text_of(bytes: Vec<u8>, path: &Path) -> Result<String, FileError> {
     text.map_err(|problem| FileError::Encoding { path: path.to_owned(), problem })
 }
 
-/// The text in `bytes`: UTF-8 or UTF-16, with or without a byte order mark, with `\n` at line ends.
+/// Decodes UTF-8 or UTF-16 text. Strips any byte order mark and converts line endings to `\n`.
 pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
     let text = match bytes {
         [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => return Err(EncodingError::Utf32),
         [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
         [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
-        // These files begin with an ASCII character, which UTF-16 stores with a zero byte.
+        // Detect UTF-16 without a byte order mark: the files we read begin with an ASCII character, which
+        // UTF-16 pads with a zero byte.
         [first, 0, ..] if *first != 0 => utf16(bytes, u16::from_le_bytes)?,
         [0, second, ..] if *second != 0 => utf16(bytes, u16::from_be_bytes)?,
         _ => utf8(bytes)?,
@@ -175,8 +177,8 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, EncodingError
         .map_err(|_| EncodingError::Utf16)
 }
 
-/// Whether a character is invisible and takes no space: zero-width spaces and joiners, direction marks, soft
-/// hyphens, tags. Unusual spaces are `char::is_whitespace`.
+/// Returns true for invisible zero-width characters: zero-width spaces and joiners, direction marks, soft
+/// hyphens and tags. Use `char::is_whitespace` to detect other Unicode spaces.
 pub fn is_invisible(character: char) -> bool {
     matches!(
         character,
@@ -187,8 +189,8 @@ pub fn is_invisible(character: char) -> bool {
     )
 }
 
-/// Removes invisible characters, and makes unusual spaces plain ones. For values that never contain them on
-/// purpose: an address, an amount, words, a line of a list.
+/// Removes invisible characters and converts Unicode spaces to ASCII. Use this for values that never contain
+/// such characters on purpose: addresses, amounts, recovery phrases and list entries.
 pub fn plain(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return Cow::Borrowed(text);
@@ -197,7 +199,8 @@ pub fn plain(text: &str) -> Cow<'_, str> {
     Cow::Owned(seen.map(spaced).collect())
 }
 
-/// The lines of a list with their numbers, from 1. Empty lines and those that begin with # are skipped.
+/// Returns the lines of a list with their 1-based line numbers. Skips empty lines and lines that begin with
+/// `#`.
 pub fn entries(text: &str) -> impl Iterator<Item = (usize, Cow<'_, str>)> {
     let lines = text.lines().enumerate().map(|(index, line)| {
         let line = match plain(line) {
@@ -209,12 +212,12 @@ pub fn entries(text: &str) -> impl Iterator<Item = (usize, Cow<'_, str>)> {
     lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
 }
 
-/// A JSON document in which invisible characters between the values are replaced by plain spaces.
+/// Replaces invisible characters between the values of a JSON document with plain spaces.
 pub fn json(text: &str) -> Cow<'_, str> {
     between(text, |rest| if rest.starts_with('"') { end_of_string(rest, "\"", true) } else { 0 })
 }
 
-/// A TOML document in which invisible characters between the values are replaced by plain spaces.
+/// Replaces invisible characters between the values of a TOML document with plain spaces.
 pub fn toml(text: &str) -> Cow<'_, str> {
     between(text, |rest| match rest.as_bytes() {
         [b'#', ..] => rest.find('\n').unwrap_or(rest.len()),
@@ -250,8 +253,8 @@ fn between(text: &str, untouched: impl Fn(&str) -> usize) -> Cow<'_, str> {
     Cow::Owned(cleaned)
 }
 
-/// The length of the string that `text` begins with, including its quotes. Without an end, it is the whole
-/// text.
+/// Returns the length of the string literal at the start of `text`, including its quotes. An unterminated
+/// literal extends to the end of `text`.
 fn end_of_string(text: &str, quote: &str, has_escapes: bool) -> usize {
     let mut at = quote.len();
     while let Some(rest) = text.get(at..).filter(|rest| !rest.is_empty()) {
@@ -264,7 +267,8 @@ fn end_of_string(text: &str, quote: &str, has_escapes: bool) -> usize {
     text.len()
 }
 
-/// Replaces an unusual space or line end by a plain one. Other characters stay.
+/// Converts a non-ASCII space or line ending to its ASCII equivalent. Other characters are returned
+/// unchanged.
 fn spaced(character: char) -> char {
     match character {
         '\u{85}' | '\u{2028}' | '\u{2029}' => '\n',
@@ -273,15 +277,15 @@ fn spaced(character: char) -> char {
     }
 }
 
-/// Why a text is not hex. The text may be a secret, so the error does not repeat it.
+/// An error from parsing hex. The input may be a secret, so the error never quotes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum HexError {
     /// A character is not a hex digit.
     #[error("line {line}, column {column} is not a hex digit")]
     Digit {
-        /// From 1.
+        /// The 1-based line number of the invalid character.
         line: usize,
-        /// From 1, in characters.
+        /// The 1-based column of the invalid character, counted in characters.
         column: usize,
     },
     /// The number of digits is odd.
@@ -292,7 +296,7 @@ pub enum HexError {
     Empty,
 }
 
-/// Reads bytes from hex digits: with or without 0x or quotes, on one line or several.
+/// Parses hex digits into bytes. Accepts an optional `0x` prefix, surrounding quotes and line breaks.
 pub fn hex(text: &str) -> Result<Vec<u8>, HexError> {
     let text = plain(text);
     let is_around = |character: char| character.is_whitespace() || matches!(character, '"' | '\'');
@@ -375,7 +379,7 @@ mod tests {
         assert_eq!(read_text(&path, 5).unwrap(), "12345");
         let refused = read_text(&path, 4).unwrap_err().to_string();
         assert!(refused.contains("list.txt") && refused.contains("4 bytes"), "{refused}");
-        // The file has no end, and is refused all the same.
+        // An endless file is rejected too.
         assert!(matches!(read_bytes(Path::new("/dev/zero"), 1000), Err(FileError::TooLarge { .. })));
     }
 

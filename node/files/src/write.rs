@@ -1,7 +1,8 @@
-//! Writes a file whole or not at all.
+//! Writes files atomically.
 //!
-//! A temporary file in the same folder is synced, then moved into place, and then the folder is synced. So a
-//! reader never sees half a file, and the file is durable when the call returns.
+//! The contents go to a temporary file in the same directory, which is synced and moved into place. The
+//! directory is then synced. Readers therefore never see a partial file, and the file is durable when the
+//! call returns.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -10,44 +11,45 @@ use std::path::Path;
 /// Whether a write may replace an existing file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Existing {
-    /// It is replaced.
+    /// An existing file is replaced.
     Replace,
-    /// It stays, and the write fails.
+    /// An existing file is kept, and the write fails.
     Keep,
 }
 
-/// Whether a write waits for the disk.
+/// Whether a write is synced to disk before it returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
-    /// The file survives a power cut.
+    /// The file is synced, so it survives a power failure.
     Synced,
-    /// It does not, as with `storage.sync = false`.
+    /// The file is not synced and may be lost in a power failure, as with `storage.sync = false`.
     Unsynced,
 }
 
-/// Writes a file that only its owner can read.
+/// Atomically writes a file that only its owner can read.
 ///
 /// # Errors
-/// Any failure of the disk, and an existing file under [`Existing::Keep`].
+/// Fails on an I/O error, or if the file exists and `existing` is [`Existing::Keep`].
 pub fn write_private(path: &Path, contents: &[u8], existing: Existing) -> io::Result<()> {
     write_shared(path, contents, existing, 0o600)
 }
 
-/// The same for a file that everybody may read.
+/// Atomically writes a world-readable file.
 ///
 /// # Errors
-/// As [`write_private`].
+/// Fails in the same cases as [`write_private`].
 pub fn write_public(path: &Path, contents: &[u8], existing: Existing) -> io::Result<()> {
     write_shared(path, contents, existing, 0o644)
 }
 
-/// Replaces a file that only this process writes. The temporary file is `NAME.new`, so the next write removes
-/// what a crash has left.
+/// Atomically replaces a file that only this process writes. The temporary file is always `NAME.new`, so the
+/// next write cleans up after a crash.
 pub fn replace(path: &Path, contents: &[u8]) -> io::Result<()> {
     replace_with(path, Durability::Synced, |mut file| file.write_all(contents)).map(drop)
 }
 
-/// The same for a file that `fill` writes piece by piece. Returns the file, still open for writing.
+/// Atomically replaces a file that only this process writes, with the contents that `fill` streams into it.
+/// Returns the new file, still open for writing.
 pub fn replace_with(
     path: &Path,
     durability: Durability,
@@ -57,9 +59,10 @@ pub fn replace_with(
     put_in_place(File::create(&beside)?, &beside, path, Existing::Replace, durability, fill)
 }
 
-/// Makes the names in a directory durable.
+/// Syncs a directory, making its entries durable.
 ///
-/// Some file systems, such as VirtualBox shares, cannot sync a directory and report `EINVAL`. That is not a failure.
+/// Some file systems, such as VirtualBox shares, cannot sync a directory and report `EINVAL`. That error is
+/// ignored.
 pub fn sync_folder(folder: &Path) -> io::Result<()> {
     match File::open(folder)?.sync_all() {
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
@@ -67,7 +70,8 @@ pub fn sync_folder(folder: &Path) -> io::Result<()> {
     }
 }
 
-/// Several commands may write the file at once, so each uses a temporary file of its own.
+/// Atomically writes a file that several processes may write concurrently. Each call uses a randomly named
+/// temporary file.
 fn write_shared(path: &Path, contents: &[u8], existing: Existing, mode: u32) -> io::Result<()> {
     let beside = folder_of(path).join(format!(".{}.new", random_name()?));
     let mut options = File::options();
@@ -107,8 +111,9 @@ fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Moves a file to a free path, on file systems without hard links. A rename alone would silently replace an existing
-/// file, so an empty file is created there first, which fails if the path is taken.
+/// Moves a file without overwriting the destination, on file systems that lack hard links. A plain rename
+/// would silently replace an existing file, so the destination is first reserved by creating an empty file,
+/// which fails if the path exists.
 fn move_into_gap(from: &Path, to: &Path) -> io::Result<()> {
     std::fs::OpenOptions::new().write(true).create_new(true).open(to)?;
     std::fs::rename(from, to).inspect_err(|_| {

@@ -1,19 +1,20 @@
-//! Admits transactions. The checks have a fixed order: known or not, permission, the ledger's validation, funds,
-//! replacement, capacity.
+//! Admits transactions to the mempool. The checks run in a fixed order: duplicates, permission, the ledger's
+//! validation, funds, replacement rules and capacity.
 
 use synod_types::{TransactionId, U256, UnixMillis, VerifiedTransaction};
 
 use super::queue::{Entry, cost};
 use super::{AccountState, AccountView, Arrival, Insertion, Origin, Pool, Rejection};
 
-/// Without fees, a sender may replace one transaction in this many milliseconds, and this many at once.
+/// The per-sender rate limit for replacing transactions on a network without fees, as (milliseconds per
+/// replacement, burst size).
 const REPLACEMENTS: (u64, u64) = (1_000, 16);
 
 impl Pool {
-    /// Adds a transaction. Adding one that is there already changes nothing (RPC-4).
+    /// Adds a transaction to the mempool. Adding a transaction that is already present is idempotent (RPC-4).
     ///
     /// # Errors
-    /// [`Rejection`]. The pool is then unchanged.
+    /// Returns a [`Rejection`] if the transaction is not admitted. The mempool is then unchanged.
     pub fn insert(
         &mut self,
         transaction: VerifiedTransaction,
@@ -39,8 +40,10 @@ impl Pool {
         Some(Insertion::Known { newly_local })
     }
 
-    /// [`Self::insert`] for an unknown transaction. With `funded`, the account must be able to pay for it
-    /// now. A transaction from a reverted block may wait until the payment that funded it is included again.
+    /// Implements [`Self::insert`] for a transaction that is not yet in the mempool.
+    ///
+    /// If `funded` is true, the sender's current balance must cover the transaction. Transactions from
+    /// reverted blocks skip this check, because the payment that funded them may be included again.
     pub(super) fn admit(
         &mut self,
         transaction: VerifiedTransaction,
@@ -112,8 +115,8 @@ impl Pool {
         Ok(cost)
     }
 
-    /// The transaction that this one replaces, if any. It is an error if this one does not pay enough for
-    /// that.
+    /// Returns the ID of the pending transaction that `transaction` would replace, if any. Fails if the
+    /// replacement is not allowed, for example because it is underpriced.
     fn check_replacement(
         &self,
         transaction: &VerifiedTransaction,
@@ -137,8 +140,10 @@ impl Pool {
         Ok(Some(existing))
     }
 
-    /// Without fees, no price orders the transactions with one nonce, and a replacement costs nothing. So a replaced one
-    /// never returns, and the rate is limited. Returns the sender's next `replaced_until`.
+    /// Limits replacements on a network without fees, and returns the sender's new `replaced_until`.
+    ///
+    /// On such a network, replacing is free and no price ranks transactions with the same nonce. Replacements
+    /// are therefore rate-limited, and a replaced transaction is never admitted again.
     fn check_rate(
         &self,
         transaction: &VerifiedTransaction,
@@ -149,7 +154,8 @@ impl Pool {
             return Err(Rejection::WasReplaced { by: existing });
         }
         let (pause_ms, burst) = REPLACEMENTS;
-        // Peers take all that the sender's node took, even if it arrives in a bunch.
+        // Peers allow a larger burst, so that they accept everything the sender's node accepted even if it
+        // arrives all at once.
         let burst = if arrival.origin == Origin::Local { burst } else { 2 * burst };
         let used = self.queues.get(&transaction.sender()).map_or(0, |queue| queue.replaced_until.0);
         let until = used.max(arrival.now.0).saturating_add(pause_ms);
@@ -158,8 +164,8 @@ impl Pool {
             .ok_or(Rejection::ReplacedTooOften { existing })
     }
 
-    /// Updates the account's state at the tip, and drops the transactions that can no longer be in a block
-    /// because of it. Returns these. [`Self::settle`] was called.
+    /// Updates the sender's account state, then removes and returns the transactions whose nonces are now out
+    /// of range. Calls [`Self::settle`], so the caller does not have to.
     pub(super) fn refresh(&mut self, sender: synod_types::Address, account: AccountState) -> Vec<Entry> {
         let Some(queue) = self.queues.get_mut(&sender) else { return Vec::new() };
         if queue.account == account {
@@ -175,7 +181,8 @@ impl Pool {
     }
 }
 
-/// The lowest fee that replaces `held`: 10 % more, and at least 1 more.
+/// Returns the minimum fee for replacing a transaction whose fee is `held`: 10% more, and at least 1 wei
+/// more.
 fn raised(held: u128) -> u128 {
     held.saturating_add(held.div_ceil(10).max(1))
 }

@@ -1,12 +1,12 @@
-//! Decides which transactions leave a full pool.
+//! Decides which transactions are evicted from a full mempool.
 //!
-//! Only the last transaction of a queue may leave, so that no queue gets a gap. The cheapest one leaves
-//! first. Those that no block could take now leave before all others, however much they offer, since such an
-//! offer costs their sender nothing. No offer costs anything on a network without fees, so there the sender with the most
-//! bytes in the pool loses a transaction.
+//! Only the last transaction of a sender's queue (its *tail*) may be evicted, so that eviction never creates
+//! a nonce gap. The cheapest tail is evicted first. Transactions that are not currently executable are
+//! evicted before all others, whatever fee they offer, because such an offer costs the sender nothing. On a
+//! network without fees, the sender with the most bytes in the mempool loses a transaction instead.
 //!
-//! The index of last transactions costs time at every change. So it is made when the pool is half full, and dropped
-//! when less than a quarter is left.
+//! Maintaining the index of tails slows down every change. The index is therefore built when the mempool is
+//! half full, and dropped when usage falls below a quarter.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -16,22 +16,23 @@ use synod_types::Address;
 use super::Pool;
 use super::queue::Queue;
 
-/// The pool keeps room for this many senders.
+/// The number of senders for which the mempool keeps capacity allocated when it shrinks.
 const USUAL_SENDERS: usize = 4_096;
 
-/// How valuable a transaction is for the pool. The lowest rank leaves first.
+/// The eviction priority of a transaction. The transaction with the lowest rank is evicted first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Rank {
     pub(super) executable: bool,
-    /// Without fees: the sender's bytes up to this transaction.
+    /// The bytes that the sender's queue uses up to this transaction. Used only on networks without fees.
     pub(super) share: Reverse<usize>,
     pub(super) max_fee: u128,
     pub(super) max_tip: u128,
-    /// Of equal ones, the newest leaves first.
+    /// The arrival sequence number, reversed so that the newest of otherwise equal transactions is evicted
+    /// first.
     pub(super) age: Reverse<u64>,
 }
 
-/// The last transaction of a queue.
+/// An eviction candidate: the last transaction in a sender's queue.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Tail {
     pub(super) rank: Rank,
@@ -40,7 +41,7 @@ pub(super) struct Tail {
     pub(super) bytes: usize,
 }
 
-/// Brings a queue's entry in the index up to date.
+/// Updates a sender's entry in the eviction index.
 pub(super) fn index(tails: &mut BTreeSet<Tail>, sender: Address, queue: &mut Queue, is_free: bool) {
     let tail = queue.tail(sender, is_free);
     if queue.indexed_tail.as_deref() == tail.as_ref() {
@@ -54,7 +55,7 @@ pub(super) fn index(tails: &mut BTreeSet<Tail>, sender: Address, queue: &mut Que
 }
 
 impl Pool {
-    /// Makes the index once the pool is half full.
+    /// Builds the eviction index once the mempool is more than half full.
     pub(super) fn index_if_crowded(&mut self) {
         if self.tails.is_none() && self.bytes > self.limits.bytes / 2 {
             let tails = self.tails.insert(BTreeSet::new());
@@ -62,25 +63,25 @@ impl Pool {
         }
     }
 
-    /// Drops the index once a crowd has left, and gives back the memory of its queues.
+    /// Drops the eviction index once the mempool is less than a quarter full, and releases unused capacity.
     pub(super) fn relax(&mut self) {
         if self.bytes < self.limits.bytes / 4 && self.tails.take().is_some() {
             self.queues.values_mut().for_each(|queue| queue.indexed_tail = None);
         }
-        // A scan of the queues takes as long as their room is large.
+        // Iterating over the map takes time proportional to its capacity, not its length.
         let needed = self.queues.len().max(USUAL_SENDERS);
         if self.queues.capacity() > 4 * needed {
             self.queues.shrink_to(needed);
         }
     }
 
-    /// The last transactions of a crowded pool's queues, the cheapest first.
+    /// Returns the eviction candidates, cheapest first. Empty unless the eviction index has been built.
     pub(super) fn cheapest(&self) -> impl Iterator<Item = &Tail> {
         self.tails.iter().flatten()
     }
 
-    /// The transactions that must leave to bring the pool within its limit. If the newcomer would have to
-    /// leave itself, this is an error with its rank: no transaction leaves, and the newcomer is refused.
+    /// Returns the transactions to evict to bring the mempool within its size limit. If `newcomer` itself
+    /// would be evicted, returns its rank as an error; the caller then rejects it and evicts nothing.
     pub(super) fn plan_eviction(&self, newcomer: (Address, u64)) -> Result<Vec<Tail>, Rank> {
         let mut victims = Vec::new();
         let mut excess = self.bytes.saturating_sub(self.limits.bytes);
@@ -104,8 +105,8 @@ impl Pool {
         Ok(victims)
     }
 
-    /// The fee that a newcomer must exceed while the pool is too full for another transaction of the largest
-    /// size. 0 while it has room.
+    /// Returns the fee that a new transaction must offer when the mempool has no space for another
+    /// maximum-size transaction. Returns 0 while there is space.
     pub fn fee_to_enter(&self) -> u128 {
         let room = self.limits.bytes.saturating_sub(self.bytes);
         let full = !self.rules.free && room < self.limits.transaction_bytes.min(self.limits.bytes / 8);

@@ -1,19 +1,19 @@
-//! The base fee rises with load and falls with time. This remembers since when it has been low enough for a
-//! transaction.
+//! Tracks the recent history of the base fee, which rises with load and falls over time. The history tells
+//! how long a transaction has been able to pay the base fee.
 
 use synod_types::UnixMillis;
 
-/// How many falls in a row are remembered. Each is by an eighth at most, so together they are a factor of
-/// thousands.
+/// The number of consecutive base fee decreases that are remembered. Each is at most one eighth, so together
+/// they span a factor of up to several thousand.
 const FALLS: usize = 64;
 
-/// The base fee now, and its earlier, higher values.
+/// The current base fee and its earlier, higher values.
 #[derive(Debug)]
 pub(super) struct BaseFee {
-    /// The next block's base fee, in wei for each unit of gas.
+    /// The next block's base fee, in wei per gas.
     now: u128,
-    /// Earlier higher fees, and until when each was in force. Fees fall and times rise from one entry to the
-    /// next. A fee that was lower than a later one is not kept, since it decides nothing.
+    /// Earlier, higher base fees, each with the time at which it stopped applying. Entries are sorted by
+    /// decreasing fee and increasing time. A fee that was later exceeded is irrelevant and is dropped.
     above: Vec<(u128, UnixMillis)>,
 }
 
@@ -26,7 +26,7 @@ impl BaseFee {
         self.now
     }
 
-    /// The base fee is `fee` from `time` on.
+    /// Records that the base fee changed to `fee` at `time`.
     pub(super) fn set(&mut self, fee: u128, time: UnixMillis) {
         let before = std::mem::replace(&mut self.now, fee);
         if before <= fee {
@@ -39,7 +39,8 @@ impl BaseFee {
         self.above.drain(..forgotten);
     }
 
-    /// Since when a block could take a transaction that pays at most `max_fee`. `None` if it cannot now.
+    /// Returns the time since which the base fee has been at most `max_fee`, or `None` if it is currently
+    /// higher.
     pub(super) fn paid_since(&self, max_fee: u128) -> Option<UnixMillis> {
         let too_dear = self.above.iter().rev().find(|(fee, _)| *fee > max_fee);
         (max_fee >= self.now).then(|| too_dear.map_or(UnixMillis(0), |(_, until)| *until))

@@ -1,4 +1,5 @@
-//! For the tests of several crates: signed transactions by number, and accounts from a table.
+//! Test fixtures shared by several crates: transactions signed by numbered senders, and an in-memory account
+//! table.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
@@ -55,7 +56,7 @@ pub fn signed(terms: &Terms) -> Transaction {
     signed_by(&SecretKey::from_seed(&[terms.sender; 32]), terms)
 }
 
-/// The same, signed by any key.
+/// Builds a transaction from `terms` and signs it with `key`.
 pub fn signed_by(key: &SecretKey, terms: &Terms) -> Transaction {
     let transaction = NativeTransaction {
         chain_id: CHAIN.id,
@@ -77,12 +78,12 @@ pub fn verified(terms: &Terms) -> VerifiedTransaction {
     signed(terms).verify(&CHAIN).unwrap()
 }
 
-/// The accounts at a tip.
+/// An in-memory table of account states, for tests.
 #[derive(Debug, Clone, Default)]
 pub struct Accounts(pub BTreeMap<Address, AccountState>);
 
 impl Accounts {
-    /// The senders 0 to 31 with this balance and nonce 0.
+    /// Returns a table in which senders 0 to 31 have a balance of `u128::MAX` and nonce 0.
     pub fn rich() -> Self {
         let state = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
         Self((0..32).map(|sender| (address(sender), state)).collect())

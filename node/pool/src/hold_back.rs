@@ -23,15 +23,18 @@ use super::turns::is_mutant;
 use super::validation::is_caused_by_sender;
 use super::{Offers, Pool};
 
-/// How many throttled senders are remembered. Beyond that, the oldest is forgotten.
+/// The maximum number of throttled senders. When the limit is exceeded, the oldest entry is dropped.
 const MAX_THROTTLED: usize = 65_536;
-/// A deadline within this many blocks of the tip may pass while payloads are in flight.
+/// A transaction that expires within this many blocks of the tip may expire between being proposed and being
+/// executed.
 const NEAR_DEADLINE_BLOCKS: u64 = 64;
 
-/// The throttled senders. An entry outlives its sender's queue, which is often empty after a transaction was left out.
+/// The senders that are limited to one proposed transaction at a time, because they caused an ordered
+/// transaction to be skipped at execution. An entry outlives the sender's queue, which is often empty by
+/// then.
 #[derive(Debug, Default)]
 pub(super) struct Throttled {
-    /// The nonce that was left out, by sender.
+    /// The nonce of each throttled sender's skipped transaction.
     nonces: BTreeMap<Address, u64>,
     oldest_first: VecDeque<Address>,
 }
@@ -54,8 +57,10 @@ impl Throttled {
 }
 
 impl Pool {
-    /// Handles the transactions that a block left out of the payload with this digest. `next_nonce` reads the state
-    /// after that block. Call it before [`Offers::end`].
+    /// Handles the transactions that execution skipped in the payload with this digest: throttles senders
+    /// that are at fault, and removes transactions that can never become valid.
+    ///
+    /// `next_nonce` reads the state after the block. Call this method before [`Offers::end`].
     pub fn left_out(
         &mut self,
         offers: &Offers,
@@ -77,7 +82,8 @@ impl Pool {
         }
     }
 
-    /// The sender's transactions that may follow the payloads in flight, by nonce.
+    /// Returns the sender's transactions that can be proposed after the payloads already in flight, in nonce
+    /// order.
     pub(super) fn proposable<'a>(
         &self,
         queue: &'a Queue,
@@ -100,7 +106,8 @@ impl Pool {
         queue.executable().take(limit).filter(|entry| !offers.has(entry.id)).take_while(stays_valid)
     }
 
-    /// Whether a transaction that is valid up to this height may expire while payloads are in flight.
+    /// Returns true if a transaction that is valid up to `last_height` may expire between being proposed and
+    /// being executed.
     pub(super) fn is_near_deadline(&self, last_height: u64) -> bool {
         last_height < self.height.0.saturating_add(NEAR_DEADLINE_BLOCKS)
     }

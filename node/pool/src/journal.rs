@@ -1,14 +1,15 @@
-//! `pool.log`: the transactions that were submitted to this node, kept over restarts.
+//! Persists locally submitted transactions in `pool.log`, so that they survive a restart.
 //!
-//! The file has a head that names the format and the chain, then frames {length, first eight bytes of the
-//! SHA-256, canonical bytes}. Each submission is appended and synced before it is answered. After a restart
-//! all of them are submitted again. The nonce check refuses those that were included meanwhile, so nothing
-//! has to be deleted here. The log ends at the first incomplete frame. Such a frame belongs to a submission
-//! that was never answered.
+//! The file starts with a header that identifies the format and the chain. Each following frame holds a
+//! length, the first eight bytes of a SHA-256 checksum, and a transaction's canonical bytes. A submission is
+//! appended and synced before the client gets a response. After a restart, all logged transactions are
+//! resubmitted. The nonce check rejects those that have been included in the meantime, so frames never need
+//! to be deleted. The log ends at the first incomplete frame, which belongs to a submission that was never
+//! acknowledged.
 //!
-//! The file is bounded. When it is more than twice as long as what still waits, plus `SLACK`, it is written
-//! again under another name, synced, and renamed (GEN-12). After a failed write or sync the log accepts
-//! nothing more (GEN-4).
+//! The file's size is bounded. When it exceeds twice the size of the pending transactions plus `SLACK`, it is
+//! rewritten under another name, synced and renamed (GEN-12). After a failed write or sync, the log rejects
+//! all further writes (GEN-4).
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -22,42 +23,43 @@ use synod_files::full_disk;
 use synod_files::write::{self, Durability};
 
 const MAGIC: &[u8; 8] = b"synpool1";
-/// Magic and genesis hash.
+/// The size of the file header: the magic bytes and the genesis hash.
 const HEAD: usize = 8 + 32;
-/// Length and checksum.
+/// The size of a frame header: the length and the checksum.
 const FRAME_HEAD: usize = 4 + 8;
-/// How much longer than twice the waiting transactions the file may be.
+/// The file is compacted when it exceeds twice the size of the pending transactions by this many bytes.
 const SLACK: u64 = 4 * 1024 * 1024;
-/// The longest file. No pool needs more, and nothing beyond it is read.
+/// The maximum size of `pool.log` in bytes, which is enough for any mempool. Data beyond this limit is not
+/// read.
 const LONGEST: u64 = 192 * 1024 * 1024;
 
-/// Why the log cannot be used.
+/// An error from reading or writing `pool.log`.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    /// The disk failed.
-    #[error("pool.log: {0}; free or repair the disk and restart the node")]
+    /// An I/O operation failed.
+    #[error("pool.log: {0}; free up space or repair the disk, then restart the node")]
     Disk(#[from] io::Error),
-    /// It belongs to another chain.
-    #[error("pool.log belongs to another chain: remove it, or start the node in its own folder")]
+    /// The file belongs to another chain.
+    #[error("pool.log belongs to another chain: remove it, or start the node in its own data directory")]
     OtherChain,
     /// An earlier write failed, so the file's content is unknown.
     #[error("an earlier write to pool.log failed: restart the node")]
     Failed,
-    /// The file has reached its limit.
+    /// The file has reached its size limit.
     #[error("pool.log is full")]
     Full,
 }
 
-/// The content of the log at a restart.
+/// The contents recovered from `pool.log` at startup.
 #[derive(Debug, Default)]
 pub struct Recovered {
-    /// The submissions, in their order of arrival. Their signatures must be checked again.
+    /// The logged transactions in arrival order. Their signatures must be verified again.
     pub transactions: Vec<Transaction>,
-    /// How many bytes of an incomplete frame were cut off.
+    /// The number of bytes truncated from the end of the file because of an incomplete frame.
     pub torn_bytes: u64,
 }
 
-/// The open log.
+/// An open `pool.log`, the append-only log of locally submitted transactions.
 #[derive(Debug)]
 pub struct PoolLog {
     path: PathBuf,
@@ -69,8 +71,8 @@ pub struct PoolLog {
 }
 
 impl PoolLog {
-    /// Opens the log of the chain of `genesis`, or creates it, and cuts off an incomplete frame. Without
-    /// `sync` nothing is synced, which is for tests and benches.
+    /// Opens or creates the log for the chain with this genesis hash, and truncates any incomplete frame. If
+    /// `sync` is false, writes are never synced, which is meant for tests and benchmarks.
     pub fn open(path: &Path, genesis: B256, sync: bool) -> Result<(Self, Recovered), JournalError> {
         let mut file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let mut bytes = Vec::new();
@@ -90,10 +92,11 @@ impl PoolLog {
         Ok((log, Recovered { transactions: recovered, torn_bytes }))
     }
 
-    /// Appends submissions, each as its canonical bytes, with one sync. They are durable when this returns.
+    /// Appends canonically encoded transactions with a single sync. They are durable when the call returns.
     ///
     /// # Errors
-    /// [`JournalError`]. After a failed write or sync every later call fails.
+    /// Returns a [`JournalError`] if the log is full or the write fails. After a failed write or sync, every
+    /// later call fails.
     pub fn append<B: AsRef<[u8]>>(&mut self, transactions: &[B]) -> Result<(), JournalError> {
         if self.failed {
             return Err(JournalError::Failed);
@@ -111,16 +114,17 @@ impl PoolLog {
         Ok(())
     }
 
-    /// Whether the file is long enough for [`Self::compact`]. `live_bytes` is the size of the transactions
-    /// that still wait.
+    /// Returns true if the file has grown enough to need [`Self::compact`]. `live_bytes` is the size of the
+    /// transactions that are still pending.
     pub fn is_due(&self, live_bytes: usize) -> bool {
         self.length > (live_bytes as u64).saturating_mul(2).saturating_add(SLACK)
     }
 
-    /// Writes the file again with only the `live` transactions.
+    /// Rewrites the file so that it contains only the `live` transactions.
     ///
     /// # Errors
-    /// [`JournalError`]. The old file then stays, and the log accepts nothing more.
+    /// Returns a [`JournalError`] if writing fails. The old file is then kept, and the log rejects further
+    /// writes.
     pub fn compact<'a>(
         &mut self,
         live: impl IntoIterator<Item = &'a Transaction>,
@@ -133,7 +137,7 @@ impl PoolLog {
         Ok(rewritten?)
     }
 
-    /// The file's length in bytes.
+    /// Returns the file's length in bytes.
     pub fn length(&self) -> u64 {
         self.length
     }
@@ -188,7 +192,8 @@ fn frame(bytes: &[u8]) -> Vec<u8> {
     [&length.to_be_bytes(), &sha256(&[bytes])[..8], bytes].concat()
 }
 
-/// The transactions in the complete frames, and where these end. 0 when not even the head is complete.
+/// Parses the log, and returns the transactions in its complete frames and the offset at which those frames
+/// end. The offset is 0 if the file header is incomplete.
 fn read_log(bytes: &[u8], genesis: B256) -> Result<(Vec<Transaction>, usize), JournalError> {
     let expected = head(genesis);
     if bytes.len() < HEAD && expected.starts_with(bytes) {

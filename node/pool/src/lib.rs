@@ -1,28 +1,32 @@
-//! The transaction pool: verified transactions that wait for a block.
+//! The mempool, which holds verified transactions until they are included in a block.
 //!
-//! - Each sender has a queue by nonce, at most 64 ahead of its account (CRY-5).
-//! - There is one transaction for each sender and nonce (CRY-3). Another one replaces it only if it pays at
-//!   least 10 % more, in both fee and tip.
-//! - Senders are served round robin, each by nonce. A sender whose transaction entered a block goes to the
-//!   end of the line. A higher fee does not bring an earlier turn. Only a committee's member can ask for one (`turns`).
-//!   If not all fit, every second block weights the turns by declared gas (`select`).
-//! - An account that delegates (EIP-7702) has one transaction in a block at a time. Its code can spend its money, so
-//!   nothing says that it can pay for a second one.
-//! - Admission uses the ledger's own checks (`validation`), and a proposer holds back what its payloads in flight would
-//!   invalidate (`hold_back`). So senders cannot have transactions ordered for free.
-//! - Fees decide which transactions stay when the pool is full. The cheapest last transaction of a queue
-//!   leaves first, and those that could not be in the next block leave before all others.
-//! - On a network without fees, prices decide nothing. The sender with the most waiting bytes loses a transaction when
-//!   the pool is full, and replacements are limited in rate.
-//! - The pool after a new tip depends only on the tip and the pool before it (POW-10). Transactions of
-//!   reverted blocks return in nonce order, and those that conflict with the new chain leave (POW-9).
+//! - Each sender has a queue ordered by nonce, which extends at most 64 nonces beyond the account's nonce
+//!   (CRY-5).
+//! - There is one transaction per sender and nonce (CRY-3). A replacement must raise both the fee and the tip
+//!   by at least 10%.
+//! - Senders are served round robin, each in nonce order. A sender whose transaction was included in a block
+//!   moves to the back of the rotation. A higher fee does not buy an earlier turn; only a committee member
+//!   can request one (`turns`). If not all transactions fit, every second block weights the turns by declared
+//!   gas (`select`).
+//! - A delegated account (EIP-7702) gets one transaction into a block at a time. Its code can spend its
+//!   balance, so there is no guarantee that it can pay for a second transaction.
+//! - Admission uses the ledger's own checks (`validation`), and a proposer holds back transactions that its
+//!   payloads in flight would invalidate (`hold_back`). Senders therefore cannot have transactions ordered
+//!   for free.
+//! - When the mempool is full, fees decide what is evicted. The cheapest transaction at the end of a queue
+//!   goes first, and transactions that cannot be in the next block go before all others.
+//! - On a network without fees, prices are ignored. A full mempool evicts from the sender with the most
+//!   pending bytes, and replacements are rate-limited.
+//! - The contents after a tip change depend only on the new tip and the previous contents (POW-10).
+//!   Transactions from reverted blocks are reinserted in nonce order, and those that conflict with the new
+//!   chain are removed (POW-9).
 //!
-//! The pool itself is deterministic: no clock (the time is passed in), no thread, no I/O. Signatures are
-//! checked before, in [`verify`]. Local submissions are also written to a log, in [`journal`].
+//! The mempool itself is deterministic: it uses no clock (the time is passed in), threads or I/O. Signatures
+//! are checked beforehand, in [`verify`]. Local submissions are also persisted, in [`journal`].
 //!
-//! Fees are compared by `max_fee`, then by `max_tip`, independent of the current base fee. This order never
-//! changes, so nothing has to be sorted again. A transaction that pays a high base fee makes room by being
-//! included.
+//! Fees are compared by `max_fee` and then by `max_tip`, regardless of the current base fee. This order never
+//! changes, so nothing has to be re-sorted. A transaction that can pay a high base fee frees its space by
+//! being included.
 
 mod admission;
 mod eviction;
@@ -72,72 +76,75 @@ use queue::{Entry, Queue};
 use replaced::Replaced;
 use turns::{Head, Turns};
 
-/// An account's state at the tip.
+/// An account's state at the chain tip.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct AccountState {
-    /// The next nonce.
+    /// The nonce of the account's next transaction.
     pub nonce: u64,
-    /// The amount that it can spend, in wei.
+    /// The account's spendable balance, in wei.
     pub balance: U256,
-    /// Whether it has code. A sender with code delegates (EIP-7702).
+    /// True if the account has code. A sender with code is a delegated account (EIP-7702).
     pub has_code: bool,
 }
 
-/// The accounts at the tip.
+/// Read access to the account states at the chain tip.
 pub trait AccountView {
-    /// The account. One that does not exist has nonce and balance 0.
+    /// Returns the state of an account. A nonexistent account has nonce 0 and balance 0.
     fn account(&self, address: &Address) -> AccountState;
 
-    /// The code of an account that has some. If a view does not provide it, the account is assumed to delegate.
+    /// Returns the account's code. If the view does not provide it, an account with code is assumed to be
+    /// delegated (EIP-7702).
     fn code(&self, _address: &Address) -> Option<Bytes> {
         None
     }
 
-    /// Checks whether the chain's present rules let the sender send this transaction.
+    /// Checks that the chain's current rules permit the sender to send this transaction.
     ///
     /// # Errors
-    /// Why they do not.
+    /// Returns the reason if the transaction is not permitted.
     fn permits(&self, _transaction: &VerifiedTransaction) -> Result<(), Rejection> {
         Ok(())
     }
 }
 
-/// The tip, as far as the pool needs it.
+/// The properties of the chain tip that the mempool needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tip {
-    /// Its height.
+    /// The height of the tip block.
     pub height: Height,
-    /// The expected base fee of the next block, in wei for each unit of gas.
+    /// The expected base fee of the next block, in wei per gas.
     pub base_fee: u128,
 }
 
 /// Where a transaction came from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// Submitted to this node. It is written to the pool log, and submitted again after a restart.
+    /// The transaction was submitted to this node. It is written to `pool.log` and resubmitted after a
+    /// restart.
     Local,
-    /// From a peer, or from a reverted block.
+    /// The transaction came from a peer or from a reverted block.
     Network,
 }
 
-/// The result of an insertion.
+/// The result of inserting a transaction into the mempool.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Insertion {
     /// The transaction is new.
     Added {
-        /// The transaction with the same sender and nonce that it replaced.
+        /// The replaced transaction with the same sender and nonce, if there was one.
         replaced: Option<TransactionId>,
-        /// Those that left to make room.
+        /// The transactions that were evicted to free up space.
         evicted: Vec<TransactionId>,
     },
-    /// The transaction was in the pool already.
+    /// The transaction was already in the mempool.
     Known {
-        /// It first came from the network and was now submitted here, so it must be written to the pool log.
+        /// True if the transaction first came from a peer and has now been submitted locally, so it must be
+        /// written to `pool.log`.
         newly_local: bool,
     },
 }
 
-/// The pool.
+/// The mempool: pending transactions, queued by sender and nonce.
 #[derive(Debug)]
 pub struct Pool {
     limits: PoolLimits,
@@ -145,42 +152,46 @@ pub struct Pool {
     /// The height of the tip.
     height: Height,
     base_fee: BaseFee,
-    /// Nothing may depend on the order of these, of `ids` or of `incoming`.
+    /// Each sender's pending transactions. To keep the mempool deterministic, nothing may depend on the
+    /// iteration order of this map, `ids` or `incoming`.
     queues: HashMap<Address, Queue>,
     ids: HashMap<TransactionId, (Address, u64)>,
     /// Transactions in the order of arrival.
     arrivals: BTreeMap<u64, TransactionId>,
-    /// Senders in the order in which they are served.
+    /// The round-robin order in which senders' transactions are selected for blocks.
     line: BTreeMap<u64, Address>,
-    /// The last transaction of each queue. The first of these is evicted first. Only a crowded pool keeps this index.
+    /// The eviction index: the last transaction of each sender's queue, in eviction order. `None` until the
+    /// mempool is half full.
     tails: Option<BTreeSet<Tail>>,
     expiries: BTreeSet<(Height, Address, u64)>,
-    /// The values that waiting transactions send to each account. Sums are modulo 2^256, so that the order of
-    /// additions and subtractions does not matter.
+    /// The total value that pending transactions send to each account. Sums are modulo 2^256, so that the
+    /// order of additions and subtractions does not matter.
     incoming: HashMap<Address, U256>,
     bytes: usize,
     local_bytes: usize,
-    /// How many transactions follow their account's nonce without a gap.
+    /// The number of pending transactions that follow their account's nonce without a gap.
     unbroken: usize,
-    /// How many transactions create a contract or have authorizations.
+    /// The number of pending transactions that create a contract or carry EIP-7702 authorizations.
     nonce_setters: usize,
     replaced: Replaced,
-    /// The senders whose transactions moved into the common window, until these were sent to peers again.
+    /// The senders with transactions that must be gossiped again, because their nonces have just entered the
+    /// range that all peers accept.
     moved_up: BTreeMap<Address, window::MovedUp>,
     turns: Turns,
     throttled: hold_back::Throttled,
-    /// When the tip last moved.
+    /// The time at which the chain tip last changed.
     tip_moved_at: UnixMillis,
     /// Transactions that another member has proposed, and that have not arrived here yet.
     offered_early: std::collections::BTreeSet<TransactionId>,
-    /// The time of the last insertion or tip.
+    /// The time of the latest insertion or tip change.
     now: UnixMillis,
-    /// One counter numbers both turns and arrivals.
+    /// The next sequence number, used for both the senders' round-robin positions and the transactions'
+    /// arrival order.
     next_ticket: u64,
 }
 
 impl Pool {
-    /// An empty pool on `tip`.
+    /// Creates an empty mempool on top of `tip`.
     pub fn new(limits: PoolLimits, rules: ChainRules, tip: Tip) -> Self {
         Self {
             limits,
@@ -209,7 +220,7 @@ impl Pool {
         }
     }
 
-    /// Removes a transaction, whatever it waits for.
+    /// Unconditionally removes a transaction from the mempool, and returns it.
     pub fn remove(&mut self, id: TransactionId) -> Option<VerifiedTransaction> {
         let (sender, nonce) = *self.ids.get(&id)?;
         let entry = self.take(sender, nonce)?;
@@ -223,7 +234,8 @@ impl Pool {
         ticket
     }
 
-    /// Adds an entry to its queue and to all indexes except `tails`. [`Self::settle`] must follow.
+    /// Adds an entry to its sender's queue and to all indexes except `tails`. The caller must then call
+    /// [`Self::settle`].
     fn put(&mut self, account: AccountState, entry: Entry) {
         let sender = entry.transaction.sender();
         let nonce = entry.nonce;
@@ -244,7 +256,8 @@ impl Pool {
         self.queues.entry(sender).insert_entry(Queue::new(sender, account, turn)).into_mut().insert(entry);
     }
 
-    /// Removes an entry from its queue and from all indexes except `tails`. [`Self::settle`] must follow.
+    /// Removes an entry from its sender's queue and from all indexes except `tails`. The caller must then
+    /// call [`Self::settle`].
     fn take(&mut self, sender: Address, nonce: u64) -> Option<Entry> {
         let entry = self.queues.get_mut(&sender)?.remove(nonce)?;
         self.ids.remove(&entry.id);
@@ -271,8 +284,8 @@ impl Pool {
         }
     }
 
-    /// Updates what the pool knows of the queue: its head, its entry in `tails`, and its unbroken run. Removes an
-    /// empty queue.
+    /// Recomputes the data derived from a sender's queue: its first executable transaction, its entry in the
+    /// eviction index, and its count of consecutive nonces. Removes the queue if it is empty.
     fn settle(&mut self, sender: Address) {
         let Some(queue) = self.queues.get_mut(&sender) else { return };
         let unbroken = queue.unbroken();
@@ -292,26 +305,26 @@ impl Pool {
         }
     }
 
-    /// The senders with waiting transactions, by address.
+    /// Returns the senders with pending transactions, sorted by address.
     fn sorted_senders(&self) -> Vec<Address> {
         let mut senders: Vec<Address> = self.queues.keys().copied().collect();
         senders.sort_unstable();
         senders
     }
 
-    /// The queues, in the order in which they are served.
+    /// Returns the senders' queues in the order in which they are selected for blocks.
     fn in_line(&self) -> impl Iterator<Item = &Queue> {
         let urged = self.turns.urged.iter().map(|(_, sender)| sender);
         let others = self.line.values().filter(|sender| !self.turns.is_urged(sender));
         urged.chain(others).filter_map(|sender| self.queues.get(sender))
     }
 
-    /// The next block's base fee, as the pool last heard of it, in wei for each unit of gas.
+    /// Returns the latest known base fee of the next block, in wei per gas.
     pub fn base_fee(&self) -> u128 {
         self.base_fee.now()
     }
 
-    /// Sets the base fee from `now` on. It falls while there are no blocks.
+    /// Updates the base fee as of `now`. The base fee falls over time even when no blocks are produced.
     pub fn ask(&mut self, base_fee: u128, now: UnixMillis) {
         self.base_fee.set(base_fee, now);
     }
@@ -321,7 +334,7 @@ impl Pool {
     }
 }
 
-/// When and from where a transaction came.
+/// The arrival time and origin of a transaction.
 #[derive(Debug, Clone, Copy)]
 struct Arrival {
     origin: Origin,

@@ -1,4 +1,4 @@
-//! The pool's limits, and the chain's rules that it needs.
+//! Defines the mempool's limits and the chain rules that admission depends on.
 
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::fork::Forks;
@@ -7,15 +7,16 @@ use synod_types::rules::Settings;
 use synod_types::transaction::Body;
 use synod_types::{Gas, Genesis};
 
-/// The limits of the pool.
+/// The size limits of the mempool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PoolLimits {
-    /// Bytes of all transactions' canonical encodings.
+    /// The maximum total encoded size of all pending transactions, in bytes.
     pub bytes: usize,
-    /// Bytes of one transaction's canonical encoding.
+    /// The maximum encoded size of one transaction, in bytes.
     pub transaction_bytes: usize,
-    /// How far a sender's nonces may be ahead of its account. A queue holds no more than this many
-    /// transactions. On a network it is at least [`COMMON_WINDOW`](crate::COMMON_WINDOW).
+    /// How far a transaction's nonce may be ahead of the account's nonce, which is also the maximum number of
+    /// pending transactions per sender. On a network, this is at least
+    /// [`COMMON_WINDOW`](crate::COMMON_WINDOW).
     pub nonces_per_sender: u64,
 }
 
@@ -25,31 +26,32 @@ impl Default for PoolLimits {
     }
 }
 
-/// The chain's rules that decide whether any block could take a transaction.
+/// The chain rules that determine whether a transaction could be included in any block.
 #[derive(Debug, Clone, Copy)]
 pub struct ChainRules {
-    /// A block's gas limit. A transaction with a higher one fits into no block.
+    /// The block gas limit. A transaction with a higher gas limit can never be included.
     pub block_gas: Gas,
     /// The highest gas limit of one transaction, if the genesis has such a cap (EIP-7825).
     pub transaction_gas: Option<Gas>,
-    /// The forks of the virtual machine, by height.
+    /// The activation heights of the virtual machine's forks.
     pub forks: Forks,
-    /// The most bytes of transactions in a block.
+    /// The maximum total size of a block's transactions, in bytes.
     pub block_bytes: usize,
-    /// The lowest possible base fee, in wei for each unit of gas.
+    /// The lowest possible base fee, in wei per gas.
     pub fee_floor: u128,
     /// Whether the network has no fees.
     pub free: bool,
-    /// Whether a committee orders the chain, so that a transaction to its address costs the gas of a change.
+    /// True if a validator committee orders the chain. A transaction to the committee's address is then
+    /// charged the gas for a committee change.
     pub has_committee: bool,
     /// Whether Ethereum transactions are enabled.
     pub takes_ethereum: bool,
-    /// The gas that a transaction costs before any code runs.
+    /// Computes the gas that a transaction costs before any code runs.
     pub intrinsic_gas: fn(&Body<'_>) -> Gas,
 }
 
 impl ChainRules {
-    /// The rules of a genesis. The ledger computes the intrinsic gas.
+    /// Returns the rules defined by `genesis`. The ledger supplies the `intrinsic_gas` function.
     pub fn of(genesis: &Genesis, intrinsic_gas: fn(&Body<'_>) -> Gas) -> Self {
         Self {
             has_committee: genesis.ordering.has_committee(),
@@ -57,7 +59,7 @@ impl ChainRules {
         }
     }
 
-    /// The rules under the settings that a committee has chosen.
+    /// Returns the rules defined by the chain settings that a committee has adopted.
     pub fn under(settings: &Settings, intrinsic_gas: fn(&Body<'_>) -> Gas) -> Self {
         Self {
             block_gas: settings.limits.block_gas,
@@ -73,24 +75,24 @@ impl ChainRules {
     }
 }
 
-/// The room in a block.
+/// The capacity available for transactions in a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BlockRoom {
-    /// The sum of gas limits.
+    /// The maximum sum of the transactions' gas limits.
     pub gas: Gas,
-    /// The sum of bytes.
+    /// The maximum total size of the transactions, in bytes.
     pub bytes: usize,
-    /// The number of transactions.
+    /// The maximum number of transactions.
     pub transactions: usize,
 }
 
 impl BlockRoom {
-    /// A whole block of this genesis.
+    /// Returns the capacity of an empty block under the genesis limits.
     pub fn of(genesis: &Genesis) -> Self {
         Self::within(&genesis.limits)
     }
 
-    /// A whole block under these limits.
+    /// Returns the capacity of an empty block under `limits`.
     pub fn within(limits: &Limits) -> Self {
         Self {
             gas: limits.block_gas,

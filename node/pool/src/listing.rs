@@ -1,20 +1,20 @@
-//! Questions that the pool answers.
+//! Provides read-only queries on the mempool.
 
 use synod_types::{Address, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
 use super::queue::Entry;
 use super::{Origin, Pool, PoolLimits};
 
-/// A waiting transaction, as lists show it.
+/// A pending transaction with its metadata, as returned by mempool queries.
 #[derive(Debug, Clone, Copy)]
 pub struct Listed<'a> {
-    /// The transaction.
+    /// The pending transaction.
     pub transaction: &'a VerifiedTransaction,
-    /// Bytes of its canonical encoding.
+    /// The encoded size of the transaction, in bytes.
     pub bytes: usize,
-    /// When it arrived.
+    /// The time at which the transaction arrived.
     pub received: UnixMillis,
-    /// Whether it was submitted here or came from a peer.
+    /// Whether the transaction was submitted locally or came from a peer.
     pub origin: Origin,
 }
 
@@ -30,95 +30,97 @@ impl<'a> From<&'a Entry> for Listed<'a> {
 }
 
 impl Pool {
-    /// How many transactions wait.
+    /// Returns the number of pending transactions.
     pub fn len(&self) -> usize {
         self.ids.len()
     }
 
-    /// How many of them follow their account's nonce without a gap.
+    /// Returns the number of pending transactions that follow their account's nonce without a gap.
     pub fn unbroken(&self) -> usize {
         self.unbroken
     }
 
-    /// Whether a waiting transaction creates a contract or has authorizations, and so changes another nonce than its own.
+    /// Returns true if any pending transaction creates a contract or carries EIP-7702 authorizations, and may
+    /// therefore change a nonce other than its own.
     pub fn sets_other_nonces(&self) -> bool {
         self.nonce_setters > 0
     }
 
-    /// Whether none waits.
+    /// Returns true if there are no pending transactions.
     pub fn is_empty(&self) -> bool {
         self.ids.is_empty()
     }
 
-    /// Bytes of all waiting transactions.
+    /// Returns the total size of all pending transactions, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Bytes of the transactions that were submitted to this node.
+    /// Returns the total size of the locally submitted pending transactions, in bytes.
     pub fn local_bytes(&self) -> usize {
         self.local_bytes
     }
 
-    /// How many senders have waiting transactions.
+    /// Returns the number of senders with pending transactions.
     pub fn senders(&self) -> usize {
         self.queues.len()
     }
 
-    /// The pool's bounds.
+    /// Returns the mempool's size limits.
     pub fn limits(&self) -> &PoolLimits {
         &self.limits
     }
 
-    /// Whether a transaction waits here.
+    /// Returns true if the transaction is in the mempool.
     pub fn has(&self, id: TransactionId) -> bool {
         self.ids.contains_key(&id)
     }
 
-    /// A waiting transaction.
+    /// Looks up a pending transaction by its ID.
     pub fn find(&self, id: TransactionId) -> Option<Listed<'_>> {
         let (sender, nonce) = self.ids.get(&id)?;
         self.queues.get(sender)?.entry(*nonce).map(Listed::from)
     }
 
-    /// The transactions after a place in the order of arrival, each with its own place. Places begin at 1,
-    /// and this pool never uses one twice.
+    /// Returns the transactions whose arrival sequence number is greater than `after`, each with its number.
+    /// Sequence numbers start at 1 and are never reused by this mempool.
     pub fn arrivals(&self, after: u64) -> impl Iterator<Item = (u64, Listed<'_>)> {
         let behind = self.arrivals.range(after.saturating_add(1)..);
         behind.filter_map(|(place, id)| Some((*place, self.find(*id)?)))
     }
 
-    /// The transaction that replaced one that waited here. `None` if that is not known.
+    /// Returns the ID of the transaction that replaced `id`, or `None` if no replacement is known.
     pub fn replaced_by(&self, id: TransactionId) -> Option<TransactionId> {
         self.replaced.by(id)
     }
 
-    /// All waiting transactions, by sender and nonce.
+    /// Returns all pending transactions, sorted by sender and nonce.
     pub fn all(&self) -> impl Iterator<Item = Listed<'_>> {
         self.sorted_senders().into_iter().flat_map(|sender| self.of_sender(sender))
     }
 
-    /// One sender's waiting transactions, by nonce.
+    /// Returns one sender's pending transactions in nonce order.
     pub fn of_sender(&self, sender: Address) -> impl Iterator<Item = Listed<'_>> {
         self.queues.get(&sender).into_iter().flat_map(|queue| queue.entries().iter().map(Listed::from))
     }
 
-    /// The transactions that were submitted to this node, by sender and nonce. The pool log must keep them.
+    /// Returns the locally submitted transactions, sorted by sender and nonce. `pool.log` must retain these.
     pub fn local(&self) -> impl Iterator<Item = &VerifiedTransaction> {
         self.all().filter(|one| one.origin == Origin::Local).map(|one| one.transaction)
     }
 
-    /// The sender's next nonce after its waiting transactions, up to the first gap. `None` when none wait.
+    /// Returns the sender's first unused nonce, counting pending transactions up to the first gap. Returns
+    /// `None` if the sender has no pending transactions.
     pub fn next_nonce(&self, sender: Address) -> Option<u64> {
         self.queues.get(&sender).map(super::queue::Queue::next_nonce)
     }
 
-    /// The most that the sender's waiting transactions can cost, in wei.
+    /// Returns the maximum total cost of the sender's pending transactions, in wei.
     pub fn outgoing(&self, sender: Address) -> U256 {
         self.queues.get(&sender).map_or(U256::ZERO, |queue| queue.cost_below(u64::MAX))
     }
 
-    /// The value that waiting transactions send to an account, in wei.
+    /// Returns the total value that pending transactions send to `account`, in wei.
     pub fn incoming(&self, account: Address) -> U256 {
         self.incoming.get(&account).copied().unwrap_or_default()
     }

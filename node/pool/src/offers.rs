@@ -1,14 +1,15 @@
-//! This node's payloads that are in flight in a committee.
+//! Tracks the payloads (transaction batches) that this node has proposed and that are still *in flight*, that
+//! is, not yet executed.
 //!
-//! Their transactions stay in the pool until a block contains them. Until then no other payload may take
-//! them.
+//! Their transactions stay in the mempool until a block includes them, and must not be selected for another
+//! payload in the meantime.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
 use synod_types::{Address, B256, TransactionId, U256, VerifiedTransaction};
 
-/// The transactions of a new payload, with the nonces that their authorizations use (EIP-7702).
+/// The transactions selected for a new proposal, with the nonces that their EIP-7702 authorizations consume.
 #[derive(Debug, Default)]
 pub struct Selection {
     transactions: Vec<VerifiedTransaction>,
@@ -16,8 +17,9 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// Drops each transaction whose nonce an earlier authorization uses, and its sender's later ones. This recovers
-    /// signatures, so call it without a lock on the mempool.
+    /// Creates a selection, dropping each transaction whose nonce an earlier EIP-7702 authorization consumes,
+    /// along with that sender's later transactions. This recovers signatures, so do not hold the mempool lock
+    /// while calling it.
     pub fn new(mut transactions: Vec<VerifiedTransaction>, chain_id: u64) -> Self {
         let mut authorized = BTreeSet::new();
         let mut dropped_senders = BTreeSet::new();
@@ -41,33 +43,34 @@ impl Selection {
         Self { transactions, authorized }
     }
 
-    /// The transactions, in the order in which they run.
+    /// Returns the selected transactions in execution order.
     pub fn transactions(&self) -> &[VerifiedTransaction] {
         &self.transactions
     }
 
-    /// Takes the transactions out.
+    /// Consumes the selection and returns its transactions.
     pub fn into_transactions(self) -> Vec<VerifiedTransaction> {
         self.transactions
     }
 }
 
-/// The payloads, by digest.
+/// The payloads that this node has proposed and that have not been executed yet, indexed by digest.
 #[derive(Debug, Default)]
 pub struct Offers {
     offers: BTreeMap<B256, Vec<TransactionId>>,
     taken: HashMap<TransactionId, InFlight>,
-    /// How many transactions each sender has in flight, including those that have left the mempool.
+    /// The number of proposed but unexecuted transactions per sender, including those that have left the
+    /// mempool.
     senders: HashMap<Address, usize>,
-    /// The accounts and nonces of the authorizations, for each payload that has some.
+    /// The (account, nonce) pairs consumed by EIP-7702 authorizations, by payload digest.
     authorized: BTreeMap<B256, BTreeSet<(Address, u64)>>,
-    /// The sum of the transactions' sizes. It is needed whenever transactions arrive.
+    /// The total size of the proposed transactions, cached because it is read whenever transactions arrive.
     bytes: usize,
-    /// How many payloads have begun so far.
+    /// The number of payloads that this node has proposed so far.
     pub(super) begun: u64,
 }
 
-/// A transaction in flight.
+/// A transaction that has been proposed but not yet executed.
 #[derive(Debug)]
 struct InFlight {
     bytes: usize,
@@ -75,7 +78,8 @@ struct InFlight {
 }
 
 impl Offers {
-    /// Records a payload in flight. The mempool then holds back the transactions that this payload would invalidate.
+    /// Records a newly proposed payload. The mempool then holds back the transactions that this payload would
+    /// invalidate.
     pub fn propose(&mut self, digest: B256, selection: &Selection) {
         let in_flight = selection.transactions.iter().map(|transaction| {
             let bytes = transaction.transaction().encoded_length();
@@ -87,8 +91,8 @@ impl Offers {
         }
     }
 
-    /// Records a payload by its transactions' ids and sizes alone. Prefer [`Self::propose`], which also tracks senders
-    /// and authorizations.
+    /// Records a proposed payload from only its transactions' IDs and sizes. Prefer [`Self::propose`], which
+    /// also tracks senders and authorizations.
     pub fn begin(&mut self, digest: B256, transactions: impl IntoIterator<Item = (TransactionId, usize)>) {
         self.insert(
             digest,
@@ -96,7 +100,7 @@ impl Offers {
         );
     }
 
-    /// A block contains this transaction, and the pool no longer does.
+    /// Stops tracking a transaction that has been included in a block and has left the mempool.
     pub fn included(&mut self, id: TransactionId) {
         let Some(in_flight) = self.taken.remove(&id) else { return };
         self.bytes -= in_flight.bytes;
@@ -110,7 +114,7 @@ impl Offers {
         }
     }
 
-    /// A payload is in a block, or never will be.
+    /// Stops tracking a payload that has been executed or abandoned.
     pub fn end(&mut self, digest: B256) {
         self.authorized.remove(&digest);
         for id in self.offers.remove(&digest).unwrap_or_default() {
@@ -118,12 +122,12 @@ impl Offers {
         }
     }
 
-    /// Whether a transaction is in flight.
+    /// Returns true if the transaction has been proposed but not yet executed.
     pub fn has(&self, id: TransactionId) -> bool {
         self.taken.contains_key(&id)
     }
 
-    /// How many bytes of the pool are in flight.
+    /// Returns the total size of the proposed but unexecuted transactions, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
@@ -136,12 +140,12 @@ impl Offers {
         self.offers.len() as u64
     }
 
-    /// How many transactions of this sender are in flight.
+    /// Returns the number of the sender's transactions that have been proposed but not yet executed.
     pub(super) fn count_of(&self, sender: &Address) -> usize {
         self.senders.get(sender).copied().unwrap_or(0)
     }
 
-    /// Whether an authorization in flight uses this nonce of the account.
+    /// Returns true if an EIP-7702 authorization in a proposed payload consumes this nonce of the account.
     pub(super) fn authorizes(&self, account: Address, nonce: u64) -> bool {
         self.authorized.values().any(|authorized| authorized.contains(&(account, nonce)))
     }

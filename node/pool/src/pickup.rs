@@ -1,13 +1,15 @@
-//! When this node proposes other nodes' transactions, in committees where every member proposes.
+//! Decides when this node may propose transactions received from peers, under protocols in which every member
+//! proposes.
 //!
-//! A transaction that a client submitted here is proposed at once, and so is every transaction while this node proposes
-//! alone. Others wait first: the member whose client submitted them proposes them, too, and two payloads with the same
-//! transactions would collide. If that member is down, one of the others takes them up. Everything that arrived within
-//! one second waits equally long, so that one member takes up all of it, and each node draws its own time.
+//! Locally submitted transactions are proposed immediately, as are all transactions while this node is the
+//! only proposer. Other transactions first wait for a *pickup delay*, because the member that received them
+//! from its client proposes them too, and two payloads with the same transactions would collide. If that
+//! member is down, another member picks them up. Each node chooses its own pseudo-random delay. Transactions
+//! that arrive within the same second get the same delay, so that a single member picks them all up.
 //!
-//! When another member proposes a transaction, the wait begins anew. Under load, a payload may take longer to its block
-//! than the wait, and members that proposed its transactions again would add to the load. All waits grow with the distance
-//! between the members ([`Pickup::wait_ms`]).
+//! The delay restarts when another member proposes the transaction. Under load, a payload may take longer
+//! than the delay to reach a block, and proposing its transactions again would add to the load. All delays
+//! grow with the latency between the members ([`Pickup::wait_ms`]).
 
 use synod_consensus_core::committee::Pickup;
 use synod_types::{TransactionId, UnixMillis};
@@ -15,31 +17,32 @@ use synod_types::{TransactionId, UnixMillis};
 use super::queue::Entry;
 use super::{Offers, Origin, Pool};
 
-/// How many proposed transactions are remembered before they arrive.
+/// The maximum number of remembered IDs of transactions that another member proposed before they reached this
+/// node.
 const OFFERED_EARLY: usize = 8_192;
 
-/// How long other nodes' transactions wait here.
+/// The parameters of the delay before this node may propose a transaction that it received from a peer.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Waits {
-    /// The wait that the ordering protocol asks for.
+    /// The delay policy that the consensus protocol requests.
     pub pickup: Pickup,
-    /// This node's own number, so that no two nodes draw the same times.
+    /// A per-node seed, so that different nodes choose different delays.
     pub salt: u64,
-    /// The longest round trip to a member, in milliseconds.
+    /// The longest round-trip time to any member, in milliseconds.
     pub round_trip_ms: u64,
 }
 
-/// The transactions that this node may propose now.
+/// A summary of the transactions that this node may propose now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Due {
-    /// Their bytes, up to the limit that was asked for.
+    /// The total size of the proposable transactions. Counting stops at the caller's limit.
     pub bytes: usize,
-    /// When the next one may be proposed, if that is later.
+    /// The earliest time at which a currently delayed transaction becomes proposable.
     pub next_at: Option<UnixMillis>,
 }
 
 impl Waits {
-    /// When this node may propose the entry.
+    /// Returns the time from which this node may propose the transaction.
     fn ends_at(self, entry: &Entry) -> UnixMillis {
         if self.pickup == Pickup::AtOnce || entry.origin == Origin::Local {
             return entry.received;
@@ -50,18 +53,20 @@ impl Waits {
         UnixMillis(since.saturating_add(least + drawn % range))
     }
 
-    /// Whether the wait is over. If the clock was set back, it counts as over.
+    /// Returns true if the delay before proposing the transaction has elapsed, or if the clock was set back.
     fn is_over(self, entry: &Entry, now: UnixMillis) -> bool {
         now < entry.waits_since() || now >= self.ends_at(entry)
     }
 }
 
 impl Pool {
-    /// Another node has proposed these transactions. This one waits once more before it does.
+    /// Records that another node has proposed these transactions, which restarts this node's delay before
+    /// proposing them.
     pub fn offered_elsewhere(&mut self, ids: impl IntoIterator<Item = TransactionId>, now: UnixMillis) {
         for id in ids {
             let Some((sender, nonce)) = self.ids.get(&id) else {
-                // The proposal was faster than gossip. Many of these never arrive, because a block is faster, too.
+                // The proposal arrived before the gossip. Many such transactions never reach the mempool,
+                // because their block arrives first too.
                 if self.offered_early.len() >= OFFERED_EARLY {
                     self.offered_early.clear();
                 }
@@ -75,7 +80,8 @@ impl Pool {
         }
     }
 
-    /// The transactions that this node may propose now, without those in `offers`. Counting stops at `most` bytes.
+    /// Measures the transactions that this node may propose now, excluding those in `offers`. Counting stops
+    /// at `most` bytes.
     pub fn due(&self, offers: &Offers, waits: Waits, now: UnixMillis, most: usize) -> Due {
         let mut due = Due::default();
         for queue in self.in_line() {
@@ -95,7 +101,7 @@ impl Pool {
         due
     }
 
-    /// When this node may propose the entry, if it may not do so now.
+    /// Returns the time at which this node may propose the transaction, or `None` if it may do so now.
     pub(super) fn pickup_at(&self, entry: &Entry, waits: Waits, now: UnixMillis) -> Option<UnixMillis> {
         if !waits.is_over(entry, now) {
             return Some(waits.ends_at(entry));
@@ -190,7 +196,7 @@ mod tests {
         assert_eq!([999, 1_050].map(|ms| selected(&pool, waits, later(ms)).len()), [0, 1]);
     }
 
-    /// A later nonce cannot run before the one that waits.
+    /// A transaction cannot be proposed while the sender's previous nonce is still delayed.
     #[test]
     fn a_transaction_behind_one_that_waits_is_not_counted() {
         let of = |nonce| Terms { nonce, ..Terms::default() };

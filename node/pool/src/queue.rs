@@ -1,4 +1,5 @@
-//! One sender's waiting transactions by nonce, and what its account can pay.
+//! Holds one sender's pending transactions in nonce order, and determines which of them the account can pay
+//! for.
 
 use std::cmp::Reverse;
 
@@ -8,25 +9,24 @@ use super::eviction::{Rank, Tail};
 use super::turns::Head;
 use super::{AccountState, Arrival, Origin};
 
-/// A waiting transaction. It repeats the fields that scans of the pool read, because the transaction itself is
-/// elsewhere in memory.
+/// A pending transaction. The fields that mempool scans read are copied here to avoid a pointer dereference.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
     pub(super) transaction: VerifiedTransaction,
     pub(super) id: TransactionId,
     pub(super) nonce: u64,
     pub(super) max_fee: u128,
-    /// The last height at which it is valid.
+    /// The last block height at which the transaction is valid.
     pub(super) last_height: u64,
-    /// The length of its canonical encoding.
+    /// The encoded size of the transaction, in bytes.
     pub(super) bytes: usize,
-    /// The most that it can cost: gas limit times fee, plus the value.
+    /// The transaction's maximum cost: the gas limit times the fee, plus the value.
     pub(super) cost: U256,
     pub(super) received: UnixMillis,
-    /// Its number in the order of arrival.
+    /// The transaction's arrival sequence number.
     pub(super) ticket: u64,
     pub(super) origin: Origin,
-    /// When another node last proposed it, as far as this one knows.
+    /// The last known time at which another node proposed the transaction.
     pub(super) offered: Option<UnixMillis>,
 }
 
@@ -47,12 +47,14 @@ impl Entry {
         }
     }
 
-    /// Since when it waits for another node to propose it.
+    /// Returns the start of this node's delay before proposing the transaction: another node's latest
+    /// proposal of it, or else its arrival.
     pub(super) fn waits_since(&self) -> UnixMillis {
         self.offered.unwrap_or(self.received)
     }
 
-    /// Whether it changes nonces besides its sender's next one: it creates a contract, or has authorizations.
+    /// Returns true if the transaction creates a contract or carries EIP-7702 authorizations, and may
+    /// therefore change a nonce other than its own.
     pub(super) fn sets_other_nonces(&self) -> bool {
         let body = self.transaction.body();
         body.to.is_none() || !body.authorizations.is_empty()
@@ -63,35 +65,38 @@ impl Entry {
     }
 }
 
-/// The most that a transaction can cost. `None` beyond 2^256.
+/// Returns the maximum cost of a transaction, or `None` if the cost overflows 256 bits.
 pub(super) fn cost(transaction: &VerifiedTransaction, is_free: bool) -> Option<U256> {
     let cost = synod_vm::inclusion::highest_cost(&transaction.body(), is_free);
     U256::checked_from_limbs_slice(cost.as_limbs())
 }
 
-/// The last height at which a transaction is valid.
+/// Returns the last block height at which a transaction is valid.
 pub(super) fn last_height(transaction: &VerifiedTransaction) -> u64 {
     transaction.body().valid_until.map_or(u64::MAX, |height| height.0)
 }
 
-/// A sender's queue.
+/// One sender's pending transactions, in nonce order.
 #[derive(Debug)]
 pub(super) struct Queue {
     pub(super) sender: Address,
-    /// The account at the tip.
+    /// The sender's account state at the chain tip.
     pub(super) account: AccountState,
-    /// The sender's place in the line of senders.
+    /// The sender's position in the round-robin order used to fill blocks.
     pub(super) turn: u64,
-    /// The transactions by nonce, never below the account's nonce. Their memory grows from one entry and shrinks
-    /// again. Otherwise a flood of senders with one transaction each would cost many times the pool's bytes.
+    /// The transactions in nonce order, none below the account's nonce. The vector starts with capacity 1 and
+    /// shrinks as it empties. Otherwise a flood of senders with one transaction each would use many times the
+    /// mempool's byte limit.
     entries: Vec<Entry>,
-    /// This queue's entry in the pool's eviction index, while there is one.
+    /// This queue's entry in the mempool's eviction index, if the index exists.
     pub(super) indexed_tail: Option<Box<Tail>>,
-    /// Its part of the pool's count of unbroken transactions.
+    /// This queue's contribution to `Pool::unbroken`, the number of transactions without a preceding nonce
+    /// gap.
     pub(super) counted: usize,
-    /// The first entry, if that is executable.
+    /// The timing data of the queue's first transaction, if that transaction is executable.
     pub(super) head: Option<Head>,
-    /// Without fees: the time up to which the sender's replacements have used its rate.
+    /// The state of the replacement rate limiter on networks without fees: the time at which the sender's
+    /// allowance is fully restored.
     pub(super) replaced_until: UnixMillis,
 }
 
@@ -109,7 +114,7 @@ impl Queue {
         }
     }
 
-    /// All entries, by nonce.
+    /// Returns all entries in nonce order.
     pub(super) fn entries(&self) -> &[Entry] {
         &self.entries
     }
@@ -122,7 +127,7 @@ impl Queue {
         self.place(nonce).ok().map(|at| &mut self.entries[at])
     }
 
-    /// Adds an entry, whose nonce must be free.
+    /// Adds an entry. The queue must not already contain its nonce.
     pub(super) fn insert(&mut self, entry: Entry) {
         let at = self.place(entry.nonce).expect_err("the earlier transaction with this nonce was removed");
         self.entries.insert(at, entry);
@@ -136,7 +141,7 @@ impl Queue {
         Some(entry)
     }
 
-    /// Computes the costs again, after fees have begun or ended.
+    /// Recomputes the transactions' costs after fees have been enabled or disabled.
     pub(super) fn reprice(&mut self, is_free: bool) {
         for entry in &mut self.entries {
             entry.cost = cost(&entry.transaction, is_free).unwrap_or(U256::MAX);
@@ -151,9 +156,9 @@ impl Queue {
         &self.entries[..self.entries.partition_point(|entry| entry.nonce < nonce)]
     }
 
-    /// The entries that a block could take now, if the base fee is low enough: all from the account's nonce
-    /// up to the first gap, as far as the balance covers the highest cost of each and all before it. Of an account with
-    /// code, only the first.
+    /// Returns the entries that a block could include now, ignoring the base fee. They run from the account's
+    /// nonce to the first gap, for as long as the balance covers their cumulative maximum cost. For an
+    /// account with code, at most one entry is returned.
     pub(super) fn executable(&self) -> impl Iterator<Item = &Entry> {
         let mut left = self.account.balance;
         let most = if self.account.has_code { 1 } else { usize::MAX };
@@ -163,27 +168,27 @@ impl Queue {
         })
     }
 
-    /// How many entries follow the account's nonce without a gap.
+    /// Returns the number of entries that follow the account's nonce without a gap.
     pub(super) fn unbroken(&self) -> usize {
         self.entries.iter().zip(self.account.nonce..).take_while(|(held, next)| held.nonce == *next).count()
     }
 
-    /// The next nonce after the account's unbroken run.
+    /// Returns the first nonce that neither the account nor a pending transaction has used.
     pub(super) fn next_nonce(&self) -> u64 {
         self.account.nonce.saturating_add(self.unbroken() as u64)
     }
 
-    /// The most that all entries below `nonce` can cost together.
+    /// Returns the maximum total cost of the entries below `nonce`.
     pub(super) fn cost_below(&self, nonce: u64) -> U256 {
         self.below(nonce).iter().fold(U256::ZERO, |sum, entry| sum.saturating_add(entry.cost))
     }
 
-    /// The last entry, as the eviction index stores it.
+    /// Returns the queue's last entry as an eviction candidate.
     pub(super) fn tail(&self, sender: Address, is_free: bool) -> Option<Tail> {
         self.entries.last().map(|entry| self.tail_of(sender, entry, is_free))
     }
 
-    /// The last entry that would be left without `nonce` and all above it.
+    /// Returns the last entry below `nonce` as an eviction candidate.
     pub(super) fn tail_below(&self, sender: Address, nonce: u64, is_free: bool) -> Option<Tail> {
         self.below(nonce).last().map(|entry| self.tail_of(sender, entry, is_free))
     }

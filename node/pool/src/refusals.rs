@@ -1,4 +1,4 @@
-//! Refusals for the pool's errors: a stable code, and what to do next.
+//! Converts mempool errors into RPC errors, each with a stable code and a hint.
 
 use serde_json::json;
 use synod_api::types::{ErrorCode, Refusal};
@@ -22,16 +22,17 @@ impl From<&Rejection> for Refusal {
 impl From<verify::Busy> for Refusal {
     fn from(busy: verify::Busy) -> Self {
         Self::new(ErrorCode::Busy, busy.to_string())
-            .hint("submit it again shortly: it is the same transaction")
+            .hint("submit the same transaction again shortly; it cannot be executed twice")
     }
 }
 
-/// The code, what to do, and the numbers; amounts are decimal strings of wei.
+/// Returns the RPC error code, hint and details for a rejection. Amounts are decimal strings in wei.
 fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value) {
     match rejection {
         Rejection::NonceTooLow { expected, .. } => (
             ErrorCode::NonceTooLow,
-            "if this was sent before, look it up by its id; otherwise sign again with the next nonce",
+            "if the transaction was sent before, look it up by its id; otherwise sign again with the \
+             next nonce",
             json!({ "expected": expected.to_string() }),
         ),
         Rejection::NonceTooHigh { expected, highest, .. } => (
@@ -41,7 +42,7 @@ fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value
         ),
         Rejection::InsufficientFunds { cost, waiting, balance } => (
             ErrorCode::InsufficientFunds,
-            "send less, lower the fee, or wait for money that is on its way",
+            "send less, lower the fee, or wait for incoming funds",
             json!({
                 "cost": cost.to_string(), "waiting": waiting.to_string(), "balance": balance.to_string(),
             }),
@@ -51,15 +52,17 @@ fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value
         }
         Rejection::ReplacementUnderpriced { existing, fee_needed, tip_needed } => (
             ErrorCode::ReplacementUnderpriced,
-            "`synod wallet bump` raises fee and tip enough; or use the next nonce",
+            "run `synod wallet bump` to raise the fee and tip, or use the next nonce",
             json!({
                 "existing": existing.to_string(),
                 "fee_needed": fee_needed.to_string(), "tip_needed": tip_needed.to_string(),
             }),
         ),
-        Rejection::PoolFull { cheapest } => {
-            (ErrorCode::PoolFull, "pay more, or try again later", json!({ "cheapest": cheapest.to_string() }))
-        }
+        Rejection::PoolFull { cheapest } => (
+            ErrorCode::PoolFull,
+            "raise the fee, or try again later",
+            json!({ "cheapest": cheapest.to_string() }),
+        ),
         Rejection::Expired { valid_until, next } => (
             ErrorCode::Expired,
             "sign again with a later valid_until, or without one",
@@ -77,9 +80,11 @@ fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value
         Rejection::TooLarge { limit, .. } => {
             (ErrorCode::TooLarge, "split it into smaller transactions", json!({ "limit": limit }))
         }
-        Rejection::MayNotSend(sender) | Rejection::MayNotDeploy(sender) => {
-            (ErrorCode::NotPermitted, "the committee can list it", json!({ "sender": sender.to_string() }))
-        }
+        Rejection::MayNotSend(sender) | Rejection::MayNotDeploy(sender) => (
+            ErrorCode::NotPermitted,
+            "the committee can add the account to the allowlist",
+            json!({ "sender": sender.to_string() }),
+        ),
         Rejection::SenderIsContract(sender) => (
             ErrorCode::NotPermitted,
             "send from an account without code",
@@ -90,13 +95,15 @@ fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value
             "sign the replacement without valid_until",
             json!({ "existing": existing.to_string() }),
         ),
-        Rejection::Kind(_) | Rejection::AgainstRules(_) => {
-            (ErrorCode::NotPermitted, "`synod chain rules` shows what the network takes", json!({}))
-        }
+        Rejection::Kind(_) | Rejection::AgainstRules(_) => (
+            ErrorCode::NotPermitted,
+            "run `synod chain rules` to see which transactions the network accepts",
+            json!({}),
+        ),
         Rejection::ShareUsed => (ErrorCode::PoolFull, "try again later", json!({ "cheapest": "0" })),
         Rejection::WasReplaced { by } => (
             ErrorCode::ReplacementUnderpriced,
-            "to send it after all, use the next nonce",
+            "to send the transaction anyway, use the next nonce",
             json!({ "existing": by.to_string(), "fee_needed": "0", "tip_needed": "0" }),
         ),
         Rejection::ReplacedTooOften { .. } => (ErrorCode::Busy, "submit it again in a second", json!({})),

@@ -1,13 +1,13 @@
-//! Why the pool refuses a transaction. Each sentence says what it would accept.
+//! Defines the reasons why the mempool rejects a transaction. Each message says what would be accepted.
 
 use synod_types::transaction::TransactionError;
 use synod_types::{Address, Gas, Height, TransactionId, U256};
 use synod_vm::inclusion::LeftOut;
 
-/// Why the pool refuses a transaction.
+/// The reason why the mempool rejected a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
-    /// The account has used this nonce.
+    /// The account has already used this nonce.
     #[error("nonce {nonce} is used: the account's next is {expected}")]
     NonceTooLow {
         /// The transaction's nonce.
@@ -15,78 +15,83 @@ pub enum Rejection {
         /// The account's next nonce.
         expected: u64,
     },
-    /// The nonce is too far ahead.
+    /// The nonce is too far ahead of the account's nonce.
     #[error(
-        "nonce {nonce} is too far ahead: the account's next is {expected}, and the pool holds up to {highest}"
+        "nonce {nonce} is too far ahead: the account's next is {expected}, and the mempool accepts \
+         nonces up to {highest}"
     )]
     NonceTooHigh {
         /// The transaction's nonce.
         nonce: u64,
         /// The account's next nonce.
         expected: u64,
-        /// The highest nonce that the pool accepts.
+        /// The highest nonce that the mempool accepts.
         highest: u64,
     },
-    /// The account cannot pay for it.
+    /// The account's balance does not cover the transaction.
     #[error(
-        "the account has {balance} wei, but this transaction may cost {cost}, and those that wait before it \
-         {waiting}"
+        "the account has {balance} wei, but this transaction may cost {cost}, and its earlier \
+         pending transactions may cost {waiting}"
     )]
     InsufficientFunds {
-        /// Gas limit times fee, and the value.
+        /// The transaction's maximum cost: the gas limit times the fee, plus the value.
         cost: U256,
-        /// The most that the sender's waiting transactions with lower nonces can cost.
+        /// The maximum total cost of the sender's pending transactions with lower nonces.
         waiting: U256,
-        /// The amount that the account can spend.
+        /// The account's spendable balance.
         balance: U256,
     },
-    /// The fee is below the lowest base fee.
-    #[error("the fee of {max_fee} wei for each gas is below {floor} wei, the lowest that any block accepts")]
+    /// The fee is below the minimum base fee.
+    #[error("the fee of {max_fee} wei per gas is below {floor} wei, the lowest that any block accepts")]
     FeeTooLow {
-        /// The transaction's fee.
+        /// The transaction's maximum fee per gas.
         max_fee: u128,
-        /// The lowest fee.
+        /// The minimum base fee per gas.
         floor: u128,
     },
-    /// Another transaction has this nonce, and this one does not pay enough to replace it.
+    /// A pending transaction has the same nonce, and the new transaction does not pay enough to replace it.
     #[error(
-        "{existing} waits with this nonce: to replace it, pay a fee of at least {fee_needed} and a tip of at \
-         least {tip_needed} wei for each gas"
+        "{existing} is pending with this nonce: to replace it, pay a fee of at least {fee_needed} \
+         and a tip of at least {tip_needed} wei per gas"
     )]
     ReplacementUnderpriced {
-        /// The waiting transaction.
+        /// The pending transaction with the same nonce.
         existing: TransactionId,
-        /// The lowest fee that replaces it.
+        /// The minimum fee per gas for a replacement.
         fee_needed: u128,
-        /// The lowest tip that replaces it.
+        /// The minimum tip per gas for a replacement.
         tip_needed: u128,
     },
-    /// The pool is full, and this fee is too low.
+    /// The mempool is full, and the fee is too low to evict another transaction.
     #[error(
-        "the pool is full of transactions that pay at least {cheapest} wei for each gas: pay more, or wait"
+        "the mempool is full of transactions that pay at least {cheapest} wei per gas: pay more, or \
+         wait"
     )]
     PoolFull {
-        /// The fee of the transaction that would leave next.
+        /// The fee of the transaction that would be evicted next.
         cheapest: u128,
     },
-    /// `valid_until` has passed.
-    #[error("valid until height {valid_until}, and the next block is {next}")]
+    /// The transaction's `valid_until` height has passed.
+    #[error(
+        "the transaction has expired: it was valid until height {valid_until}, and the next block is \
+         {next}"
+    )]
     Expired {
         /// The last block height at which the transaction is valid.
         valid_until: Height,
         /// The next block's height.
         next: Height,
     },
-    /// The gas limit is below the transaction's basic cost.
+    /// The gas limit is below the transaction's intrinsic gas.
     #[error("the gas limit is {limit}, but this transaction costs at least {needed} before any code runs")]
     GasTooLow {
         /// The transaction's gas limit.
         limit: Gas,
-        /// The lowest possible cost.
+        /// The minimum gas that the transaction needs.
         needed: Gas,
     },
-    /// The gas limit is above that of a block.
-    #[error("the gas limit of {limit} is above that of a block, {block}")]
+    /// The transaction's gas limit exceeds the block gas limit.
+    #[error("the gas limit of {limit} exceeds the block gas limit of {block}")]
     GasTooHigh {
         /// The transaction's gas limit.
         limit: Gas,
@@ -94,52 +99,53 @@ pub enum Rejection {
         block: Gas,
     },
     /// The gas limit is above the network's cap for one transaction (EIP-7825).
-    #[error("the gas limit of {limit} is above {cap}, the most for one transaction on this network")]
+    #[error("the gas limit of {limit} is above {cap}, the maximum for one transaction on this network")]
     GasAboveCap {
         /// The transaction's gas limit.
         limit: Gas,
-        /// The cap.
+        /// The maximum gas limit for one transaction.
         cap: Gas,
     },
     /// The transaction, or a new contract's code, is too long.
-    #[error("{bytes} bytes are too long: at most {limit} are allowed")]
+    #[error("the transaction or its code is too long ({bytes} bytes): at most {limit} are allowed")]
     TooLarge {
-        /// The length in bytes.
+        /// The actual length in bytes.
         bytes: usize,
-        /// The longest that is allowed.
+        /// The maximum length in bytes.
         limit: usize,
     },
-    /// Only listed accounts may send.
+    /// The sender is not on the allowlist of accounts that may send transactions.
     #[error("{0} is not among the accounts that may send on this network")]
     MayNotSend(Address),
-    /// Only listed accounts may create contracts.
+    /// The sender is not on the allowlist of accounts that may deploy contracts.
     #[error("{0} is not among the accounts that may deploy contracts on this network")]
     MayNotDeploy(Address),
-    /// The network does not take this kind of transaction at present.
+    /// The network does not currently accept this transaction type.
     #[error(transparent)]
     Kind(TransactionError),
-    /// The pool of a network without fees is full.
-    #[error("the pool is full, and no other sender has more waiting than this one: wait")]
+    /// On a network without fees, the mempool is full and this sender already uses the largest share of it.
+    #[error("the mempool is full, and this sender already uses the largest share of it")]
     ShareUsed,
-    /// On a network without fees, another transaction has replaced this one.
-    #[error("this transaction was replaced, and {by} waits with its nonce")]
+    /// On a network without fees, the transaction has already been replaced and cannot be resubmitted.
+    #[error("this transaction was replaced by {by}, which is pending with the same nonce")]
     WasReplaced {
-        /// The waiting transaction.
+        /// The pending replacement.
         by: TransactionId,
     },
-    /// On a network without fees, the sender replaces transactions too fast.
-    #[error("without fees, a sender may replace one waiting transaction a second: wait")]
+    /// On a network without fees, the sender has exceeded the rate limit for replacing transactions.
+    #[error("on a network without fees, a sender may replace only one pending transaction per second")]
     ReplacedTooOften {
-        /// The waiting transaction.
+        /// The pending transaction with the same nonce.
         existing: TransactionId,
     },
     /// The sender is a contract (EIP-3607).
     #[error("the sender {0} is a contract, and contracts cannot sign transactions")]
     SenderIsContract(Address),
-    /// The network's present rules exclude the transaction from every block.
+    /// The network's current rules exclude the transaction from every block.
     #[error("no block can include this transaction: {0}")]
     AgainstRules(LeftOut),
-    /// The leader is about to propose another transaction with this nonce, and this one might expire first.
+    /// The leader is about to propose a transaction with the same nonce, and the replacement might expire
+    /// before it is executed.
     #[error(
         "{existing} has this nonce and is about to be proposed; a replacement that expires soon cannot displace it"
     )]

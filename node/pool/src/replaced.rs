@@ -1,8 +1,8 @@
-//! Remembers which transaction replaced another one, to answer questions about a payment that no longer
-//! exists.
+//! Records which transaction replaced which, so that a query for a replaced transaction can point to its
+//! replacement.
 //!
-//! Only the newest replacements are remembered, and only in memory. The answer counts only for a transaction
-//! that is neither in the pool nor in a block.
+//! Only the latest replacements are kept, and only in memory. A record is meaningful only for a transaction
+//! that is neither in the mempool nor in a block.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,16 +10,16 @@ use synod_types::{TransactionId, VerifiedTransaction};
 
 use super::Pool;
 
-/// How many replacements are remembered.
+/// The maximum number of replacements that are remembered.
 pub(super) const REMEMBERED: usize = 10_000;
-/// How many replacements in a row are followed.
+/// The maximum length of a chain of replacements that a lookup follows.
 const STEPS: usize = 64;
 
-/// Replaced transactions. Another transaction of their sender has their nonce.
+/// A bounded map from each replaced transaction to its replacement, which has the same sender and nonce.
 #[derive(Debug, Default)]
 pub(super) struct Replaced {
     by: BTreeMap<TransactionId, TransactionId>,
-    /// The ids in `by`, each once, the oldest first.
+    /// The keys of `by`, oldest first and without duplicates.
     order: VecDeque<TransactionId>,
 }
 
@@ -36,7 +36,7 @@ impl Replaced {
         }
     }
 
-    /// The transaction that has the nonce now.
+    /// Follows the chain of replacements from `id`, and returns the latest replacement.
     pub(super) fn by(&self, id: TransactionId) -> Option<TransactionId> {
         let first = *self.by.get(&id)?;
         let next = |last: &TransactionId| self.by.get(last).copied();
@@ -45,10 +45,11 @@ impl Replaced {
 }
 
 impl Pool {
-    /// Returns the pool log's last transaction for each sender and nonce, and notes the others as replaced.
+    /// Filters the transactions recovered from `pool.log`, keeping the last for each sender and nonce and
+    /// recording the earlier ones as replaced.
     ///
-    /// Their replacements were acknowledged, so no rule of admission may judge them again. A replaced transaction stays
-    /// out even if the one that replaced it has expired.
+    /// The replacements were already acknowledged to clients, so the replacement rules must not be applied
+    /// again. A replaced transaction is dropped even if its replacement has expired.
     pub fn without_replaced(&mut self, logged: Vec<VerifiedTransaction>) -> Vec<VerifiedTransaction> {
         let place = |one: &VerifiedTransaction| (one.sender(), one.body().nonce);
         let last: BTreeMap<_, _> = logged.iter().map(|one| (place(one), one.id())).collect();

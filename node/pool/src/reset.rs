@@ -1,4 +1,5 @@
-//! Moves the pool to a new tip: included transactions leave, and reverted ones return (POW-9, POW-10).
+//! Updates the mempool for a new chain tip: removes included transactions and reinserts reverted ones (POW-9,
+//! POW-10).
 
 use std::collections::BTreeMap;
 
@@ -8,21 +9,21 @@ use synod_types::{Address, TransactionId, UnixMillis, VerifiedTransaction};
 use super::queue::Entry;
 use super::{AccountView, Arrival, ChainRules, Insertion, Origin, Pool, Rejection, Tip};
 
-/// The accounts that a change of tip touched.
+/// The accounts affected by a change of the chain tip.
 #[derive(Debug, Clone, Copy)]
 pub enum Changed<'a> {
-    /// Unknown. Every sender in the pool is looked up.
+    /// The changed accounts are unknown, so every sender in the mempool is looked up.
     Unknown,
-    /// Exactly these: every account that the disconnected or connected blocks wrote.
+    /// All accounts that the disconnected or connected blocks modified.
     Accounts(&'a [Address]),
 }
 
-/// A change of tip. It is one step, however many blocks were disconnected and connected.
+/// A change of the chain tip. It is applied in one step, however many blocks were disconnected and connected.
 #[derive(Debug)]
 pub struct NewTip<'a, V> {
     /// The new tip.
     pub tip: Tip,
-    /// The accounts at the new tip.
+    /// The account states at the new tip.
     pub view: &'a V,
     /// The accounts that may have changed.
     pub changed: Changed<'a>,
@@ -30,30 +31,31 @@ pub struct NewTip<'a, V> {
     pub included: &'a [(Address, TransactionId)],
     /// The transactions of the disconnected blocks, the lowest block first.
     pub reverted: Vec<VerifiedTransaction>,
-    /// The time.
+    /// The current time.
     pub now: UnixMillis,
 }
 
-/// The result of a change of tip.
+/// The effect of a tip change on the mempool.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ResetReport {
-    /// They left because the connected blocks contain them.
+    /// The transactions removed because the connected blocks include them.
     pub included: Vec<TransactionId>,
-    /// They left because another transaction used their nonce.
+    /// The transactions removed because another transaction used their nonce.
     pub conflicted: Vec<TransactionId>,
-    /// They left because their `valid_until` has passed.
+    /// The transactions removed because their `valid_until` height has passed.
     pub expired: Vec<TransactionId>,
-    /// They left because the account's nonce fell, so that they are too far ahead, or because there was no
-    /// room.
+    /// The transactions removed for lack of space, or because a reorganisation left their nonces too far
+    /// ahead of the account's.
     pub dropped: Vec<TransactionId>,
-    /// They returned from disconnected blocks.
+    /// The transactions reinserted from disconnected blocks.
     pub returned: Vec<TransactionId>,
-    /// They were in disconnected blocks and did not return.
+    /// The transactions from disconnected blocks that could not be reinserted, each with the reason.
     pub not_returned: Vec<(TransactionId, Rejection)>,
 }
 
 impl Pool {
-    /// Moves the pool to a new tip. The result depends only on the tip and on what the pool held.
+    /// Updates the mempool for a new chain tip. The result depends only on the tip and the mempool's previous
+    /// contents.
     pub fn reset<V: AccountView>(&mut self, new: NewTip<'_, V>) -> ResetReport {
         let mut report = ResetReport::default();
         self.served(new.included, new.tip.height, new.now);
@@ -85,8 +87,8 @@ impl Pool {
         report
     }
 
-    /// Applies the rules of a new epoch, after [`Self::reset`]. Returns the transactions that left, because no block could
-    /// take them now.
+    /// Applies the chain rules of a new epoch, and returns the transactions removed because they violate
+    /// those rules. Call this after [`Self::reset`].
     pub fn amend(&mut self, rules: ChainRules, view: &impl AccountView) -> Vec<(TransactionId, Rejection)> {
         self.rules = rules;
         self.queues.values_mut().for_each(|queue| queue.reprice(rules.free));
@@ -129,7 +131,7 @@ impl Pool {
         }
     }
 
-    /// Moves the senders of included transactions to the end of the line.
+    /// Moves the senders of included transactions to the back of the round-robin order.
     fn rotate(&mut self, included: &[(Address, TransactionId)]) {
         for (sender, _) in included {
             let turn = self.ticket();
@@ -171,7 +173,8 @@ impl Pool {
     }
 }
 
-/// The included transactions of each sender, in nonce order.
+/// An index of newly included transactions by sender, used to find which of them took a pending transaction's
+/// nonce.
 struct Rivals<'a> {
     included: &'a [(Address, TransactionId)],
     by_sender: Option<BTreeMap<Address, Vec<TransactionId>>>,
@@ -182,10 +185,11 @@ impl<'a> Rivals<'a> {
         Self { included, by_sender: None }
     }
 
-    /// The included transaction that used the entry's nonce. A sender's last included transaction has the
-    /// nonce just below the account's, the one before it the next lower one, and so on, because blocks
-    /// contain a sender's nonces without gaps. Authorizations and delegated code use nonces too (EIP-7702). If the
-    /// nonce has risen from `before` by more than the sender's transactions explain, the rival is unknown.
+    /// Returns the included transaction that used the entry's nonce.
+    ///
+    /// Blocks contain a sender's nonces without gaps, so the transaction is found by counting back from the
+    /// account's new nonce. EIP-7702 authorizations and delegated code consume nonces too. Returns `None` if
+    /// the nonce has risen from `before` by more than the sender's transactions explain.
     fn find(&mut self, entry: &Entry, before: u64, account_nonce: u64) -> Option<TransactionId> {
         let from_the_end = usize::try_from(account_nonce.checked_sub(entry.nonce)?).ok()?;
         let by_sender = self.by_sender.get_or_insert_with(|| {

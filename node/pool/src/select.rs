@@ -1,11 +1,15 @@
-//! Selects a block's transactions: one from each sender in turn, and each sender's by nonce (PBFT-19).
+//! Selects a block's transactions, round robin across senders and in nonce order within each sender
+//! (PBFT-19).
 //!
-//! A transaction takes room for the gas that it declares, but pays only for the gas that it uses. So a few cheap ones
-//! can fill many blocks. If not everything fits, blocks therefore alternate between two orders. By *weight*, an ordinary
-//! payment passes any number of heavier transactions. By *age*, the sender that has waited longest comes first, while
-//! the block is still empty, so heavy transactions never starve. Urged senders come first in both (GEN-16).
+//! A transaction reserves block capacity for its gas limit, but pays only for the gas that it uses. A few
+//! cheap transactions could therefore fill many blocks. To counter this, blocks alternate between two orders
+//! when not everything fits. In *weight* order, an ordinary payment overtakes any number of transactions with
+//! higher gas limits. In *age* order, the sender that has waited longest goes first, while the block is still
+//! empty, so heavy transactions never starve. Senders that another member has asked to prioritise (*urged*
+//! senders) come first in both orders (GEN-16).
 //!
-//! A payment cannot pass the payloads that are in flight. So heavy transactions may fill only a few of them.
+//! A payment cannot overtake payloads that are already in flight, so heavy transactions may fill only a few
+//! of those.
 
 use std::cell::LazyCell;
 use std::cmp::Reverse;
@@ -18,20 +22,21 @@ use super::queue::{Entry, Queue};
 use super::turns::is_mutant;
 use super::{BlockRoom, Offers, Pool, Waits};
 
-/// A transaction that declares more gas is heavy.
+/// The gas limit above which a transaction counts as heavy. Only a limited amount of heavy gas may be
+/// proposed at a time.
 const HEAVY_GAS: Gas = Gas(1_000_000);
 
 impl Pool {
-    /// Transactions for the next block at this base fee, in the order in which they run.
+    /// Selects the transactions for the next block at this base fee, in execution order.
     ///
-    /// If a sender's next transaction does not fit or does not pay the base fee, the sender is skipped until
-    /// the next block, because its later nonces cannot run first.
+    /// If a sender's next transaction does not fit or does not pay the base fee, the sender is skipped for
+    /// this block, because its later nonces cannot run first.
     pub fn select(&self, room: BlockRoom, base_fee: u128) -> Vec<VerifiedTransaction> {
         self.select_numbered(self.height.0, &Offers::default(), room, |entry| entry.max_fee >= base_fee)
     }
 
-    /// As [`Pool::select`], but without `offers`, which are in flight in earlier payloads. They use no room
-    /// here, and their senders' next transactions may follow.
+    /// Selects transactions like [`Pool::select`], but skips those already proposed in `offers`. The skipped
+    /// transactions use no capacity in this block, and their senders' later transactions may be selected.
     pub fn select_beyond(
         &self,
         offers: &Offers,
@@ -41,7 +46,8 @@ impl Pool {
         self.select_due(offers, Waits::default(), UnixMillis(0), room, base_fee)
     }
 
-    /// As [`Pool::select_beyond`], but without transactions that still wait here for another node to propose them.
+    /// Selects transactions like [`Pool::select_beyond`], but also skips those that are delayed so that
+    /// another node can propose them first.
     pub fn select_due(
         &self,
         offers: &Offers,
@@ -55,7 +61,8 @@ impl Pool {
         let most_gas = room.gas.0.saturating_mul(heavy_blocks) - room.gas.0 / 2;
         let takes_heavy =
             LazyCell::new(|| self.heavy_gas(offers) <= most_gas || is_mutant("pbft-19-heavy-in-flight"));
-        // Members time the urged senders and the first in line, so those never wait for this limit.
+        // Members time how long the urged senders and the first sender in line have waited, so these senders
+        // are exempt from the limit.
         let first = self
             .in_line()
             .filter_map(|queue| queue.executable().next())
@@ -70,18 +77,19 @@ impl Pool {
                     || *takes_heavy
                     || exempt.contains(&entry.id))
         };
-        // Several payloads are made on one tip, so its height cannot number them.
+        // Several payloads are built on the same tip, so the height cannot be used to alternate between them.
         self.select_numbered(offers.begun, offers, room, may_enter)
     }
 
-    /// The gas that the heavy transactions in flight declare.
+    /// Returns the total gas limit of the proposed but unexecuted transactions that exceed `HEAVY_GAS`.
     fn heavy_gas(&self, offers: &Offers) -> u64 {
         let in_flight = self.in_line().flat_map(Queue::executable).filter(|entry| offers.has(entry.id));
         let declared = in_flight.map(|entry| entry.transaction.body().gas_limit);
         declared.filter(|gas| *gas > HEAVY_GAS).fold(0, |sum, gas| sum.saturating_add(gas.0))
     }
 
-    /// Selects for the block or payload with this number. Odd ones go by weight.
+    /// Selects transactions for the block or payload with this sequence number. If not all fit, odd numbers
+    /// favour low gas limits, and even numbers favour the senders that have waited longest.
     fn select_numbered(
         &self,
         number: u64,
@@ -95,7 +103,7 @@ impl Pool {
         let is_weighted = number % 2 == 1 || is_mutant("pbft-19-no-ageing");
         let (mut selected, is_everything) = by_age(senders().collect(), room);
         if is_weighted && !is_everything && !is_mutant("pbft-19-no-weight") {
-            // A member asks for one transaction, not for those behind it.
+            // A member's request prioritises only the sender's first transaction.
             let is_owed = |queue: &Queue| {
                 queue.entries().first().is_some_and(|first| {
                     self.turns.is_urged(&first.transaction.sender()) && !offers.has(first.id)
@@ -108,7 +116,8 @@ impl Pool {
     }
 }
 
-/// One transaction of each sender in line, round after round. Also returns whether all have found room.
+/// Selects one transaction per sender in each round, until no more fit. Also returns whether all transactions
+/// fitted.
 fn by_age<'a>(
     mut senders: Vec<impl Iterator<Item = &'a Entry>>,
     mut room: BlockRoom,
@@ -127,8 +136,9 @@ fn by_age<'a>(
     (selected, is_everything)
 }
 
-/// The next transaction is the one with which its sender has declared the least gas in this block. The place in line
-/// breaks ties. `urged` marks the places whose first transaction weighs nothing.
+/// Selects transactions by weighted fair queueing: the next transaction is the one that leaves its sender
+/// with the lowest total gas limit in this block. The senders' order breaks ties. `urged` marks the senders
+/// whose first transaction has zero weight.
 fn by_weight<'a>(
     senders: impl Iterator<Item = impl Iterator<Item = &'a Entry>>,
     urged: &[bool],
@@ -153,7 +163,7 @@ fn by_weight<'a>(
 }
 
 impl BlockRoom {
-    /// Uses room for the entry, if there is enough.
+    /// Reserves block capacity for the entry. Returns false if the entry does not fit.
     fn take(&mut self, entry: &Entry) -> bool {
         let gas = entry.transaction.body().gas_limit;
         let fits = self.transactions > 0 && gas <= self.gas && entry.bytes <= self.bytes;

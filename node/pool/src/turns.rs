@@ -1,13 +1,17 @@
-//! Whose turn it is, and how long a leader has let that sender wait (PBFT-18, GEN-16).
+//! Tracks which sender must be served next and how long the leader has kept it waiting, to detect censorship
+//! (PBFT-18, GEN-16).
 //!
-//! A wait counts from when a transaction became runnable, not from its arrival. So a sender cannot age a transaction
-//! behind a missing nonce, and then blame the leader for it.
+//! The waiting time starts when a transaction becomes executable, not when it arrives. A sender therefore
+//! cannot age a transaction behind a missing nonce and then blame the leader for the delay.
 //!
-//! Pools differ, and a user can make them differ on purpose. So a member that has waited *urges* the leader with its
-//! first sender's transaction. The leader's pool takes that one whatever it holds, and serves it first.
+//! Mempools differ, and a user can make them differ on purpose. A member that has waited for a while
+//! therefore *urges* the leader: it sends the transaction of its longest-waiting sender. The leader's mempool
+//! accepts that transaction even if it is full or holds a conflicting one that cannot run, and serves the
+//! sender first.
 //!
-//! A leader holds back a transaction that would expire in flight. So an expiry ends a sender's turn like a block that
-//! serves it, and an urged transaction is never displaced by a rival that the leader might have to hold back.
+//! A leader holds back a transaction that would expire in flight. An expiry therefore ends a sender's turn
+//! just as an inclusion does, and an urged transaction is never replaced by one that the leader might have to
+//! hold back.
 
 use synod_types::{Address, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
@@ -15,19 +19,22 @@ use super::fees::BaseFee;
 use super::queue::{Entry, Queue, last_height};
 use super::{AccountView, Origin, Pool, Rejection};
 
-/// A queue's first transaction, if the account's nonce and balance let it run.
+/// The timing data of a sender's first pending transaction, kept while the account's nonce and balance make
+/// it executable.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Head {
     ticket: u64,
     max_fee: u128,
-    /// Since when it is runnable, alone or behind its sender's earlier transactions.
+    /// The time since which the transaction has been executable, either directly or after its sender's
+    /// earlier transactions.
     runnable_since: UnixMillis,
-    /// Since when it is the first of its queue.
+    /// The time at which the transaction reached the front of its sender's queue.
     first_since: UnixMillis,
 }
 
 impl Head {
-    /// The head after `before`.
+    /// Returns the timing data for `entry` as the queue's first transaction, given the data `before` of the
+    /// previous first transaction.
     pub(super) fn after(before: Option<Self>, entry: &Entry, base_fee: &BaseFee, now: UnixMillis) -> Self {
         if let Some(same) = before.filter(|before| before.ticket == entry.ticket) {
             return same;
@@ -39,20 +46,23 @@ impl Head {
         Self { ticket: entry.ticket, max_fee: entry.max_fee, runnable_since, first_since: now }
     }
 
-    /// `since`, or the later time from which it pays the base fee. `None` if it does not.
+    /// Returns the later of `since` and the time from which the transaction has covered the base fee. Returns
+    /// `None` if it does not cover the current base fee.
     fn paid_from(self, since: UnixMillis, base_fee: &BaseFee) -> Option<UnixMillis> {
         Some(base_fee.paid_since(self.max_fee)?.max(since))
     }
 }
 
-/// The turns that this pool watches, and those that other members have asked for.
+/// The censorship-detection state: the sender that this member is waiting to see included, and the senders
+/// that other members have asked it to prioritise.
 #[derive(Debug, Default)]
 pub(super) struct Turns {
-    /// When a block last served the first sender in line.
+    /// The last time at which a block included a transaction of the longest-waiting sender.
     served_at: UnixMillis,
-    /// The sender that this member last urged its leader with.
+    /// The sender that this member last asked the leader to prioritise.
     urging: Option<Address>,
-    /// The senders that are served first, one for each member that asked, in the order of the requests.
+    /// The senders that other members have asked this node to prioritise, as (member index, sender) in
+    /// request order. Each member has at most one entry.
     pub(super) urged: Vec<(u8, Address)>,
 }
 
@@ -67,13 +77,14 @@ impl Turns {
 }
 
 impl Pool {
-    /// Since when a block could take the oldest transaction that can run now.
+    /// Returns the time since which the oldest executable transaction has been eligible for a block.
     pub fn oldest_executable(&self) -> Option<UnixMillis> {
         let heads = self.queues.values().filter_map(|queue| queue.head);
         heads.filter_map(|head| head.paid_from(head.runnable_since, &self.base_fee)).min()
     }
 
-    /// The runnable sender that has been unserved for longest, and since when.
+    /// Returns the sender whose executable transaction has waited longest, with the start of the wait and the
+    /// sender's queue.
     fn first_in_line(&self) -> Option<(UnixMillis, &Address, &Queue)> {
         let waiting = self.queues.iter().filter_map(|(sender, queue)| {
             let head = queue.head?;
@@ -82,12 +93,14 @@ impl Pool {
         waiting.min_by_key(|(since, _, queue)| (*since, queue.turn))
     }
 
-    /// Since when it is the turn of the first runnable sender. Only a block that serves the first one restarts this.
+    /// Returns the time since which the longest-waiting sender has been due for inclusion. Blocks that
+    /// include only other senders do not reset this time.
     pub fn turn_since(&self) -> Option<UnixMillis> {
         self.first_in_line().map(|(since, ..)| since.max(self.turns.served_at))
     }
 
-    /// The transaction whose turn it is, to urge the leader with.
+    /// Returns the longest-waiting sender's next transaction, so that this member can ask the leader to
+    /// prioritise it.
     pub fn urge_with(&mut self) -> Option<VerifiedTransaction> {
         let (_, sender, queue) = self.first_in_line()?;
         let sender = *sender;
@@ -96,7 +109,8 @@ impl Pool {
         Some(transaction)
     }
 
-    /// Notes the senders that new blocks have served. It is called before their transactions leave.
+    /// Updates the censorship-detection state for the senders included in new blocks. Must be called before
+    /// their transactions are removed.
     pub(super) fn served(&mut self, included: &[(Address, TransactionId)], tip: Height, now: UnixMillis) {
         let has_expired = |watched: &Address| {
             let first = self.queues.get(watched).and_then(|queue| queue.entries().first());
@@ -112,11 +126,12 @@ impl Pool {
         self.turns.urged.retain(|(_, sender)| !is_served(sender));
     }
 
-    /// Takes the transaction that a member urges this leader with, and serves its sender first. It replaces a rival
-    /// that cannot run, and the cheapest transactions make room for it.
+    /// Handles a member's request that this leader prioritise a transaction, by serving its sender first. The
+    /// transaction replaces a conflicting one that cannot run, and evicts the cheapest transactions if the
+    /// mempool is full.
     ///
     /// # Errors
-    /// [`Rejection`], if no block could take it.
+    /// Returns a [`Rejection`] if no block could include the transaction.
     pub fn urged(
         &mut self,
         member: u8,
@@ -150,7 +165,8 @@ impl Pool {
         Ok(())
     }
 
-    /// Whether the sender's first pending transaction can be proposed in place of the urged one.
+    /// Returns true if the sender's first pending transaction can be proposed instead of `urged`, the
+    /// transaction that a member asked to prioritise.
     fn may_serve(&self, urged: &VerifiedTransaction) -> bool {
         let first = self.queues.get(&urged.sender()).and_then(|queue| queue.executable().next());
         first.is_some_and(|first| {
@@ -158,7 +174,8 @@ impl Pool {
         })
     }
 
-    /// Whether the deadline of `rival` may make a leader hold it back while it could still propose `urged`.
+    /// Returns true if `rival` expires so soon that a leader might have to hold it back while `urged` could
+    /// still be proposed.
     pub(super) fn is_held_sooner(&self, rival: &VerifiedTransaction, urged: &VerifiedTransaction) -> bool {
         let deadline = last_height(rival);
         deadline < last_height(urged) && self.is_near_deadline(deadline) && !is_mutant("held-rival-stays")
@@ -170,7 +187,7 @@ impl Pool {
     }
 }
 
-/// Whether a deliberate bug is on. Only this crate's own tests switch one on.
+/// Returns true if the deliberate bug (mutant) `id` is enabled. Only this crate's tests enable mutants.
 pub(super) fn is_mutant(id: &str) -> bool {
     cfg!(test) && synod_types::mutant::active(id)
 }

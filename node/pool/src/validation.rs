@@ -9,8 +9,9 @@ use synod_vm::inclusion::{self, BlockTerms, LeftOut, Sender};
 use super::{AccountState, AccountView, Pool, Rejection};
 
 impl Pool {
-    /// Checks that an empty next block at the lowest base fee could include the transaction, once its sender's earlier
-    /// nonces have run. Funds are checked apart, together with those of the sender's other pending transactions.
+    /// Checks that an empty next block at the minimum base fee could include the transaction, once the
+    /// sender's earlier nonces have run. Funds are checked separately, together with the sender's other
+    /// pending transactions.
     pub(super) fn validate(
         &self,
         transaction: &VerifiedTransaction,
@@ -44,7 +45,8 @@ impl Pool {
 }
 
 impl Rejection {
-    /// The rejection of a transaction that even the most favourable block would leave out.
+    /// Converts the ledger's reason for excluding a transaction from even the most favourable block into a
+    /// mempool rejection.
     #[doc(hidden)]
     pub fn of(reason: LeftOut, sender: Address, next_nonce: u64) -> Self {
         match reason {
@@ -72,7 +74,7 @@ impl Rejection {
     }
 }
 
-/// Whether the sender's own choices caused a block to leave out the transaction at its next nonce.
+/// Returns true if the sender is at fault when execution skips its next transaction for this reason.
 pub(super) fn is_caused_by_sender(reason: &LeftOut) -> bool {
     match reason {
         // The sender left no margin in the deadline or the fee, or let its balance be spent in another way.

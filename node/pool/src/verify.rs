@@ -1,8 +1,9 @@
-//! Checks signatures, once for each transaction, before it enters the pool.
+//! Verifies each transaction's signature once, before the transaction enters the mempool.
 //!
-//! A bounded pool of threads checks batches by one rule, ZIP-215 (CRY-1), and remembers the valid
-//! transactions. So a block's transactions are not checked again if they came by gossip before, or while that
-//! check still runs. They are found by their signature, and count only if all their fields are equal.
+//! A bounded thread pool verifies batches under a single rule, ZIP-215 (CRY-1), and caches the valid
+//! transactions. A block's transactions are therefore not verified again if they arrived by gossip earlier,
+//! even if that first check is still running. The cache is keyed by signature, and a hit counts only if all
+//! fields are equal.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -16,40 +17,43 @@ use synod_types::signature::KnownKeys;
 use synod_types::transaction::{Chain, TransactionError, verify_transactions};
 use synod_types::{B256, Transaction, VerifiedTransaction};
 
-/// One verdict for each transaction, in order.
+/// The signature verification results of a batch, one per transaction, in order.
 pub type Verdicts = Vec<Result<VerifiedTransaction, TransactionError>>;
 
-/// How many jobs may wait for a thread. Further ones are refused, and gossip is then dropped.
+/// The maximum number of queued verification jobs. Further jobs are rejected, so gossip is dropped.
 const QUEUED_JOBS: usize = 64;
-/// How many transactions one thread takes at a time. Large batches are checked faster, small ones are spread
-/// over more threads.
+/// The number of transactions that one thread verifies at a time. Larger batches verify faster, while smaller
+/// batches spread over more threads.
 const CHUNK: usize = 512;
-/// Chunks grow to this size once each thread has one.
+/// The maximum number of transactions in one verification job. Jobs grow to this size only after every thread
+/// has a job.
 const LARGEST_CHUNK: usize = 2_048;
-/// How many checked transactions are remembered, in two generations.
+/// The maximum number of verified transactions in the cache, across both generations.
 const REMEMBERED: usize = 65_536;
-/// How many bytes of them are remembered.
+/// The maximum total size of the verified transactions in the cache, in bytes.
 const REMEMBERED_BYTES: usize = 32 * 1024 * 1024;
-/// How many senders' keys are kept ready: 7 MB at most.
+/// The maximum number of cached public keys of senders. They use at most 7 MB.
 const KNOWN_KEYS: usize = 32_768;
-/// Up to this many transactions, a second check is as cheap as waiting for another thread's. A short payload
-/// holds no more, so its check never waits.
+/// Up to this many transactions, verifying again is as cheap as waiting for another thread's result. Small
+/// payloads stay within this limit, so their verification never waits.
 const FEW: usize = 10;
-/// How long a thread waits for another one's check of the same transaction. Then it checks it, too.
+/// How long a thread waits for another thread that is verifying the same transaction, before verifying the
+/// transaction itself.
 const PATIENCE: Duration = Duration::from_millis(500);
 
 /// All threads are busy and the queue is full, so the batch was not checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the node is checking as many signatures as it can: try again in a few seconds")]
+#[error("the node is overloaded with signature checks: try again in a few seconds")]
 pub struct Busy;
 
-/// The threads that check signatures. Dropping it waits until they have finished all queued jobs.
+/// A thread pool that verifies transaction signatures. Dropping the verifier blocks until all queued jobs
+/// have finished.
 #[derive(Debug)]
 pub struct Verifier {
     jobs: Option<Sender<Job>>,
     threads: Vec<JoinHandle<()>>,
     shared: Arc<Shared>,
-    /// Seeds the randomness that weights a batch.
+    /// Seeds the random coefficients used in batch verification.
     seeds: Mutex<ChaCha20Rng>,
 }
 
@@ -58,7 +62,7 @@ struct Shared {
     chain: Chain,
     keys: KnownKeys,
     remembered: Mutex<Remembered>,
-    /// A check has ended.
+    /// Signalled whenever a thread finishes verifying a batch.
     ended: Condvar,
 }
 
@@ -68,10 +72,10 @@ struct Job {
 }
 
 impl Verifier {
-    /// Starts `threads` threads, at least one, for transactions of `chain`.
+    /// Starts `threads` threads (at least one) that verify transactions for `chain`.
     ///
     /// # Errors
-    /// When the system gives no thread or no randomness.
+    /// Fails if the operating system cannot provide a thread or randomness.
     pub fn start(threads: usize, chain: Chain) -> std::io::Result<Self> {
         let remembered = Mutex::new(Remembered::new(REMEMBERED, REMEMBERED_BYTES));
         let shared =
@@ -92,11 +96,11 @@ impl Verifier {
         Ok(Self { jobs: Some(jobs), threads, shared, seeds: Mutex::new(seeds) })
     }
 
-    /// Checks a batch, and calls `reply` with the verdicts on one of the threads. For gossip, which may be
-    /// dropped.
+    /// Queues a batch without blocking, and calls `reply` with the results on a verifier thread. Intended for
+    /// gossip, which may be dropped.
     ///
     /// # Errors
-    /// [`Busy`]. `reply` is then never called.
+    /// Returns [`Busy`] if the queue is full. `reply` is then never called.
     pub fn offer(
         &self,
         transactions: Vec<Transaction>,
@@ -108,8 +112,8 @@ impl Verifier {
         })
     }
 
-    /// Checks a block's transactions, and waits for the verdicts. Those that were checked before are only looked up.
-    /// The calling thread checks the first chunk of the others itself, so most blocks need no thread hand-off.
+    /// Verifies a block's transactions and waits for the results. Cached transactions are not verified again.
+    /// The calling thread verifies the first chunk itself, so most blocks need no thread hand-off.
     pub fn verify(&self, transactions: Vec<Transaction>) -> Verdicts {
         let mut verdicts = vec![Err(TransactionError::BadSignature); transactions.len()];
         let unknown = self.shared.remembered().answer(transactions.iter().enumerate(), &mut verdicts);
@@ -130,7 +134,7 @@ impl Verifier {
         verdicts
     }
 
-    /// Queues a job, and returns where its verdicts arrive.
+    /// Queues a verification job, and returns the channel that receives its results.
     fn hand_over(&self, placed: &[Placed<'_>]) -> Receiver<Verdicts> {
         let (sender, receiver) = bounded(1);
         let reply = Box::new(move |verdicts| {
@@ -142,7 +146,8 @@ impl Verifier {
         receiver
     }
 
-    /// Whether all threads run. A thread that panicked would leave its jobs unanswered for ever.
+    /// Returns true if all verifier threads are still running. A thread that has panicked never completes its
+    /// jobs.
     pub fn is_whole(&self) -> bool {
         self.threads.iter().all(|thread| !thread.is_finished())
     }
@@ -184,7 +189,8 @@ fn work(shared: &Shared, queue: &Receiver<Job>, mut randomness: ChaCha20Rng) {
 }
 
 impl Shared {
-    /// Writes the verdict of each transaction at its place.
+    /// Verifies transactions, using the cache where possible, and stores each result at the transaction's
+    /// index in `verdicts`.
     fn check<'a>(
         &self,
         placed: impl Iterator<Item = Placed<'a>>,
@@ -208,7 +214,8 @@ impl Shared {
         self.check_anew(&left, verdicts, randomness);
     }
 
-    /// Checks transactions, writes each verdict at its place, and remembers the valid ones.
+    /// Verifies transactions without consulting the cache, stores each result at its index in `verdicts`, and
+    /// caches the valid transactions.
     fn check_anew(&self, placed: &[Placed<'_>], verdicts: &mut Verdicts, randomness: &mut ChaCha20Rng) {
         if placed.is_empty() {
             return;
@@ -232,10 +239,11 @@ impl Shared {
     }
 }
 
-/// A transaction, after its place in a batch.
+/// A transaction paired with its index in a batch.
 type Placed<'a> = (usize, &'a Transaction);
 
-/// Eight bytes of the signature. Different transactions may share them, which costs them a further check.
+/// Returns the cache key of a transaction: eight bytes of its signature. A collision only costs an extra
+/// verification.
 fn key(transaction: &Transaction) -> u64 {
     let half = match transaction {
         Transaction::Native(signed) => B256::from_slice(&signed.signature.0[32..]),
@@ -245,12 +253,13 @@ fn key(transaction: &Transaction) -> u64 {
     u64::from_le_bytes(half.as_chunks().0[1])
 }
 
-/// Two generations. When the younger one reaches half of the limit, it replaces the older one.
+/// A two-generation cache of verified transactions. When the younger generation reaches half of the limit, it
+/// replaces the older generation.
 #[derive(Debug)]
 struct Remembered {
     younger: HashMap<u64, VerifiedTransaction>,
     older: HashMap<u64, VerifiedTransaction>,
-    /// The keys of the transactions that a thread checks now.
+    /// The cache keys of the transactions that are currently being verified.
     running: HashSet<u64>,
     younger_bytes: usize,
     limit: usize,
@@ -268,7 +277,7 @@ impl Remembered {
         found.filter(|found| found.transaction() == transaction).cloned()
     }
 
-    /// Writes the verdicts of remembered transactions at their places, and returns the other transactions.
+    /// Fills in `verdicts` for the cached transactions, and returns the transactions that are not cached.
     fn answer<'a>(
         &self,
         placed: impl IntoIterator<Item = Placed<'a>>,
@@ -358,7 +367,7 @@ mod tests {
         let waits = |count: usize| {
             let verifier = Verifier::start(1, CHAIN).unwrap();
             let transactions = batch(count as u64);
-            // That other check never ends.
+            // Simulate another thread whose verification never finishes.
             verifier.shared.remembered().running.extend(transactions.iter().map(key));
             let begun = std::time::Instant::now();
             assert!(verifier.verify(transactions).iter().all(Result::is_ok));

@@ -1,13 +1,13 @@
-//! Why a transaction is not in a block yet.
+//! Explains why a pending transaction has not been included in a block yet.
 
 use synod_types::{TransactionId, U256};
 
 use super::Pool;
 
-/// Why a transaction waits. The sentences are for its sender.
+/// The reason why a transaction is still pending. The messages are addressed to its sender.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Waiting {
-    /// Nothing blocks it.
+    /// The transaction is executable, and only needs to be selected for a block.
     #[error("it waits for its sender's turn in a block")]
     Turn,
     /// An earlier nonce is missing.
@@ -16,23 +16,23 @@ pub enum Waiting {
         /// The first missing nonce.
         missing: u64,
     },
-    /// The account cannot pay for it.
+    /// The account's balance does not cover the transaction.
     #[error("the account has {balance} wei, but this transaction and those before it may cost {needed}")]
     Funds {
-        /// The most that this transaction and the sender's earlier ones can cost.
+        /// The maximum total cost of this transaction and the sender's earlier pending transactions.
         needed: U256,
         /// The account's balance.
         balance: U256,
     },
-    /// The base fee is above its fee.
+    /// The base fee exceeds the transaction's maximum fee.
     #[error(
-        "the base fee is {base_fee} wei for each gas, and this transaction pays at most {max_fee}: raise its \
-         fee or wait"
+        "the base fee is {base_fee} wei per gas, and this transaction pays at most {max_fee}: raise \
+         its fee or wait"
     )]
     BaseFee {
-        /// The next block's.
+        /// The next block's base fee, in wei per gas.
         base_fee: u128,
-        /// The transaction's.
+        /// The transaction's maximum fee, in wei per gas.
         max_fee: u128,
     },
     /// An earlier transaction of the sender is blocked.
@@ -40,14 +40,14 @@ pub enum Waiting {
     Behind {
         /// The first blocked nonce.
         nonce: u64,
-        /// The reason why that one waits.
+        /// The reason why the earlier transaction is blocked.
         reason: Box<Waiting>,
     },
 }
 
 impl Pool {
-    /// Why a transaction in the pool is not in a block yet, if the next block's base fee is `base_fee`, in
-    /// wei for each unit of gas.
+    /// Returns the reason why a transaction is still pending, given the next block's `base_fee` in wei per
+    /// gas. Returns `None` if the transaction is not in the mempool.
     pub fn waiting(&self, id: TransactionId, base_fee: u128) -> Option<Waiting> {
         let (sender, wanted) = self.ids.get(&id)?;
         let queue = self.queues.get(sender)?;

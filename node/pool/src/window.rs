@@ -1,26 +1,29 @@
-//! Keeps pools with different limits in step.
+//! Keeps mempools with different per-sender limits consistent.
 //!
-//! Every node holds a sender's next [`COMMON_WINDOW`] nonces. Earlier releases hold no more, and drop the rest of a long
-//! queue. A leader cannot propose what it dropped, and members that hold it would blame that leader.
+//! Every node accepts a sender's next [`COMMON_WINDOW`] nonces. Earlier releases accept no more, and drop the
+//! rest of a long queue. A leader cannot propose transactions that it dropped, and members that hold them
+//! would blame the leader for the delay.
 //!
-//! So a transaction that a block moves up into the common window arrives anew: its wait begins now, and peers that read
-//! this pool find it again. If no further block moves the sender's queue soon, the node also sends it to its peers.
+//! When a block moves a transaction into the common window, the transaction is therefore treated as newly
+//! arrived: its waiting time restarts, and peers that sync from this mempool see it again. Unless another
+//! block advances the sender's queue soon, the node also resends the transaction to its peers.
 
 use synod_types::{Address, UnixMillis, VerifiedTransaction};
 
 use super::Pool;
 
-/// How many nonces of a sender every pool holds, whatever its release and its settings.
+/// The number of nonces per sender that every node's mempool accepts, regardless of its release and settings.
 pub const COMMON_WINDOW: u64 = 64;
-/// When a sender's transactions are sent again, in milliseconds after the block that moved them up. A peer that has not
-/// executed that block yet drops them once more, so there is a second time. Both are before a leader's timeout.
+/// The delays before resending transactions that a block moved into the nonce range that all peers accept, in
+/// milliseconds. The second attempt covers peers that had not yet executed that block. Both delays are
+/// shorter than the leader timeout.
 const RESEND_AFTER_MS: [u64; 2] = [40, 200];
 
-/// A sender whose transactions moved into the common window.
+/// The resend state of a sender whose transactions have entered the nonce range that all peers accept.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct MovedUp {
     at: UnixMillis,
-    /// How often they were sent since.
+    /// The number of times that the sender's transactions have been resent.
     sent: usize,
 }
 
@@ -31,13 +34,13 @@ impl MovedUp {
 }
 
 impl Pool {
-    /// When [`Self::take_resends`] has something.
+    /// Returns the next time at which [`Self::take_resends`] has transactions to return.
     pub fn next_resend(&self) -> Option<UnixMillis> {
         self.moved_up.values().map(|moved| moved.due_at()).min()
     }
 
-    /// The transactions that peers may have dropped and can hold now, up to about `bytes`. The rest is skipped: peers
-    /// fetch it at their own pace.
+    /// Returns up to about `bytes` of transactions to resend, because peers may have dropped them as too far
+    /// ahead and can now accept them. Any excess is skipped; peers fetch it at their own pace.
     pub fn take_resends(&mut self, now: UnixMillis, bytes: usize) -> Vec<VerifiedTransaction> {
         let mut due = Vec::new();
         let mut taken = 0;
@@ -58,8 +61,8 @@ impl Pool {
         due
     }
 
-    /// Renews the arrival of the transactions that enter the common window when the account's nonce becomes `nonce`.
-    /// [`Self::settle`] must follow.
+    /// Marks as newly arrived the transactions that come within `COMMON_WINDOW` of the account's new `nonce`.
+    /// The caller must then call [`Self::settle`].
     pub(super) fn move_up(&mut self, sender: Address, nonce: u64, now: UnixMillis) {
         let Some(queue) = self.queues.get(&sender) else { return };
         let from = queue.account.nonce.saturating_add(COMMON_WINDOW).max(nonce);
@@ -87,7 +90,8 @@ mod tests {
         UnixMillis(NOW.0 + millis)
     }
 
-    /// A pool with 200 transactions of one sender, after a block that took the first `included` a minute later.
+    /// Returns a mempool that received 200 transactions from one sender, of which a block included the first
+    /// `included` a minute later.
     fn moved(included: u64) -> Pool {
         let mut pool = pool(PoolLimits::default());
         let mut accounts = Accounts::rich();

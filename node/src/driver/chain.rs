@@ -1,5 +1,5 @@
-//! The chain as the rest of the node reads it: the ledger's reader, cumulative work by height, and the tips
-//! that subscribers follow.
+//! Provides the rest of the node with read access to the chain: the ledger's reader, the cumulative work by
+//! height, and tip notifications for subscribers.
 
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
 use std::sync::{Mutex, PoisonError, RwLock};
@@ -19,37 +19,40 @@ use crate::rpc::backend::Tips;
 use crate::rpc::changes::BlockTree;
 use crate::rpc::types::Cursor;
 
-/// How deep the `safe` block is.
+/// The number of confirmations of the `safe` block under proof of work.
 pub(super) const SAFE_DEPTH: u64 = 6;
 
-/// The readers' side of the ledger.
+/// Read access to the chain, shared between the node's threads.
 pub(super) struct Chain {
     reader: Reader<SharedBlocks<NodeDisk>>,
     blocks: SharedBlocks<NodeDisk>,
-    /// Cumulative work up to each height of the best chain, from the genesis block on. A committee's chain has none.
+    /// The cumulative proof of work at each height of the best chain, starting at the genesis. `None` under a
+    /// committee.
     work: Option<RwLock<Vec<U256>>>,
     tips: watch::Sender<Tips>,
-    /// Held from reading the tips to sending them. Ordering and execution both publish, and older tips must not
-    /// arrive last.
+    /// A lock held while reading and publishing the tips. The ordering and execution threads both publish,
+    /// and stale tips must not overwrite newer tips.
     publishing: Mutex<()>,
     settling: Settling,
-    /// The last changes of leader, and the last blocks that left the chain.
+    /// The recent leader changes and recently reverted blocks.
     pub(super) recent: Recent,
-    /// The background jobs on the stored chain that are failing.
+    /// Tracks failures of the background storage jobs.
     pub(super) jobs: Jobs,
 }
 
-/// When a block counts as settled.
+/// The rule that decides when a block counts as settled.
 #[derive(Debug)]
 enum Settling {
-    /// At this depth, under proof of work. It is a report, never a lock.
+    /// Under proof of work, a block is settled at this depth. The depth is only informational, and does not
+    /// prevent a deeper reorganisation.
     Depth(u64),
-    /// Up to this height, under a committee: certified blocks are final.
+    /// Under a committee, blocks are final up to this height, which is that of the latest certificate.
     Certified(AtomicU64),
 }
 
 impl Chain {
-    /// The chain of `reader`. Under proof of work, `headers` are all of its headers from height 1 on.
+    /// Creates a view of the chain in `reader`. Under proof of work, `headers` must contain all headers from
+    /// height 1 on.
     pub(super) fn new(
         reader: Reader<SharedBlocks<NodeDisk>>,
         blocks: SharedBlocks<NodeDisk>,
@@ -81,17 +84,17 @@ impl Chain {
         chain
     }
 
-    /// The ledger, for reading.
+    /// Returns the ledger's reader.
     pub(super) fn reader(&self) -> &Reader<SharedBlocks<NodeDisk>> {
         &self.reader
     }
 
-    /// The block log.
+    /// Returns the block log.
     pub(super) fn blocks(&self) -> &SharedBlocks<NodeDisk> {
         &self.blocks
     }
 
-    /// Records that a block was put on top.
+    /// Updates the cumulative work after a block was appended.
     pub(super) fn appended(&self, height: Height, header: &Header) {
         let Some(work) = &self.work else { return };
         let mut work = work.write().unwrap_or_else(PoisonError::into_inner);
@@ -100,13 +103,13 @@ impl Chain {
         work.push(below.saturating_add(work_of(header)));
     }
 
-    /// Records that all blocks above `height` were taken back.
+    /// Updates the cumulative work after all blocks above `height` were reverted.
     pub(super) fn rewound(&self, height: Height) {
         let Some(work) = &self.work else { return };
         work.write().unwrap_or_else(PoisonError::into_inner).truncate(height.0 as usize + 1);
     }
 
-    /// Tells subscribers the new tips.
+    /// Notifies subscribers if the head or the last settled block has changed.
     pub(super) fn publish(&self) {
         let _alone = self.publishing.lock().unwrap_or_else(PoisonError::into_inner);
         let head = self.reader.head();
@@ -119,18 +122,18 @@ impl Chain {
         });
     }
 
-    /// The newest block and the newest settled one, as they move.
+    /// Subscribes to changes of the head and the last settled block.
     pub(super) fn tips(&self) -> watch::Receiver<Tips> {
         self.tips.subscribe()
     }
 
-    /// The height at this depth. Depth 1 is the tip.
+    /// Returns the height of the block at `depth`, where the tip has depth 1.
     pub(super) fn at_depth(&self, depth: u64) -> Height {
         let head = self.reader.head().height().0;
         Height(head.saturating_sub(depth.saturating_sub(1)))
     }
 
-    /// The highest settled block's height.
+    /// Returns the height of the last settled block.
     pub(super) fn settled_height(&self) -> Height {
         match &self.settling {
             Settling::Depth(depth) => self.at_depth(*depth),
@@ -140,7 +143,8 @@ impl Chain {
         }
     }
 
-    /// The highest safe block's height: certified, or [`SAFE_DEPTH`] deep.
+    /// Returns the height of the `safe` block: the last certified block, or under proof of work the block at
+    /// depth [`SAFE_DEPTH`].
     pub(super) fn safe_height(&self) -> Height {
         match self.settling {
             Settling::Depth(_) => self.at_depth(SAFE_DEPTH),
@@ -148,7 +152,7 @@ impl Chain {
         }
     }
 
-    /// Records that a committee certified all blocks up to `height`, and tells subscribers.
+    /// Records that the committee has certified all blocks up to `height`, and notifies subscribers.
     pub(super) fn certified(&self, height: Height) {
         if let Settling::Certified(known) = &self.settling
             && known.fetch_max(height.0, Atomic::AcqRel) < height.0
@@ -157,7 +161,7 @@ impl Chain {
         }
     }
 
-    /// Cumulative work up to a height of the best chain.
+    /// Returns the cumulative work of the best chain up to `height`.
     pub(super) fn work_at(&self, height: Height) -> Option<U256> {
         let Some(work) = &self.work else { return Some(U256::ZERO) };
         let work = work.read().unwrap_or_else(PoisonError::into_inner);
@@ -169,12 +173,12 @@ impl Chain {
         (recorded + 1..=height.0).try_fold(below, add)
     }
 
-    /// The block of the best chain at a height, as a cursor.
+    /// Returns a cursor (height and hash) for the best chain's block at `height`.
     pub(super) fn cursor_at(&self, height: Height) -> Option<Cursor> {
         self.hash_at(height).map(|hash| Cursor { height, hash })
     }
 
-    /// The hash of the best chain's block at a height.
+    /// Returns the hash of the best chain's block at `height`.
     pub(super) fn hash_at(&self, height: Height) -> Option<BlockHash> {
         if let Some(block) = self.reader.recent_block_at(height) {
             return Some(block.hash);
@@ -182,17 +186,17 @@ impl Chain {
         self.header_at(height).map(|header| header.hash())
     }
 
-    /// The header of the best chain's block at a height.
+    /// Returns the header of the best chain's block at `height`.
     pub(super) fn header_at(&self, height: Height) -> Option<Header> {
         self.reader.header_at(height).ok().flatten()
     }
 }
 
 impl Chain {
-    /// A block on the best chain, or one that left it and is still in the log.
+    /// Looks up a block by hash, including reverted blocks that are still in the log.
     ///
     /// # Errors
-    /// The log's.
+    /// Fails if the block log cannot be read.
     pub(super) fn block(&self, hash: BlockHash) -> Result<Option<Block>, HistoryError> {
         match self.reader.block(&hash)? {
             Some(block) => Ok(Some(block)),
@@ -200,7 +204,7 @@ impl Chain {
         }
     }
 
-    /// Whether a block is on the best chain.
+    /// Returns true if the block is on the best chain.
     pub(super) fn is_best(&self, height: Height, hash: BlockHash) -> bool {
         self.hash_at(height) == Some(hash)
     }

@@ -7,11 +7,13 @@ use synod_types::{Block, Transaction, VerifiedTransaction};
 
 use crate::mempool::verify::Verdicts;
 
-/// The transactions in a batch, and the most batches that wait for the ledger.
+/// The number of transactions in one signature verification batch. At most `BATCHES_AHEAD` batches wait for
+/// the ledger.
 const BATCH: usize = 4_096;
 const BATCHES_AHEAD: usize = 4;
 
-/// Verdicts in the order in which the ledger asks for them. The ledger itself checks a transaction that gets no answer.
+/// Precomputed signature verification results, in the order in which the ledger requests them. The ledger
+/// itself verifies any transaction that has no matching result.
 pub(super) struct Checked<I>(RefCell<I>);
 
 impl<I> Checked<I> {
@@ -26,7 +28,8 @@ impl<E, I: Iterator<Item = Result<VerifiedTransaction, E>>> AlreadyVerified for 
     }
 }
 
-/// Calls `execute`, which appends these blocks in their order, while another thread verifies their transactions.
+/// Calls `execute`, which must append `blocks` in order, while another thread verifies their transactions'
+/// signatures.
 pub(super) fn check_ahead<'a, T>(
     blocks: impl Iterator<Item = &'a Block> + Send,
     verify: impl Fn(Vec<Transaction>) -> Verdicts + Send,
@@ -42,7 +45,7 @@ pub(super) fn check_ahead<'a, T>(
         }
     };
     std::thread::scope(|scope| {
-        // If the system has no thread left, the ledger checks everything itself.
+        // If the thread cannot be spawned, the ledger verifies all signatures itself.
         let _thread = std::thread::Builder::new().spawn_scoped(scope, check);
         execute(&Checked::new(batches.into_iter().flatten()))
     })

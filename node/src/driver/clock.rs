@@ -1,4 +1,5 @@
-//! The node's clocks. Outside the pure crates, consensus time is read only here.
+//! Provides the node's clocks. The deterministic crates never read the time, and all time that consensus uses
+//! comes from this module.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -8,24 +9,24 @@ use synod_types::UnixMillis;
 use crate::rpc::types::TestTimeView;
 use crate::{faults, test_time};
 
-/// A monotonic clock that starts at zero with the node, and the system's wall clock.
+/// A monotonic clock that starts at zero when the node starts, together with the system's wall clock.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Clock {
     start: Instant,
 }
 
 impl Clock {
-    /// A clock that starts now.
+    /// Creates a clock whose monotonic time starts now.
     pub(super) fn start() -> Self {
         Self { start: Instant::now() }
     }
 
-    /// Monotonic time.
+    /// Returns the monotonic time since the clock was started.
     pub(super) fn now(&self) -> Time {
         Time(u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX))
     }
 
-    /// Wall time, as the system has it. A test network can shift it.
+    /// Returns the wall-clock time, including any offset set on a test network.
     pub(super) fn wall(&self) -> UnixMillis {
         let now = system_time();
         UnixMillis(
@@ -33,7 +34,7 @@ impl Clock {
         )
     }
 
-    /// How a test network's time was moved.
+    /// Returns the adjustment that a test network has applied to the wall clock.
     pub(super) fn test_time(&self) -> TestTimeView {
         test_time::view(system_time())
     }

@@ -1,4 +1,4 @@
-//! Why a node does not start.
+//! Defines the errors that prevent a node from starting.
 
 use std::path::PathBuf;
 
@@ -23,98 +23,98 @@ use crate::network::{AddressError, NetworkError};
 use crate::rpc::ServerError;
 use crate::web::WebError;
 
-/// Why a node does not start. Each sentence says what to do.
+/// An error that prevents a node from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// node.toml.
+    /// `node.toml` is unreadable or invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The node's folder.
+    /// The data directory cannot be opened.
     #[error(transparent)]
     Home(#[from] HomeError),
-    /// The node's key.
+    /// One of the node's key files cannot be used.
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// The genesis has no valid rules for proof of work.
     #[error(transparent)]
     Rules(#[from] RulesError),
-    /// The genesis names no committee.
+    /// The genesis does not define a valid committee.
     #[error("genesis.json: members: {0}")]
     Committee(#[from] RecordError),
-    /// The committee's record names an ordering of another build.
+    /// The committee uses a consensus protocol that this build does not know.
     #[error(transparent)]
     UnknownOrdering(#[from] UnknownOrdering),
-    /// This program does not run the ordering.
+    /// This program does not support the consensus protocol in the genesis.
     #[error("genesis.json: ordering: this program does not run {0}")]
     Ordering(Ordering),
-    /// The certificates' log.
+    /// The certificate log cannot be read or written.
     #[error("certificates/: {0}")]
     Certificates(synod_ledger::log::LogError),
-    /// A folder cannot be made or locked.
+    /// A directory cannot be created, locked or accessed.
     #[error("{path}: {problem}")]
     Folder {
-        /// The folder.
+        /// The path of the directory.
         path: PathBuf,
-        /// The problem.
+        /// A description of the failure.
         problem: String,
     },
-    /// The block log.
+    /// The block log cannot be read or written.
     #[error("blocks/: {0}")]
     BlockLog(#[from] BlockLogError),
-    /// The block log is damaged in its middle, and cannot be repaired from peers.
+    /// The block log is damaged before its end, and cannot be repaired from peers.
     #[error("blocks/: damaged in its middle, and not repaired: {0}")]
     Damaged(String),
-    /// The ledger does not start from its log.
+    /// The ledger cannot be opened from the block log.
     #[error("blocks/: {0}")]
     Ledger(#[from] OpenError<HistoryError>),
-    /// The snapshots, or the block log that begins at one.
+    /// The snapshots cannot be opened, or the block log cannot be started from a snapshot.
     #[error(transparent)]
     Snapshots(#[from] BeginError),
     /// A stored block cannot be read.
     #[error("blocks/: {0}")]
     History(#[from] HistoryError),
-    /// A miner has pruned blocks, and has lost their headers since.
+    /// A proof-of-work node has lost the headers of blocks that it pruned.
     #[error(
         "blocks/: the chain's headers cannot be read ({0}): remove blocks/, index/ and snapshots/, and the node syncs again"
     )]
     Headers(HistoryError),
-    /// Ordering's journal.
+    /// The consensus protocol's journal cannot be read.
     #[error("votes/: {0}")]
     Records(#[from] RecordsError),
-    /// A member's vote journal cannot be begun.
+    /// A member's vote journal cannot be initialised.
     #[error("votes/: {0}")]
     Memory(String),
-    /// The pool log.
+    /// The mempool's `pool.log` cannot be used.
     #[error(transparent)]
     Pool(#[from] JournalError),
-    /// The node may not attack.
+    /// The requested Byzantine test behaviour is not allowed on this node.
     #[error(transparent)]
     Attack(#[from] AttackRefused),
-    /// A configured peer.
+    /// A configured peer address is invalid.
     #[error("node.toml: p2p.peers: {0}")]
     Peer(#[from] AddressError),
-    /// The network.
+    /// The peer-to-peer network failed to start.
     #[error(transparent)]
     Network(#[from] NetworkError),
-    /// The miner.
+    /// The miner failed to start.
     #[error(transparent)]
     Miner(#[from] MinerError),
-    /// The RPC server.
+    /// The RPC server failed to start.
     #[error(transparent)]
     Rpc(#[from] ServerError),
-    /// The endpoint for miners.
+    /// The `getwork` server for external miners failed to start.
     #[error(transparent)]
     Getwork(#[from] GetworkError),
-    /// The web server.
+    /// The web server failed to start.
     #[error(transparent)]
     Web(#[from] WebError),
-    /// The system.
-    #[error("the system has no thread or no randomness left: {0}")]
+    /// The operating system could not provide a thread or randomness.
+    #[error("the operating system could not provide a thread or random data: {0}")]
     System(std::io::Error),
 }
 
 impl NodeError {
-    /// Whether a full disk can be the cause.
+    /// Returns true if a full disk could have caused this error.
     pub(crate) fn is_of_a_disk(&self) -> bool {
         if let Self::Home(HomeError::File { source, .. })
         | Self::Identity(IdentityError::File { source, .. }) = self
@@ -136,7 +136,7 @@ impl NodeError {
     }
 }
 
-/// The message of a caught panic.
+/// Returns the message of a caught panic.
 pub fn panic_message(panic: &(dyn std::any::Any + Send)) -> &str {
     if let Some(message) = panic.downcast_ref::<String>() {
         return message;
@@ -150,22 +150,22 @@ pub(super) fn random<const N: usize>() -> Result<[u8; N], NodeError> {
     Ok(bytes)
 }
 
-/// Why the journal cannot be used.
+/// An error from opening the consensus protocol's journal.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordsError {
     /// The log cannot be read or written.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// Frames in its middle are damaged, so this node no longer knows what it promised (GEN-3).
-    #[error("the votes log is damaged in its middle: {0}")]
+    /// Frames before the end of the journal are damaged, so this node no longer knows how it voted (GEN-3).
+    #[error("the vote journal is damaged in its middle: {0}")]
     Damaged(String),
-    /// A frame passed its checks but holds no records: another version wrote it.
-    #[error("the votes log holds records that this version cannot read: {0}")]
+    /// A frame has a valid checksum but cannot be decoded, which means that another version wrote it.
+    #[error("the vote journal holds records that this version cannot read: {0}")]
     Undecodable(String),
 }
 
 impl RecordsError {
-    /// Whether the files are damaged, rather than the disk or the version wrong.
+    /// Returns true if the journal's files are corrupt, as opposed to an I/O error or a version mismatch.
     pub(super) fn is_damage(&self) -> bool {
         matches!(self, Self::Damaged(_) | Self::Log(LogError::Unreadable { .. } | LogError::Exists { .. }))
     }

@@ -1,9 +1,9 @@
-//! The thread that owns the ledger.
+//! Runs the `execution` thread, which owns the ledger.
 //!
-//! Commands arrive in order through one bounded queue. Blocks that were appended together are committed
-//! together, with one sync for the group. Only then does ordering hear that they are executed (`Executed`
-//! means durable), the pool moves to the new tip, and subscribers are told. Tasks that depend on the ordering
-//! are in a [`Worker`]: `pow::execution` under proof of work, `committee::execution` under a committee.
+//! Commands arrive in order through one bounded queue. Blocks that are appended together are committed as a
+//! group, with one sync. Only after the sync is the mempool moved to the new tip, and are subscribers and the
+//! ordering thread notified, so `Executed` implies durable. Protocol-specific tasks are handled by a
+//! [`Worker`]: `pow::execution` under proof of work, and `committee::execution` under a committee.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -26,38 +26,39 @@ use super::storage::disk::NodeDisk;
 use super::tip_log::TipLog;
 use crate::mempool::Changed;
 
-/// How many commands may wait. Ordering has few appends in flight; the rest is for questions.
+/// The capacity of the ledger thread's command queue. Consensus has only a few appends in flight; the
+/// remaining capacity is for RPC requests.
 pub(super) const COMMAND_QUEUE: usize = 256;
 
 /// A command for the ledger's thread.
 pub(super) enum Command<T> {
-    /// A task from ordering.
+    /// A protocol-specific task, such as appending a block.
     Task(T),
-    /// Prove an account in the tip's state.
+    /// Requests a Merkle proof of an account at the chain tip.
     Prove {
         address: Address,
-        /// Where the proof goes.
+        /// The channel that receives the proof.
         reply: Sender<AccountProof>,
     },
 }
 
-/// Why the ledger's thread cannot carry out a task.
+/// An error that prevents the ledger's thread from completing a task.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ExecutionError {
-    /// The block log failed.
+    /// The block log could not be read or written.
     #[error(transparent)]
     History(#[from] HistoryError),
-    /// A block was not appended.
+    /// A block could not be appended.
     #[error(transparent)]
     Append(#[from] AppendError<HistoryError>),
-    /// Blocks were not taken back.
+    /// Blocks could not be reverted.
     #[error(transparent)]
     Rewind(#[from] RewindError<HistoryError>),
-    /// Ordering's block does not decode.
-    #[error("ordering gave an invalid block: {0}")]
+    /// The consensus protocol supplied a block that does not decode.
+    #[error("the consensus protocol supplied an invalid block: {0}")]
     InvalidBlock(DecodeError),
-    /// Ordering skipped or repeated a position.
-    #[error("ordering appends {position}, but {next} is next: this is a bug")]
+    /// The consensus protocol skipped or repeated a slot.
+    #[error("the consensus protocol tried to append {position}, but {next} is next: this is a bug")]
     OutOfOrder { position: Position, next: Position },
     /// The next epoch needs a newer release.
     #[error(
@@ -67,15 +68,15 @@ pub(super) enum ExecutionError {
     UnknownOrdering { ordering: String, after: Height },
 }
 
-/// The part of the ledger's thread that depends on the ordering.
+/// The protocol-specific part of the ledger's thread.
 pub(super) trait Worker: Send + 'static {
     type Protocol: Protocol;
     type Task: Send + 'static;
 
-    /// Carries out one task.
+    /// Performs one task on the ledger's thread.
     ///
     /// # Errors
-    /// The node must stop.
+    /// Any error is fatal, and stops the node.
     fn carry_out(
         &mut self,
         task: Self::Task,
@@ -83,13 +84,13 @@ pub(super) trait Worker: Send + 'static {
     ) -> Result<(), ExecutionError>;
 }
 
-/// The part of the ledger's thread that all orderings share.
+/// The state of the ledger's thread that is common to all consensus protocols.
 pub(super) struct LedgerContext<P: Protocol> {
     pub(super) ledger: Ledger<SharedBlocks<NodeDisk>>,
-    /// The chain as readers see it.
+    /// The shared read-only view of the chain.
     pub(super) chain: Arc<Chain>,
     pub(super) intake: Intake,
-    /// Answers to ordering.
+    /// Sends task results to the ordering thread.
     pub(super) answers: Sender<Input<P>>,
     pub(super) clock: Clock,
     /// Executed blocks that are not committed yet.
@@ -97,29 +98,30 @@ pub(super) struct LedgerContext<P: Protocol> {
     pub(super) tip_log: TipLog,
 }
 
-/// The ledger's thread.
+/// The thread that owns the ledger and executes blocks.
 pub(super) struct ExecutionThread<W: Worker> {
     pub(super) context: LedgerContext<W::Protocol>,
     pub(super) worker: W,
     pub(super) commands: Receiver<Command<W::Task>>,
-    /// Ends the node.
+    /// The node's shutdown handle.
     pub(super) stop: Stop,
 }
 
-/// Changes that were executed and not committed yet.
+/// The blocks and reversions that have been executed but not yet committed to disk.
 #[derive(Default)]
 pub(super) struct Group {
     executed: Vec<(Position, BlockHash)>,
     included: Vec<(Address, TransactionId)>,
     reverted: Vec<VerifiedTransaction>,
-    /// The payloads of the group's blocks. Their transactions stay in flight until the pool has dropped them.
+    /// The payload digests of the uncommitted blocks. Their transactions stay marked as proposed until the
+    /// mempool has removed them.
     payloads: Vec<B256>,
-    /// The accounts that the group's blocks wrote.
+    /// The accounts that the uncommitted blocks modified.
     written: Written,
     changed: bool,
 }
 
-/// The accounts that a group of blocks wrote, if known.
+/// The accounts that a group of blocks modified, if known.
 enum Written {
     These(Vec<Address>),
     Unknown,
@@ -147,10 +149,11 @@ where
     W: Worker,
     Input<W::Protocol>: Send,
 {
-    /// Starts the thread. When it ends, every command that it carried out is durable.
+    /// Starts the `execution` thread. When it exits normally, the results of all commands that it performed
+    /// are durable.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(super) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("execution".to_owned()).spawn(move || self.run())
     }
@@ -172,7 +175,7 @@ where
         }
     }
 
-    /// Adds the commands that wait already to the same group.
+    /// Performs all commands that are already queued, so that they share one commit.
     fn drain(&mut self) -> Result<(), ExecutionError> {
         while let Ok(command) = self.commands.try_recv() {
             self.carry_out(command)?;
@@ -183,6 +186,7 @@ where
     fn carry_out(&mut self, command: Command<W::Task>) -> Result<(), ExecutionError> {
         match command {
             Command::Task(task) => self.worker.carry_out(task, &mut self.context),
+            // Commit first, so that the proof never refers to a block that is not durable.
             Command::Prove { address, reply } => {
                 self.context.commit()?;
                 // The reader may have disconnected.
@@ -197,7 +201,8 @@ impl<P> LedgerContext<P>
 where
     P: Protocol,
 {
-    /// Records a block that is the new tip. If ordering asked for it, it is told once the block is durable.
+    /// Records a newly appended tip block. If `asked` holds a position, the ordering thread is notified once
+    /// the block is durable.
     pub(super) fn appended(&mut self, executed: &Executed, asked: Option<Position>) {
         self.group.included.extend(executed.transactions.iter().map(|one| (one.sender, one.id)));
         self.group.executed.extend(asked.map(|position| (position, executed.hash)));
@@ -206,12 +211,12 @@ where
         self.chain.appended(executed.height(), &executed.header);
     }
 
-    /// Records the payload of the new tip.
+    /// Records the digest of the payload that produced the new tip block.
     pub(super) fn decided(&mut self, digest: B256) {
         self.group.payloads.push(digest);
     }
 
-    /// Records that all blocks above `height` were taken back, with these transactions.
+    /// Records that all blocks above `height` were reverted. `reverted` holds their transactions.
     pub(super) fn rewound(&mut self, height: Height, reverted: Vec<VerifiedTransaction>) {
         self.chain.rewound(height);
         self.group.reverted.extend(reverted);
@@ -219,7 +224,8 @@ where
         self.group.changed = true;
     }
 
-    /// Makes the group durable, then tells ordering, the pool and subscribers.
+    /// Syncs the uncommitted blocks to disk, and then notifies the mempool, subscribers and the ordering
+    /// thread.
     pub(super) fn commit(&mut self) -> Result<(), ExecutionError> {
         if !self.group.changed {
             return Ok(());
@@ -252,19 +258,20 @@ where
         payloads.iter().for_each(|digest| self.intake.pool.offer_ended(*digest));
         self.chain.publish();
         if self.ledger.rules().ordering.has_committee() {
-            // A committee's timers depend on what still waits.
+            // A committee's timers depend on which transactions are still pending.
             self.intake.demand.report();
         }
         self.tip_log.tell(&head);
     }
 
-    /// Answers ordering.
+    /// Sends a task's result to the ordering thread.
     pub(super) fn answer(&self, input: Input<P>) {
-        // Ordering has ended only if the node is stopping.
+        // The send fails only if the node is shutting down.
         let _ = self.answers.send(input);
     }
 
-    /// Checks transactions with the pool's verifier, which remembers those it has seen.
+    /// Verifies signatures with the mempool's verifier, which caches the transactions that it has already
+    /// seen.
     pub(super) fn checked(&self, transactions: Vec<Transaction>) -> impl AlreadyVerified + use<P> {
         Checked::new(self.intake.signatures.verify(transactions))
     }

@@ -1,8 +1,8 @@
-//! Stops the node when a thread or task that it needs has died.
+//! Supervises the node's essential threads and tasks, and stops the node when one of them dies.
 //!
-//! When a thread or task panics, nothing else notices: a node without ordering would answer "ready" for ever
-//! and make no block. So one thread watches all of them, and stops the node when one ends too early. Panics
-//! that are caught on purpose (those of sled, or of a read for the RPC) end no thread and do not matter here.
+//! A panic in a thread or task would otherwise go unnoticed: a node without its ordering thread would report
+//! "ready" for ever but produce no blocks. Panics that are caught on purpose (in sled, or in a read for the
+//! RPC) do not end a thread, and are not affected.
 
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -12,42 +12,44 @@ use tokio::task::AbortHandle;
 use super::error::panic_message;
 use super::stop::Stop;
 
-/// How often the threads are checked.
+/// The interval between liveness checks of the supervised threads.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// The threads and tasks that the node needs.
+/// A supervisor for the threads and tasks that the node cannot run without.
 #[derive(Default)]
 pub(super) struct Guard {
     threads: Vec<JoinHandle<()>>,
     others: Vec<Other>,
 }
 
-/// A task, or a pool of threads that something else owns.
+/// A supervised task or thread pool that is owned elsewhere, with a function that checks whether it is
+/// running.
 struct Other {
     name: &'static str,
     runs: Box<dyn Fn() -> bool + Send>,
 }
 
 impl Guard {
-    /// Watches threads, which must run until the node stops.
+    /// Supervises threads that must run until the node stops.
     pub(super) fn threads(&mut self, threads: impl IntoIterator<Item = JoinHandle<()>>) {
         self.threads.extend(threads);
     }
 
-    /// Watches a task.
+    /// Supervises a tokio task that must run until the node stops.
     pub(super) fn task(&mut self, name: &'static str, task: AbortHandle) {
         self.other(name, move || !task.is_finished());
     }
 
-    /// Watches anything that can say whether it runs.
+    /// Supervises a component through `runs`, which returns whether the component is still running.
     pub(super) fn other(&mut self, name: &'static str, runs: impl Fn() -> bool + Send + 'static) {
         self.others.push(Other { name, runs: Box::new(runs) });
     }
 
-    /// Starts the watching thread. It ends after all others, and returns what became of those that panicked.
+    /// Starts the supervisor thread. It exits after all supervised threads, and returns a message for each
+    /// thread that panicked or exited early.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(super) fn start(self, stop: Stop) -> std::io::Result<JoinHandle<Vec<String>>> {
         std::thread::Builder::new().name("guard".to_owned()).spawn(move || self.run(&stop))
     }
@@ -62,7 +64,7 @@ impl Guard {
                 panicked.push(gone.sentence);
             }
         }
-        // Threads may wait for what the tasks hold.
+        // Drop these first, because a thread may be waiting for a resource that they hold.
         drop(self.others);
         let gone = self.threads.into_iter().map(Gone::join);
         panicked.extend(gone.filter(|gone| gone.panicked).map(|gone| gone.sentence));
@@ -74,11 +76,11 @@ impl Guard {
             return Some(Gone::join(self.threads.swap_remove(at)));
         }
         let gone = self.others.iter().find(|other| !(other.runs)())?;
-        Some(Gone { sentence: format!("{} ended while the node needs it", gone.name), panicked: false })
+        Some(Gone { sentence: format!("{} ended unexpectedly", gone.name), panicked: false })
     }
 }
 
-/// A thread or task that no longer runs.
+/// A report on a thread or task that has exited.
 struct Gone {
     sentence: String,
     panicked: bool,
@@ -89,7 +91,7 @@ impl Gone {
         let name = thread.thread().name().unwrap_or_default().to_owned();
         match thread.join() {
             Ok(()) => {
-                let sentence = format!("the thread {name:?} ended while the node needs it");
+                let sentence = format!("the thread {name:?} ended unexpectedly");
                 Self { sentence, panicked: false }
             }
             Err(panic) => {

@@ -1,4 +1,4 @@
-//! A node: the pure parts, and the threads and tasks that run them.
+//! The node's driver, which connects the deterministic components to threads, disks and the network.
 //!
 //! ```text
 //!   peers ──► wire ──► ordering ◄──► execution ──► chain ──► answers ◄──► clients
@@ -9,17 +9,18 @@
 //!              └─── gossip ──────┴──────────────────────────────┘
 //! ```
 //!
-//! A module uses only those on its own floor and below, and none imports another in a circle. From the top:
+//! The modules form layers, listed here from the top. A module imports only from its own layer and lower
+//! layers, and there are no import cycles.
 //!
-//! | floor | job |
+//! | layer | job |
 //! |---|---|
-//! | [`inspect`], [`archive`], [`bench`](mod@bench) | work on a folder without its node; a member that orders bytes and executes nothing |
-//! | [`start`] | starts and stops a node. Its page lists every thread and task |
-//! | [`answers`], [`maintenance`], [`liar`] | the RPC's backend; snapshots, pruning and repair; a test network's member that lies |
-//! | [`pow`], [`committee`] | what only proof of work needs, and what only committees need |
-//! | [`intake`], [`execution`], [`shared`] | takes transactions into the pool; the thread that owns the ledger; the handles to both |
-//! | [`storage`], [`chain`] | the logs on disk; the chain as readers see it |
-//! | [`error`], [`stop`], [`guard`], [`clock`], [`peers`], [`ordering`], [`views`] | why a start fails; how a node ends; the thread that owns a replica; blocks in the RPC's types |
+//! | [`inspect`], [`archive`], [`bench`](mod@bench) | offline tools for a data directory; benchmarks |
+//! | [`start`] | starts and stops a node; its documentation lists every thread and task |
+//! | [`answers`], [`maintenance`], [`liar`] | the RPC backend; snapshots, pruning and repair; Byzantine test members |
+//! | [`pow`], [`committee`] | the parts specific to proof of work and to committees |
+//! | [`intake`], [`execution`], [`shared`] | mempool admission; the thread that owns the ledger; shared handles |
+//! | [`storage`], [`chain`] | the logs on disk; read access to the chain |
+//! | [`error`], [`stop`], [`guard`], [`clock`], [`peers`], [`ordering`], [`views`] | startup errors; shutdown; the consensus thread; conversions to RPC types |
 
 mod answers;
 mod archive;

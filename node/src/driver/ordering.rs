@@ -1,13 +1,13 @@
-//! The thread that owns ordering.
+//! Runs the `ordering` thread, which owns the consensus replica.
 //!
-//! Only this thread steps the replica. Its inputs come from two bounded queues. Messages from the network may
-//! be dropped when their queue is full, because protocols repeat what they need. Answers from the node's own
-//! threads are never dropped. Their senders cannot block for good, because this thread never waits for them:
-//! what it hands out is queued on their side without waiting, or kept in a backlog here.
+//! Only this thread steps the replica. Its inputs come from two bounded queues. Network messages may be
+//! dropped when their queue is full, because the protocols retransmit what they need. Results from the node's
+//! other threads are never dropped. Those threads cannot deadlock with this thread, because it never waits
+//! for them: each effect is either queued without blocking or kept in a local backlog.
 //!
-//! Records are written and synced before the effects that depend on them are released (GEN-1). A failed write
-//! stops the node (GEN-4). Effects that depend on no record are released earlier, so that peers write their
-//! records at the same time as this node.
+//! Journal records are written and synced before the effects that depend on them are released (GEN-1). A
+//! failed write stops the node (GEN-4). Effects that depend on no record are released first, so that peers
+//! can sync their records in parallel with this node.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,50 +23,54 @@ use super::clock::Clock;
 use super::error::NodeError;
 use super::stop::Stop;
 
-/// How many messages from the network may wait.
+/// The capacity of the ordering thread's queue of network messages.
 pub(super) const NETWORK_QUEUE: usize = 4096;
-/// How many answers from the node's own threads may wait.
+/// The capacity of the ordering thread's queue of results from the node's other threads.
 pub(super) const ANSWER_QUEUE: usize = 4096;
 
-/// How many more waiting inputs join one group of records.
+/// The maximum number of additional queued inputs that are processed before the journal is synced.
 const GROUP: usize = 64;
-/// SnapshotMaker a status costs as much as a step. So a busy thread makes one only this often, ...
+/// The minimum average interval between status updates. Building a status costs as much as a protocol step,
+/// so updates are rate-limited.
 const STATUS_PAUSE: Duration = Duration::from_millis(5);
-/// ... once it is this far ahead of that pace.
+/// The burst allowance for status updates: how far they may run ahead of the `STATUS_PAUSE` rate before being
+/// throttled.
 const STATUS_BURST: Duration = Duration::from_secs(1);
 
-/// Where the effects of ordering go. Its methods must not block.
+/// Performs the effects that the consensus protocol requests, such as sending messages and appending blocks.
+/// Implementations must not block.
 pub(super) trait Outlet<P: Protocol>: Send + 'static {
-    /// Carries out one effect or queues it. An effect that finds no room is returned. It is offered again
-    /// after the next answer, before any other effect.
+    /// Performs or queues one effect. If the target queue is full, returns the effect, which is then retried
+    /// after the next input and before any later effect.
     fn carry_out(&mut self, effect: Effect<P>) -> Result<(), Box<Effect<P>>>;
 }
 
-/// A journal that the ordering thread writes.
+/// A durable journal to which the ordering thread writes the protocol's records.
 pub trait RecordJournal<R>: Journal + Send + 'static {
-    /// Writes the frame and syncs it.
+    /// Writes a frame of records and syncs it to disk.
     ///
     /// # Errors
-    /// The disk failed, and the node must stop.
+    /// Fails on an I/O error, after which the node must stop.
     fn write(&mut self, frame: &synod_consensus_core::journal::Frame<R>) -> Result<(), String>;
 }
 
-/// The demand for blocks: the transactions that wait in the pool, as reported to ordering.
+/// A summary of the mempool's pending transactions, which tells the consensus protocol when a block is
+/// needed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Demand {
-    /// Since when the oldest transaction waits that a block could take now.
+    /// The time since which the oldest executable transaction has been pending.
     pub(super) oldest_since: Option<Time>,
-    /// Since when it is the turn of the first sender in line.
+    /// The time since which the longest-waiting sender has been due for inclusion, used to detect censorship.
     pub(super) turn_since: Option<Time>,
-    /// Bytes of the transactions that are in no offer.
+    /// The total size of the pending transactions that this node has not proposed yet.
     pub(super) bytes: u64,
 }
 
-/// The replica that replaces one whose epoch is over, and what it needs.
+/// The replica, journal and input queue for the next epoch.
 pub(super) struct Next<P: Protocol, J> {
     pub(super) replica: Replica<P>,
     pub(super) journal: J,
-    /// The new replica's messages from the network. Those for the old one are dropped.
+    /// The new replica's queue of network messages. Messages queued for the old replica are dropped.
     pub(super) network: Receiver<Input<P>>,
 }
 
@@ -76,15 +80,17 @@ impl<P: Protocol, J> Next<P, J> {
     }
 }
 
-/// Starts the next replica. Called once the old journal is closed, because both may use the same log.
+/// A callback that starts the next epoch's replica. It is called after the old journal is closed, because
+/// both replicas may use the same log.
 pub(super) type Begin<P, J> = Box<dyn FnOnce() -> Result<Next<P, J>, NodeError> + Send>;
 
-/// Asked after each step whether another replica takes over. The old one's effects were carried out by then,
-/// and those that found no room are void.
+/// A callback that checks after each step whether the next epoch's replica should take over. The old
+/// replica's effects have been performed by then, and any that did not fit into a queue are discarded.
 pub(super) type Successor<P, J> = Box<dyn FnMut(&Replica<P>) -> Option<Begin<P, J>> + Send>;
 
-/// Where the pool reports what waits. Only the newest report counts, and it is never lost. If an old one
-/// arrived last, a committee would wait for a leader that has nothing to propose.
+/// A single-value mailbox through which the mempool reports its pending load to the ordering thread. The
+/// newest report always wins and is never lost. A stale report could make the committee wait for a leader
+/// that has nothing to propose.
 #[derive(Debug, Clone)]
 pub(super) struct DemandBoard {
     newest: Arc<Mutex<Option<Demand>>>,
@@ -92,21 +98,22 @@ pub(super) struct DemandBoard {
 }
 
 impl DemandBoard {
-    /// Replaces the last report. The caller must hold one lock while it reads the pool and writes here.
+    /// Replaces the previous report of pending load. To keep reports in order, the caller must hold one lock
+    /// across reading the mempool and this call.
     pub(super) fn write(&self, demand: Demand) {
         *self.newest.lock().unwrap_or_else(PoisonError::into_inner) = Some(demand);
-        // A signal that is still unread says the same.
+        // If the channel is full, a notification is already pending.
         let _ = self.signal.try_send(());
     }
 }
 
-/// The queues into the ordering thread.
+/// The sending ends of the ordering thread's input queues.
 pub(super) struct Inputs<P: Protocol> {
-    /// Messages and connections.
+    /// The queue for peers' messages and connection events.
     pub(super) network: Sender<Input<P>>,
-    /// Answers from the node's own threads.
+    /// The queue for task results from the node's other threads.
     pub(super) answers: Sender<Input<P>>,
-    /// Reports from the pool.
+    /// The mailbox for the mempool's reports of pending load.
     pub(super) demand: DemandBoard,
 }
 
@@ -125,7 +132,7 @@ pub(super) struct Inbox<P: Protocol> {
 }
 
 impl<P: Protocol> Inbox<P> {
-    /// The pool's newest report, if it was not read yet.
+    /// Takes the mempool's newest report of pending load, if it has not been read yet.
     pub(super) fn take_demand(&self) -> Option<Input<P>> {
         let newest = self.demand.lock().unwrap_or_else(PoisonError::into_inner).take();
         newest.map(|Demand { oldest_since, turn_since, bytes }| Input::Demand {
@@ -148,20 +155,21 @@ pub(super) fn queues<P: Protocol>() -> (Inputs<P>, Inbox<P>) {
     )
 }
 
-/// The ordering thread's state.
+/// The state of the thread that runs the consensus protocol.
 pub(super) struct OrderingThread<P: Protocol, J, O> {
-    /// The state machine.
+    /// The consensus protocol's state machine.
     pub(super) replica: Replica<P>,
-    /// Where its records go. `None` while one replica replaces another.
+    /// The journal for the replica's durable records. `None` only while switching to the next epoch's
+    /// replica.
     pub(super) journal: Option<J>,
     pub(super) outlet: O,
     pub(super) inbox: Inbox<P>,
     pub(super) clock: Clock,
-    /// Updated after a step, within [`STATUS_PAUSE`].
+    /// Publishes the replica's status, at most [`STATUS_PAUSE`] after each step.
     pub(super) status: watch::Sender<Status>,
-    /// Ends the node.
+    /// The node's shutdown handle.
     pub(super) stop: Stop,
-    /// Whether another replica takes over.
+    /// The callback that checks whether the next epoch's replica should take over.
     pub(super) successor: Successor<P, J>,
 }
 
@@ -177,18 +185,19 @@ where
     J: RecordJournal<P::Record>,
     O: Outlet<P>,
 {
-    /// Starts the thread.
+    /// Starts the `ordering` thread.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(super) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
         self.spawn_after(|| true)
     }
 
-    /// Starts the thread, which first waits for `may_begin`.
+    /// Starts the `ordering` thread, which first calls `may_begin` and runs the protocol only if that returns
+    /// true.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(super) fn spawn_after(
         self,
         may_begin: impl FnOnce() -> bool + Send + 'static,
@@ -205,6 +214,8 @@ where
         let mut paced = Instant::now();
         loop {
             self.release(&mut backlog);
+            // Effects that need no sync were released above. Sync now, and then release the effects that
+            // depend on the records.
             if let Err(reason) = self.write_records() {
                 self.replica.stop(reason.clone());
                 self.stop.fail(reason);
@@ -223,7 +234,8 @@ where
             let status_at = self.show_status(&mut paced);
             let Some(input) = self.next_input(status_at) else { return };
             self.step(input);
-            // All inputs that wait already share one frame and one sync.
+            // Process the inputs that are already queued too, so that they share one journal frame and one
+            // sync.
             for _ in 0..GROUP {
                 let Some(input) = self.waiting_input() else { break };
                 self.step(input);
@@ -231,7 +243,8 @@ where
         }
     }
 
-    /// Updates the status, or returns when to do so. `paced` advances by one pause for each update.
+    /// Publishes the replica's status, or returns the time to retry if the rate limit is exceeded. `paced` is
+    /// the rate limiter's state, and advances by `STATUS_PAUSE` per update.
     fn show_status(&self, paced: &mut Instant) -> Option<Instant> {
         let now = Instant::now();
         if *paced > now + STATUS_BURST {
@@ -246,13 +259,13 @@ where
         self.replica.step(input, self.clock.now(), self.clock.wall());
     }
 
-    /// An input that has arrived already.
+    /// Returns an input that is already queued, without blocking.
     fn waiting_input(&self) -> Option<Input<P>> {
         let answered = self.inbox.answers.try_recv().ok();
         answered.or_else(|| self.inbox.take_demand()).or_else(|| self.inbox.network.try_recv().ok())
     }
 
-    /// Writes and syncs records until none is left.
+    /// Writes and syncs all of the replica's outstanding journal records.
     fn write_records(&mut self) -> Result<(), String> {
         let Some(journal) = &mut self.journal else { return Ok(()) };
         while let Some(frame) = self.replica.take_frame() {
@@ -262,7 +275,8 @@ where
         Ok(())
     }
 
-    /// Hands out effects in order. One that finds no room stays first in the backlog.
+    /// Performs the replica's ready effects in order. An effect whose target queue is full stays at the front
+    /// of `backlog`.
     fn release(&mut self, backlog: &mut VecDeque<Effect<P>>) {
         while let Some(effect) = self.replica.next_effect() {
             backlog.push_back(effect);
@@ -275,8 +289,8 @@ where
         }
     }
 
-    /// The next input, or `None` when the node stops. Answers come first, because peers may wait for what
-    /// they release.
+    /// Waits for the next input, or returns `None` when the node stops. Results from the node's other threads
+    /// have priority, because peers may be waiting for the messages that they trigger.
     fn next_input(&mut self, status_at: Option<Instant>) -> Option<Input<P>> {
         if self.stop.is_stopping() {
             return None;
@@ -289,8 +303,8 @@ where
         select! {
             recv(self.inbox.answers) -> input => input.ok(),
             recv(self.inbox.network) -> input => input.ok(),
-            // Demand is reported again after each payload that was taken from the pool, and must not be read
-            // before that payload.
+            // Demand is reported again after each assembled payload, and that payload must be processed
+            // first.
             recv(self.inbox.demand_signal) -> _ => match self.inbox.answers.try_recv() {
                 Ok(answer) => Some(answer),
                 Err(_) => Some(self.inbox.take_demand().unwrap_or(Input::Wake)),
@@ -317,7 +331,8 @@ mod tests {
         Vote,
     }
 
-    /// On any input it journals a vote, sends it, and then sends a hint.
+    /// A test protocol that reacts to any input by journalling a vote, sending the vote, and then sending a
+    /// hint that needs no sync.
     #[derive(Debug)]
     struct Voter;
 

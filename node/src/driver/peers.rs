@@ -1,7 +1,7 @@
-//! Maps between peers' names, which the network uses, and connection numbers, which ordering uses.
+//! Maps between peer IDs, which the network uses, and connection numbers, which the consensus protocol uses.
 //!
-//! A peer that reconnects gets a new number, so that messages for the old connection never count for the new
-//! one.
+//! A peer that reconnects gets a new number, so that messages of the old connection are never attributed to
+//! the new connection.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -12,7 +12,7 @@ use synod_types::Height;
 use crate::network::{Network, PeerInfo, PeerName};
 use crate::rpc::types::PeerView;
 
-/// The table. Clones share it.
+/// The connected peers' connection numbers and announced heights. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub(super) struct PeerTable(Arc<Mutex<Table>>);
 
@@ -32,7 +32,8 @@ impl PeerTable {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Offers `takes` each direct message before ordering gets it, until the result is dropped.
+    /// Registers `takes` to intercept direct messages before they reach the consensus protocol, until the
+    /// returned handle is dropped.
     pub(super) fn await_reply(
         &self,
         takes: impl Fn(PeerName, &[u8]) -> bool + Send + Sync + 'static,
@@ -42,13 +43,15 @@ impl PeerTable {
         takes
     }
 
-    /// Whether a repair has taken this message as the reply that it waits for.
+    /// Passes a direct message to the registered interceptor. Returns true if a storage repair consumed it as
+    /// the response that it was waiting for.
     pub(super) fn takes_reply(&self, from: PeerName, data: &[u8]) -> bool {
         let awaited = self.table().awaited.as_ref().and_then(Weak::upgrade);
         awaited.is_some_and(|takes| takes(from, data))
     }
 
-    /// Numbers a new connection, and returns the number of the one that it replaces, if any.
+    /// Assigns a number to a new connection. Also returns the number of the peer's previous connection, if
+    /// any.
     pub(super) fn connected(&self, name: PeerName) -> (Peer, Option<Peer>) {
         let mut table = self.table();
         table.last += 1;
@@ -61,7 +64,7 @@ impl PeerTable {
         (peer, replaced)
     }
 
-    /// Forgets a connection, and returns the number that it had.
+    /// Removes a peer's connection, and returns its connection number.
     pub(super) fn disconnected(&self, name: PeerName) -> Option<Peer> {
         let mut table = self.table();
         table.heights.remove(&name);
@@ -70,7 +73,7 @@ impl PeerTable {
         Some(peer)
     }
 
-    /// The connection's number.
+    /// Returns a peer's current connection number.
     pub(super) fn number(&self, name: PeerName) -> Option<Peer> {
         self.table().numbers.get(&name).copied()
     }
@@ -80,17 +83,17 @@ impl PeerTable {
         self.table().heights.insert(name, height);
     }
 
-    /// The last height that a peer reported.
+    /// Returns the last chain height that a peer reported.
     pub(super) fn height(&self, name: PeerName) -> Option<Height> {
         self.table().heights.get(&name).copied()
     }
 
-    /// The name of a connection's peer.
+    /// Returns the peer ID for a connection number.
     pub(super) fn name(&self, peer: Peer) -> Option<PeerName> {
         self.table().names.get(&peer).copied()
     }
 
-    /// The connected peers, for `synod_peers`.
+    /// Returns the RPC views of the connected peers, for `synod_peers`.
     pub(super) fn views(&self, network: &Network) -> Vec<PeerView> {
         let view = |peer: PeerInfo| PeerView {
             peer_id: peer.name.to_string(),
@@ -103,7 +106,7 @@ impl PeerTable {
         network.peers().into_iter().map(view).collect()
     }
 
-    /// The names of all connected peers.
+    /// Returns the IDs of all connected peers.
     pub(super) fn names(&self) -> Vec<PeerName> {
         self.table().numbers.keys().copied().collect()
     }

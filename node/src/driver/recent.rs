@@ -1,5 +1,4 @@
-//! Remembers the last changes of leader and the last lost blocks, for `synod_recent` and `/metrics`. Nothing here is
-//! durable.
+//! Keeps the recent leader changes and reverted blocks in memory, for `synod_recent` and `/metrics`.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,9 +9,10 @@ use synod_types::{Epoch, UnixMillis};
 use super::clock::Clock;
 use crate::rpc::types::{BlockSummary, LeaderChange, LeaderReason, LostBlock, RecentView};
 
-/// The length of each list.
+/// The maximum number of leader changes, and of reverted blocks, that are kept.
 const KEPT: usize = 50;
-/// The reasons that are counted, with their labels. The first leader is no change.
+/// The reasons for leader changes that are counted, with their metric labels. The first leader does not count
+/// as a change.
 const COUNTED: [(LeaderReason, &str); 5] = [
     (LeaderReason::NewEpoch, "new_epoch"),
     (LeaderReason::Renewed, "renewed"),
@@ -27,7 +27,7 @@ pub(super) struct Recent(Mutex<Known>);
 #[derive(Debug, Default)]
 struct Known {
     view: RecentView,
-    /// The members that were caught in a lie under the current leader.
+    /// The members that were caught signing conflicting statements since the last leader change.
     liars: BTreeSet<u8>,
     changes: [u64; COUNTED.len()],
 }
@@ -41,12 +41,12 @@ impl Recent {
         self.known().view.clone()
     }
 
-    /// How often the leader has changed, for each reason.
+    /// Returns the number of leader changes for each reason.
     pub(super) fn changes(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
         COUNTED.into_iter().map(|(_, label)| label).zip(self.known().changes)
     }
 
-    /// Notes the blocks that a reorganisation undid.
+    /// Records the blocks that a reorganisation reverted.
     pub(super) fn lost(&self, blocks: impl Iterator<Item = BlockSummary>, at: UnixMillis) {
         let mut newest: Vec<LostBlock> = blocks.map(|block| LostBlock { block, at }).collect();
         newest.sort_by_key(|lost| std::cmp::Reverse(lost.block.height));
@@ -56,12 +56,13 @@ impl Recent {
         lost.truncate(KEPT);
     }
 
-    /// Notes a member that contradicted itself.
+    /// Records that a member signed conflicting statements.
     pub(super) fn caught(&self, member: MemberIndex) {
         self.known().liars.insert(member.0);
     }
 
-    /// Notes that a round began. `is_there` says whether a member is this node, or connected to it.
+    /// Records the start of a new view or ballot, and infers why the leader changed. `is_there` returns
+    /// whether a member is this node or is connected to it.
     pub(super) fn led(
         &self,
         record: &EpochRecord,
@@ -79,7 +80,8 @@ impl Recent {
         let liars = std::mem::take(&mut known.liars);
         let leaders = &mut known.view.leaders;
         let in_epoch = leaders.first().filter(|last| Epoch(last.epoch) == record.epoch);
-        // Primaries take turns, and no event announces the first.
+        // Primaries rotate, and no event announces the first primary, so derive the previous one from the
+        // view number.
         let by_turn = round.checked_sub(1).filter(|_| record.model == FaultModel::Byzantine);
         let by_turn = by_turn.map(|round| (round, (round % record.members.len() as u64) as u8));
         let last = in_epoch.map(|last| (last.round, last.leader)).or(by_turn);

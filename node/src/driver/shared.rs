@@ -1,4 +1,4 @@
-//! The handles that most of a node's threads need.
+//! Bundles the handles that most of a node's threads need.
 
 use std::sync::Arc;
 
@@ -19,20 +19,21 @@ use crate::port_mapping::NatStatus;
 
 /// The handles that most of a node's threads need.
 pub(super) struct Shared {
-    /// The chain as readers see it.
+    /// The shared read-only view of the chain.
     pub(super) chain: Arc<Chain>,
     pub(super) intake: Intake,
     pub(super) network: Network,
     pub(super) nat: NatStatus,
-    /// The peers' numbers and heights.
+    /// The connected peers' connection numbers and announced heights.
     pub(super) peers: PeerTable,
     pub(super) clock: Clock,
-    /// Ends the node.
+    /// The node's shutdown handle.
     pub(super) stop: Stop,
 }
 
 impl Shared {
-    /// The state of the ledger's thread. `answers` is its queue into ordering.
+    /// Creates the state of the ledger's thread. `answers` is the queue that carries its results to the
+    /// ordering thread.
     pub(super) fn ledger_context<P: Protocol>(
         &self,
         ledger: Ledger<SharedBlocks<NodeDisk>>,

@@ -1,34 +1,35 @@
-//! How a node ends: on request, or because of a failure after which it must not continue.
+//! Coordinates a node's shutdown, whether it was requested or caused by a fatal error.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crossbeam_channel::{Receiver, Sender};
 use tokio::sync::watch;
 
-/// Why the node ends.
+/// The reason why the node is stopping.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reason {
-    /// A signal, or a call of [`super::Node::stopper`].
+    /// A shutdown was requested by a signal or through [`super::Node::stopper`].
     Asked,
-    /// A disk failed, or a part of the node has a bug.
+    /// A fatal error occurred, such as a disk failure or a bug.
     Failed(String),
-    /// A snapshot was fetched, or the block log must be opened again: the node restarts in the same process.
+    /// The node must restart within the same process, for example after downloading a snapshot or to reopen
+    /// the block log.
     Again,
-    /// This node's chain is not the one that its committee has certified. A restart does not help.
+    /// This node's chain differs from the chain that its committee has certified. A restart does not help.
     Forked(String),
 }
 
-/// A cheap handle to end the node. Every thread and task has one.
+/// A cloneable handle with which any thread or task can trigger or observe the node's shutdown.
 #[derive(Debug, Clone)]
 pub(super) struct Stop {
     reason: watch::Sender<Option<Reason>>,
-    /// Dropping the sender is the signal. Plain threads can `select!` on it.
+    /// The sender that is dropped to signal shutdown, so that non-async threads can `select!` on its channel.
     sender: Arc<Mutex<Option<Sender<()>>>>,
     receiver: Receiver<()>,
 }
 
 impl Stop {
-    /// For a node that runs.
+    /// Creates a shutdown handle in the running state.
     pub(super) fn new() -> Self {
         let (sender, receiver) = crossbeam_channel::bounded(0);
         let (reason, _) = watch::channel(None);
@@ -40,19 +41,20 @@ impl Stop {
         self.end(Reason::Asked);
     }
 
-    /// Stops the node because of a failure: a failed sync, a damaged log, a dead thread.
+    /// Stops the node because of a fatal error, such as a failed sync, a damaged log or a dead thread.
     pub(super) fn fail(&self, reason: String) {
         tracing::error!(%reason, "the node stops");
         self.end(Reason::Failed(reason));
     }
 
-    /// Stops the node because it disagrees with its committee.
+    /// Stops the node because its chain differs from the committee's.
     pub(super) fn forked(&self, reason: String) {
         tracing::error!(%reason, "the node stops");
         self.end(Reason::Forked(reason));
     }
 
-    /// Restarts the node in this process. It then uses only what is on disk, nothing from memory (GEN-12).
+    /// Restarts the node within this process. The restarted node uses only what is on disk, and nothing from
+    /// memory (GEN-12).
     pub(super) fn again(&self) {
         self.end(Reason::Again);
     }
@@ -68,17 +70,17 @@ impl Stop {
         drop(self.sender.lock().unwrap_or_else(PoisonError::into_inner).take());
     }
 
-    /// Whether the node is stopping.
+    /// Returns true if the node is stopping.
     pub(super) fn is_stopping(&self) -> bool {
         self.reason.borrow().is_some()
     }
 
-    /// Waits for a time. Returns false, and at once, if the node is stopping.
+    /// Sleeps for `time` and returns true, or returns false as soon as the node is stopping.
     pub(super) fn sleep(&self, time: std::time::Duration) -> bool {
         self.receiver.recv_timeout(time).is_err_and(|error| error.is_timeout())
     }
 
-    /// Disconnected once the node is stopping, for `select!`.
+    /// Returns a channel that disconnects when the node is stopping, for use in `select!`.
     pub(super) fn signal(&self) -> &Receiver<()> {
         &self.receiver
     }

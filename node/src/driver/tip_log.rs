@@ -1,18 +1,20 @@
-//! Decides which new tips get a line in the log. A quiet chain logs each one, a busy one a line a minute.
+//! Rate-limits the log messages about new tips. A quiet chain logs every block, and a busy chain logs one
+//! line per minute.
 
 use std::time::{Duration, Instant};
 
 use synod_ledger::Executed;
 
-/// So many lines may follow each other at once.
+/// The number of "new tip" messages that may be logged in a burst before rate limiting starts.
 const BURST: u32 = 20;
 const PACE: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub(super) struct TipLog {
-    /// Each line moves this time on by the pace. It may be ahead of the clock by the burst.
+    /// The rate limiter's state. Each logged line advances this time by `PACE`, up to `BURST` intervals ahead
+    /// of the clock.
     paid_until: Option<Instant>,
-    /// The tips since the last line.
+    /// The number of new tips since the last logged line.
     skipped: u64,
 }
 
@@ -31,7 +33,8 @@ impl TipLog {
         }
     }
 
-    /// If this tip gets a line, returns how many before it got none.
+    /// Applies the rate limit to a new tip. If the tip may be logged, returns the number of tips skipped
+    /// since the last line.
     fn take(&mut self, now: Instant) -> Option<u64> {
         let until = self.paid_until.map_or(now, |until| until.max(now)) + PACE;
         if until > now + PACE * BURST {

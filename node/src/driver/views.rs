@@ -1,4 +1,4 @@
-//! How blocks, transactions and receipts are shown over RPC.
+//! Converts blocks, transactions and receipts into their RPC representations.
 
 use synod_ledger::Executed;
 use synod_types::{Block, BlockHash, Height, Receipt, Transaction, TransactionId, U256, UnixMillis};
@@ -6,7 +6,7 @@ use synod_types::{Block, BlockHash, Height, Receipt, Transaction, TransactionId,
 use crate::mempool::{Listed, Origin};
 use crate::rpc::types::{BlockSummary, HistoryItem, PoolEntry, TransactionOutcome, TransactionView};
 
-/// A block in one line.
+/// Returns the RPC summary of a block.
 pub(super) fn summary(block: &Block) -> BlockSummary {
     BlockSummary {
         hash: block.hash(),
@@ -19,7 +19,7 @@ pub(super) fn summary(block: &Block) -> BlockSummary {
     }
 }
 
-/// An executed block in one line.
+/// Returns the RPC summary of an executed block.
 pub(super) fn executed_summary(block: &Executed) -> BlockSummary {
     BlockSummary {
         hash: block.hash,
@@ -32,17 +32,18 @@ pub(super) fn executed_summary(block: &Executed) -> BlockSummary {
     }
 }
 
-/// A transaction of a block or of the pool.
+/// Returns the RPC view of an included or pending transaction.
 pub(super) fn transaction(transaction: &Transaction, id: TransactionId) -> TransactionView {
     TransactionView::new(transaction, id, transaction.sender())
 }
 
-/// The ids of a block's transactions.
+/// Returns the IDs of a block's transactions.
 pub(super) fn ids(block: &Block, genesis: synod_types::B256) -> Vec<TransactionId> {
     block.transactions.iter().map(|one| one.id(genesis)).collect()
 }
 
-/// The result of each of a block's transactions. Without receipts (the block left the chain) none succeeded.
+/// Returns the outcome of each of a block's transactions. A reverted block has no receipts, so its
+/// transactions are reported as not successful.
 pub(super) fn outcomes(
     block: &Block,
     genesis: synod_types::B256,
@@ -59,7 +60,7 @@ pub(super) fn outcomes(
     block.transactions.iter().zip(ids(block, genesis)).enumerate().map(outcome).collect()
 }
 
-/// One line of an account's history: a transaction at its index in a block.
+/// Returns the account history item for the transaction at `index` in a block.
 pub(super) fn history_item(
     transaction: &Transaction,
     height: Height,
@@ -87,7 +88,7 @@ pub(super) fn history_item(
     }
 }
 
-/// A waiting transaction, without the reason why it waits.
+/// Returns the RPC view of a pending transaction, leaving its `reason` field empty.
 pub(super) fn pool_entry(listed: &Listed<'_>, now: UnixMillis) -> PoolEntry {
     let one = listed.transaction.body();
     PoolEntry {

@@ -6,20 +6,22 @@ use synod_ledger::logs::{PAGE_BLOCKS, PAGE_LOGS};
 
 use super::methods::HISTORY_LIMIT;
 
-/// How much memory all frames of one call may use, in bytes.
+/// The memory limit for all frames of one simulated call, in bytes.
 pub(crate) const MEMORY_BYTES: usize = 64 * 1024 * 1024;
-/// How long one call may run.
+/// The time limit for one simulated call.
 pub(crate) const TIME: Duration = Duration::from_secs(5);
-/// How many events of one block a subscriber gets, and how many bytes of their data.
+/// The maximum number of logs per block that a subscriber receives. `EVENT_BYTES` limits the size of their
+/// data.
 pub(crate) const EVENT_LOGS: usize = 1_000;
 /// The maximum size of the data of one block's events for a subscriber.
 pub(crate) const EVENT_BYTES: usize = 512 * 1024;
-/// How many transactions one answer about the pool lists.
+/// The maximum number of transactions in one `synod_pool` response.
 pub(crate) const POOL_PAGE: usize = 1_000;
-/// A page ends early after blocks and receipts with so many transactions and events, since each is read whole.
+/// A history page ends early after reading this many transactions and logs. The limit bounds the cost of a
+/// request, because blocks and receipts are read in full.
 pub(crate) const PAGE_READS: usize = 500_000;
 
-/// These bounds in words, for the manual.
+/// Describes the limits on RPC calls and result pages, as rows of a table in the manual.
 pub(super) fn descriptions() -> Vec<(&'static str, String)> {
     let time = TIME.as_secs();
     let memory = MEMORY_BYTES >> 20;

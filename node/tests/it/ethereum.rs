@@ -1,5 +1,5 @@
-//! One real node, as Ethereum's tools use it: MetaMask's calls in their order, then a contract with its events, its
-//! reverts and its traces.
+//! Tests a real node as Ethereum tools use it: MetaMask's sequence of calls, and then a contract with events,
+//! reverts and traces.
 
 use std::time::Duration;
 

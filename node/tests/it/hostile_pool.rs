@@ -1,10 +1,11 @@
-//! Hostile clients (S-B14): valid signatures over harmful transactions. These go into the pool, into blocks of the real
-//! ledger, and back when blocks are undone. `SYNOD_HOSTILE_INPUTS` sets their number.
+//! Tests hostile clients that validly sign harmful transactions (S-B14). The transactions go into the
+//! mempool, into blocks of the real ledger, and back when blocks are reverted. `SYNOD_HOSTILE_INPUTS` sets
+//! their number. The test checks these properties:
 //!
 //! - No transaction is executed twice on a chain (A2).
-//! - Money is conserved after every block, counted here from the accounts (A4).
-//! - The pool and the process stay within their limits (A7).
-//! - An honest payer's transactions are included although everybody else floods the pool (A6).
+//! - Money is conserved after every block, as recomputed from the accounts (A4).
+//! - The mempool and the process stay within their limits (A7).
+//! - An honest payer's transactions are included although all other senders flood the mempool (A6).
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Whole nodes in this process, and hostile input for their decoders and their pool.
+//! Integration tests that run whole nodes in-process, and feed hostile input to their decoders and mempools.
 
 #![allow(clippy::print_stdout, clippy::unwrap_used)]
 

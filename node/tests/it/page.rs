@@ -1,4 +1,5 @@
-//! The page's files, and who gets them: it is off where others could reach it, and refuses foreign names and pages.
+//! Tests the explorer's files and access rules: the explorer is disabled where third parties could reach it,
+//! and rejects foreign host names and origins.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

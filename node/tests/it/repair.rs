@@ -1,5 +1,6 @@
-//! A byte in the middle of a node's block log changes while the node is down. After its start the node has cut the log
-//! there, and gives out no work. It continues as soon as a peer sends the lost blocks.
+//! Tests recovery from a byte that is corrupted in the middle of a stopped node's block log. At startup the
+//! node truncates the log there and issues no mining work. It resumes as soon as a peer sends the lost
+//! blocks.
 
 use std::path::Path;
 use std::time::Duration;

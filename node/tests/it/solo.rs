@@ -1,5 +1,5 @@
-//! One real node in this process: it mines, takes a transfer over RPC, restarts, and still has the transfer. It
-//! survives hostile contract calls, and sends events to subscribers.
+//! Tests a single in-process node: it mines, accepts a transfer over RPC, and still has the transfer after a
+//! restart. It also survives hostile contract calls, and sends events to subscribers.
 
 use std::net::SocketAddr;
 use std::time::Duration;

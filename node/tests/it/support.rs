@@ -1,4 +1,4 @@
-//! A mined test network, and its nodes in this process.
+//! Provides a proof-of-work test network whose nodes run in-process.
 
 use std::net::SocketAddr;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! One real node of the fork Osaka, as development tools use it: unlocked accounts, the pending block, simulations and
-//! traces.
+//! Tests a real node on the Osaka fork as development tools use it: unlocked accounts, the pending block,
+//! simulations and traces.
 
 use std::net::{Ipv4Addr, SocketAddr};
 

@@ -1,5 +1,5 @@
-//! A node collects more payments than fit into one message while no peer is connected. A peer that connects later gets
-//! all of them, and mines them.
+//! Tests mempool synchronisation. An isolated node collects more payments than fit into one message, and a
+//! peer that connects later must receive and mine all of them.
 
 use serde_json::json;
 use synod_types::address::address_of;

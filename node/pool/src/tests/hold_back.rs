@@ -1,4 +1,5 @@
-//! What a proposer holds back while payloads are in flight. Each scenario fails under the mutant of its rule.
+//! Tests which transactions a proposer holds back while payloads are in flight. Each scenario fails under the
+//! mutant of its rule.
 
 use synod_consensus_core::committee::Pickup;
 use synod_types::{B256, Height, U256, UnixMillis, VerifiedTransaction, mutant};

@@ -1,4 +1,5 @@
-//! Hostile input to the pool: bytes, journals and insertions. `SYNOD_HOSTILE_INPUTS` sets the number.
+//! Tests the mempool with hostile input: raw bytes, log files and insertions. `SYNOD_HOSTILE_INPUTS` sets the
+//! number of inputs.
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::{Rng, SeedableRng};

@@ -1,4 +1,4 @@
-//! The pool's tests: stories, a simple model that the pool must agree with, and fairness between senders.
+//! Tests the mempool with user scenarios, against a reference model, and for fairness between senders.
 
 #![allow(clippy::unwrap_used)]
 

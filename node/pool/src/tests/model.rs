@@ -1,5 +1,5 @@
-//! A simple model of the pool: one list, from which every rule is computed each time. It shares only types
-//! with the pool, and calculates with `u128`.
+//! A reference model of the mempool, which keeps a single list and recomputes every rule from it. The model
+//! shares only types with the implementation, and calculates with `u128`.
 
 use synod_types::{Address, TransactionId, VerifiedTransaction};
 

@@ -1,4 +1,4 @@
-//! Runs the pool and the simple model side by side over random histories.
+//! Compares the mempool with the reference model over random sequences of operations.
 
 use proptest::prelude::*;
 use synod_types::{Address, Gas, Height, TransactionId, U256, VerifiedTransaction};

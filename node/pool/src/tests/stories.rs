@@ -1,4 +1,4 @@
-//! The pool from a sender's point of view.
+//! Tests the mempool from a sender's point of view.
 
 use synod_types::fork::Forks;
 use synod_types::{ForkName, Gas, Height, TransactionId, U256, UnixMillis, VerifiedTransaction};

@@ -1,4 +1,5 @@
-//! Whose turn it is, and pools that a user has made to differ. Each rule fails with its mutant.
+//! Tests which sender is served next, including when a user has made the members' mempools differ. Each test
+//! fails under the mutant of its rule.
 
 use synod_types::{Gas, UnixMillis, VerifiedTransaction, mutant};
 

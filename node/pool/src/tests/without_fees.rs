@@ -1,4 +1,4 @@
-//! The pool of a network without fees, and of one whose rules change.
+//! Tests the mempool on a network without fees, and across changes of the chain rules.
 
 use synod_types::{Address, Gas, UnixMillis, VerifiedTransaction};
 

@@ -1,4 +1,5 @@
-//! Answers the RPC from the ledger's reader, the pool, the network and ordering's status.
+//! Implements the RPC backend on top of the ledger's reader, the mempool, the network and the consensus
+//! status.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -46,26 +47,27 @@ use crate::rpc::types::{
     TransactionStatus, TransactionStatusView,
 };
 
-/// How long a reader waits for the ledger's thread.
+/// How long an RPC request waits for the ledger's thread, or for a block's certificate.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// The pause before an account is proven in a later state.
+/// The delay before retrying an account proof when the tip block has no finality certificate.
 const PAUSE: Duration = Duration::from_millis(10);
-/// A committee that has not executed a transaction within this many milliseconds is busy or far apart.
+/// For this many milliseconds after its arrival, a transaction is expected to be executed at any moment. A
+/// longer wait means that the committee is busy or has high latency.
 const IMMINENT_MS: u64 = 100;
-/// A tip that is enough for the next block while blocks are not full, in wei for each unit of gas.
+/// The suggested priority fee in wei per gas, which is enough for the next block while blocks are not full.
 const SUGGESTED_TIP: u128 = 1_000_000_000;
 
-/// Asks the ledger's thread to prove an account in the tip's state. Returns `false` when the thread is too
-/// busy.
+/// A callback that asks the ledger's thread for an account proof at the chain tip. It returns `false` if the
+/// thread is too busy.
 pub(in crate::driver) type Prove = Box<dyn Fn(Address, Sender<AccountProof>) -> bool + Send + Sync>;
 
-/// The node, as the RPC reads it.
+/// The RPC backend of a running node.
 pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) config: Config,
     pub(in crate::driver) chain: Arc<Chain>,
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) network: Network,
-    /// The peers' numbers and heights.
+    /// The connected peers' local IDs and announced chain heights.
     pub(in crate::driver) peers: PeerTable,
     pub(in crate::driver) peer_history: PeerHistory,
     pub(in crate::driver) nat: NatStatus,
@@ -76,7 +78,7 @@ pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) started_at: UnixMillis,
 }
 
-/// The answers that only one kind of ordering has.
+/// The part of the RPC backend that is specific to either proof of work or committee consensus.
 pub(in crate::driver) enum OrderingSide {
     Mining(MiningSide),
     Committee(Box<CommitteeSide>),
@@ -182,7 +184,7 @@ impl Backend for NodeBackend {
 
     fn recent(&self) -> RecentView {
         let mut recent = self.chain.recent.view();
-        // A branch may win again.
+        // Omit reverted blocks that a later reorganisation put back on the best chain.
         recent.lost.retain(|lost| {
             self.chain.cursor_at(lost.block.height).is_none_or(|it| it.hash != lost.block.hash)
         });
@@ -193,7 +195,10 @@ impl Backend for NodeBackend {
         let side = self.committee()?;
         side.evidence().map_err(|error| {
             tracing::error!(%error, "evidence/ cannot be read");
-            Refusal::new(ErrorCode::Internal, "this node's evidence cannot be read: its log says why")
+            Refusal::new(
+                ErrorCode::Internal,
+                "this node's evidence cannot be read; see the node's log for the reason",
+            )
         })
     }
 
@@ -206,7 +211,7 @@ impl Backend for NodeBackend {
         };
         side.certificate(height, tip).ok_or_else(|| {
             Refusal::new(ErrorCode::NotFound, format!("block {height} is not certified yet"))
-                .hint("`synod chain status` shows what is final")
+                .hint("run `synod chain status` to see the last final block")
         })
     }
 
@@ -253,7 +258,8 @@ impl Backend for NodeBackend {
             tip_height,
         };
         let located = match self.chain.reader().transaction(&id) {
-            // One that waits in the pool is in no damaged table. It may also have got its block just now.
+            // A damaged index table does not matter for a transaction that is still in the mempool. Otherwise
+            // retry the lookup, because the transaction may have been included just now.
             Err(_) if self.intake.pool.lock().find(id).is_some() => None,
             located => {
                 located.or_else(|_| self.chain.reader().transaction(&id)).map_err(refusals::internal)?
@@ -261,7 +267,7 @@ impl Backend for NodeBackend {
         };
         if let Some(located) = located {
             let block = self.chain.reader().block_at(located.height).map_err(refusals::internal)?;
-            // A reorganisation in between may have put another block there.
+            // A reorganisation between the two reads may have put another block at this height.
             let included = |block: &Block| Some(block.transactions.get(located.index as usize)?.id(genesis));
             let block = block.filter(|block| included(block) == Some(id));
             let Some(block) = block else { return Ok(answer) };
@@ -515,6 +521,7 @@ impl Backend for NodeBackend {
                 (Boundary::Settled, true) => EventKind::Settled,
                 (Boundary::Settled, false) => EventKind::SettledReversed,
             };
+            // Avoid a disk read if the subscriber needs only a summary and the block is still in memory.
             let needs_body = query.transactions || query.logs.is_some();
             let kept = self.chain.reader().recent_block(&step.block).filter(|kept| kept.has_receipts());
             if let Some(kept) = kept.filter(|_| !needs_body) {
@@ -541,7 +548,8 @@ impl Backend for NodeBackend {
 
     async fn submit(&self, transaction: Transaction) -> Result<SubmitView, Refusal> {
         let submitted = self.intake.submit(transaction).await;
-        // The pool hears of a block a moment after readers do. So a block may hold a transaction that the pool knows.
+        // The mempool learns of a block slightly after readers do, so a transaction that is still in the
+        // mempool may already be included.
         if let Ok(Submitted { id, is_new: false, .. }) | Err(Refused::Pool { id, .. }) = &submitted
             && let Some(included) = self.included(*id)?
         {
@@ -578,8 +586,8 @@ impl Backend for NodeBackend {
 }
 
 impl NodeBackend {
-    /// An account's proof in the tip's state, with the tip's certificate. Under EPaxos, only some blocks have a
-    /// certificate of their own. If the tip has none, a later one is tried.
+    /// Returns an account proof at the chain tip, with the tip's finality certificate. Under EPaxos, only
+    /// some blocks have their own certificate, so the proof is retried at later tips until a timeout.
     fn certified_proof(&self, address: Address) -> Result<(AccountProof, Option<Certificate>), Refusal> {
         let busy = || Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds");
         let begun = Instant::now();
@@ -615,7 +623,7 @@ impl NodeBackend {
         })
     }
 
-    /// The height and hash that a reference names.
+    /// Resolves a block reference to a height and a hash.
     pub(super) fn reference(&self, reference: BlockReference) -> Result<(Height, BlockHash), Refusal> {
         let height = match reference {
             BlockReference::Latest => {
@@ -627,7 +635,7 @@ impl NodeBackend {
             BlockReference::Genesis => Height(0),
             BlockReference::Height(height) => height,
             BlockReference::Hash(hash) => {
-                // Ethereum's tools show hashes in the opposite order, and people copy them from there.
+                // Ethereum tools show block hashes in reverse byte order, so accept both orders.
                 for hash in [hash, hash.reversed()] {
                     if let Some(block) = self.chain.block(hash).map_err(refusals::internal)? {
                         return Ok((block.height(), hash));
@@ -644,19 +652,19 @@ impl NodeBackend {
         Ok((height, hash))
     }
 
-    /// The first height whose block is here, if the chain's beginning is not (GEN-13).
+    /// Returns the height of the oldest stored block, or `None` if this node has the whole chain (GEN-13).
     pub(super) fn kept_from(&self) -> Option<Height> {
         Some(lowest_above(self.chain.reader().base())).filter(|lowest| *lowest > Height(0))
     }
 
-    /// The refusal for a block that is not here: it is pruned or unknown.
+    /// Returns the RPC error for a block that is pruned or unknown.
     fn missing(&self, reference: &BlockReference) -> Refusal {
         match (self.kept_from(), reference) {
             (Some(kept), BlockReference::Height(height)) if *height < kept => refusals::pruned(kept),
             (Some(kept), BlockReference::Hash(_)) => {
                 let refusal = refusals::no_block(reference);
-                let message = format!("{} from height {kept} on; lower ones are pruned", refusal.message);
-                Refusal { message, ..refusal }.hint("ask a node that has the whole chain")
+                let message = format!("{} from height {kept} on; earlier blocks are pruned", refusal.message);
+                Refusal { message, ..refusal }.hint("query a node that has the whole chain")
             }
             _ => refusals::no_block(reference),
         }
@@ -666,7 +674,8 @@ impl NodeBackend {
         self.chain.reader().receipts(height).map_err(refusals::internal)
     }
 
-    /// The block that a reference names. Most are on the best chain, where the height finds them fastest.
+    /// Reads the block with this height and hash. Tries the faster lookup by height first, since most
+    /// requested blocks are on the best chain.
     fn block_of(&self, height: Height, hash: BlockHash) -> Result<Block, Refusal> {
         let reader = self.chain.reader();
         if (Height(1)..=reader.base()).contains(&height) {
@@ -681,13 +690,13 @@ impl NodeBackend {
     fn read_block(&self, hash: BlockHash) -> Result<Block, Refusal> {
         let block = self.chain.block(hash).map_err(refusals::internal)?;
         block.ok_or_else(|| {
-            // Of a snapshot's block only the header is here.
+            // For the block of the snapshot that the node started from, only the header is stored.
             let height = self.chain.reader().recent_block(&hash).map(|block| block.height());
             self.missing(&height.map_or(BlockReference::Hash(hash), BlockReference::Height))
         })
     }
 
-    /// The answer to a submission of a transaction that the chain has already.
+    /// Returns the submission response for a transaction that is already in a block, or `None` if it is not.
     fn included(&self, id: TransactionId) -> Result<Option<SubmitView>, Refusal> {
         let located = self.chain.reader().transaction(&id).map_err(refusals::internal)?;
         let tip = self.chain.reader().head().height();

@@ -1,4 +1,5 @@
-//! Finds the size of a contract that is too large. The VM's halt does not carry it, so the creation runs once more.
+//! Finds the code size of a contract that exceeds the size limit. The VM's halt reason does not include the
+//! size, so the creation is executed again under a tracer.
 
 use synod_vm::tracer::{Step, Tracer};
 use synod_vm::{Execution, Halt, Status};
@@ -7,7 +8,8 @@ use super::backend::NodeBackend;
 use super::contracts::{SHRINK, reason};
 use crate::rpc::Traced;
 
-/// The second operand of the last instruction. For the `RETURN` that ends a creation, that is the code's size.
+/// A tracer that records the second operand of the last instruction. For the `RETURN` that ends a contract
+/// creation, this operand is the code size.
 struct Returned(u64);
 
 impl Tracer for Returned {
@@ -21,7 +23,8 @@ impl Tracer for Returned {
 }
 
 impl NodeBackend {
-    /// Why a run failed, as a sentence. `what` names the run.
+    /// Returns a message that explains why an execution failed. `what` identifies the call or transaction, in
+    /// case it must be re-executed to find the code size.
     pub(super) fn failure(&self, ran: &Execution, what: impl FnOnce() -> Traced) -> Option<String> {
         if ran.status == Status::Halt(Halt::CodeTooLong)
             && let Ok((again, Returned(size))) = self.run_traced(&what(), Returned(0))

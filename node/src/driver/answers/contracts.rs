@@ -1,4 +1,4 @@
-//! Answers questions about contracts from the ledger's reader.
+//! Handles RPC requests about contracts: calls, gas estimates, simulations, logs, code and storage.
 
 use std::borrow::Cow;
 use std::time::Instant;
@@ -21,14 +21,14 @@ use crate::rpc::types::{
 };
 use crate::rpc::{Traced, Trial};
 
-/// The advice for a contract that is too large.
+/// The hint shown when a contract exceeds the size limit.
 pub(super) const SHRINK: &str = "turn on the compiler's optimiser (solc --optimize), or split the contract";
 
-/// How many events a page holds by default.
+/// The default number of logs in one page of results.
 const LOGS: u32 = 1_000;
 
 impl NodeBackend {
-    /// Tries a call out.
+    /// Simulates a call without changing the state, and returns its result.
     pub(super) fn try_call(&self, trial: &Trial) -> Result<CallView, Refusal> {
         let (tried, NoTracer) = self.run(trial, NoTracer)?;
         let execution = tried.answer;
@@ -44,8 +44,8 @@ impl NodeBackend {
         })
     }
 
-    /// Runs a call without a transaction: at a block, or as the next block would run it. At the latest block the call
-    /// still sees the time now, since an idle committee makes no blocks.
+    /// Simulates a call under a tracer, either at a given block or as part of the next block. A call at the
+    /// latest block sees the current time, because an idle committee produces no blocks.
     pub(super) fn run<T: Tracer>(&self, trial: &Trial, tracer: T) -> Result<(At<Execution>, T), Refusal> {
         let reader = self.chain.reader();
         let transaction = self.tried(trial);
@@ -64,7 +64,7 @@ impl NodeBackend {
         }
     }
 
-    /// Finds the gas that a call needs.
+    /// Estimates the gas that a call needs.
     pub(super) fn try_estimate(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
         let reader = self.chain.reader();
         let transaction = self.tried(trial);
@@ -91,7 +91,7 @@ impl NodeBackend {
         Ok(EstimateView { gas, output, reason, height: tried.height, block_hash: tried.block_hash })
     }
 
-    /// Simulates blocks on top of one, or on top of the next one.
+    /// Simulates the blocks in `plan` on top of block `at`, or on top of the pending block if `at` is `None`.
     pub(super) fn run_plan(
         &self,
         plan: &Plan,
@@ -118,13 +118,14 @@ impl NodeBackend {
         ran.answer.map_err(untried)
     }
 
-    /// The call as the VM takes it.
+    /// Converts a simulated call into a VM transaction, choosing a gas limit if none was given.
     fn tried(&self, trial: &Trial) -> Transaction {
         trial.for_machine(trial.call.gas_limit.unwrap_or_else(|| self.affordable_gas(trial)))
     }
 
-    /// The gas of a call that names no limit: as much as a block has, but no more than its sender can pay for. If the
-    /// money is not enough for any transaction, the refusal must name the sum, so the limit stays high.
+    /// Returns the default gas limit of a simulated call: the block gas limit, capped at what the sender can
+    /// afford. If the sender cannot afford any transaction, the cap is not applied, so that the resulting
+    /// error reports insufficient funds.
     fn affordable_gas(&self, trial: &Trial) -> u64 {
         let call = &trial.call;
         let most = self.block_gas();
@@ -134,6 +135,7 @@ impl NodeBackend {
         let view = earlier.unwrap_or_else(|| self.chain.reader().view());
         let balance = other.unwrap_or_else(|| view.account(&from).balance);
         let waiting = if trial.at.is_none() { self.intake.pool.lock().outgoing(from) } else { U256::ZERO };
+        // Pending payments may fund the sender. In that case, use its balance after the pending block.
         let is_paid_first =
             trial.at.is_none() && trial.is_behind_others && !self.intake.pool.lock().incoming(from).is_zero();
         let after_next = (is_paid_first && other.is_none())
@@ -145,13 +147,13 @@ impl NodeBackend {
         if gas < gas::TRANSACTION { most } else { gas.min(most) }
     }
 
-    /// The most gas that one question may use (RPC-3). It equals a block's limit, so that everything that
-    /// fits into a block can be tried.
+    /// Returns the gas limit for one simulated call (RPC-3). It equals the block gas limit, so that any
+    /// transaction that fits into a block can be simulated.
     fn block_gas(&self) -> u64 {
         self.intake.pool.rules().limits.block_gas.0
     }
 
-    /// Runs a question within the limits of gas, memory and time.
+    /// Runs a simulation within the RPC's gas, memory and time limits.
     pub(super) fn bounded<T>(
         &self,
         ask: impl FnOnce(&Bounds<'_>) -> Result<T, CallError>,
@@ -159,7 +161,7 @@ impl NodeBackend {
         within(self.block_gas(), TIME, ask)
     }
 
-    /// A page of events.
+    /// Returns one page of the logs that match a request.
     pub(super) fn find_logs(&self, request: &LogsRequest) -> Result<LogsPage, Refusal> {
         let head = self.chain.reader().head().height();
         let to = request.to_height.unwrap_or(head).min(head);
@@ -173,7 +175,7 @@ impl NodeBackend {
                 ErrorCode::LimitExceeded,
                 format!("limit must be from 1 to {PAGE_LOGS}"),
             )
-            .hint("ask for the rest in further calls"));
+            .hint("request the rest in further calls"));
         }
         let page = self.chain.reader().logs(&filter(&request.filter), from, to, limit);
         let page = page.map_err(unread)?;
@@ -181,8 +183,8 @@ impl NodeBackend {
         Ok(LogsPage { logs: page.logs.into_iter().map(item).collect(), next_cursor, height: head })
     }
 
-    /// The events of a block that a subscriber asked for, and whether there are more. `None` when there are
-    /// none.
+    /// Returns the block's logs that match a subscriber's filter, and whether the list was truncated. Returns
+    /// `None` if no log matches.
     pub(super) fn logs_of(
         &self,
         block: &Block,
@@ -216,7 +218,7 @@ impl NodeBackend {
         Ok((!told.is_empty()).then_some((told, false)))
     }
 
-    /// An account's code.
+    /// Returns an account's code at the given block.
     pub(super) fn read_code(
         &self,
         address: Address,
@@ -232,7 +234,7 @@ impl NodeBackend {
         Ok(CodeView { address, code, code_hash, height: read.height, block_hash: read.block_hash })
     }
 
-    /// A storage slot.
+    /// Returns the value of a storage slot at the given block.
     pub(super) fn read_slot(
         &self,
         address: Address,
@@ -259,12 +261,13 @@ fn within<T>(
     ask(&Bounds { gas, memory_bytes: MEMORY_BYTES, is_time_up: &is_time_up }).map_err(untried)
 }
 
-/// A block that left the chain during the question has no state.
+/// Fails if the simulation did not run at block `wanted`, because a reorganisation removed that block during
+/// the request.
 fn check_block<T>(tried: &At<T>, wanted: BlockHash) -> Result<(), Refusal> {
     if tried.block_hash == wanted { Ok(()) } else { Err(refusals::not_on_best_chain(wanted)) }
 }
 
-/// Why a run failed, as a sentence.
+/// Returns the revert or halt reason of a failed execution.
 pub(super) fn reason(status: Status, output: &[u8]) -> Option<String> {
     match status {
         Status::Success => None,
@@ -277,12 +280,12 @@ pub(super) fn log(log: &alloy_primitives::Log) -> LogView {
     LogView { address: log.address, topics: log.data.topics().to_vec(), data: log.data.data.clone() }
 }
 
-/// The filter as the ledger takes it.
+/// Converts an RPC log filter into the ledger's filter type.
 pub(super) fn filter(filter: &LogsFilter) -> LogFilter {
     LogFilter { addresses: filter.addresses.clone(), topics: filter.topics.clone() }
 }
 
-/// An event as the RPC shows it.
+/// Converts a log found in the ledger into its RPC representation.
 pub(super) fn item(found: FoundLog) -> LogItem {
     let Log { address, topics, data } = found.log;
     LogItem {
@@ -306,13 +309,13 @@ fn parse_cursor(text: &str) -> Result<LogPlace, Refusal> {
 fn unread(error: LogsError) -> Refusal {
     match error {
         LogsError::NotIndexed(_) => Refusal::new(ErrorCode::NotReady, error.to_string())
-            .hint("ask for recent blocks, or try again in a few seconds"),
+            .hint("query recent blocks, or try again in a few seconds"),
         LogsError::Pruned(kept) => refusals::pruned(kept),
         LogsError::Store(_) | LogsError::History(_) => refusals::internal(error),
     }
 }
 
-/// The refusal for a question that could not be run.
+/// Returns the RPC error for a simulation that could not be run.
 fn untried(error: CallError) -> Refusal {
     match error {
         CallError::NoState(error) => refusals::no_state(error),
@@ -321,12 +324,12 @@ fn untried(error: CallError) -> Refusal {
             Refusal::new(code, refused.to_string()).hint(hint)
         }
         CallError::Stopped => Refusal::new(ErrorCode::LimitExceeded, error.to_string()).hint(format!(
-            "split the work: on every node a call has {} s and {} MiB",
+            "split the work: every node limits a call to {} s and {} MiB",
             TIME.as_secs(),
             MEMORY_BYTES >> 20
         )),
         CallError::Crowded => Refusal::new(ErrorCode::LimitExceeded, error.to_string())
-            .hint("try again when they are in a block"),
+            .hint("try again when the pending transactions are in a block"),
         CallError::Plan(_) => Refusal::new(ErrorCode::Malformed, error.to_string()),
         CallError::Moved => Refusal::new(ErrorCode::Busy, error.to_string()).hint("try again"),
         CallError::Store(_) | CallError::History(_) => refusals::internal(error),
@@ -344,7 +347,7 @@ fn cannot_begin(refused: &Refused) -> (ErrorCode, &'static str) {
         Refused::NonceTooLow { .. } => (ErrorCode::NonceTooLow, "leave the nonce out"),
         Refused::NonceTooHigh { .. } => (ErrorCode::NonceTooHigh, "leave the nonce out"),
         Refused::NoDelegation => {
-            (ErrorCode::Malformed, "leave the authorizations out, or use a network of the fork Osaka")
+            (ErrorCode::Malformed, "omit the authorizations, or use a network that runs the Osaka fork")
         }
         _ => (ErrorCode::Malformed, "see synod_call's parameters"),
     }

@@ -1,4 +1,5 @@
-//! The figures for `/metrics` that say whether payments go through: how long they wait, and the committee's state.
+//! Collects the health metrics for `/metrics`: how long transactions wait, failing background jobs, and the
+//! state of the committee.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use crate::diagnosis;
 use crate::rpc::types::CommitteeView;
 use crate::web::openmetrics::{gauge, gauges};
 
-/// Reads them at every scrape.
+/// A Prometheus collector that reads the node's health metrics at every scrape.
 pub(in crate::driver) struct HealthFigures(pub(in crate::driver) Arc<NodeBackend>);
 
 impl fmt::Debug for HealthFigures {
@@ -28,18 +29,23 @@ impl Collector for HealthFigures {
         let encoder = &mut encoder;
         let oldest = node.intake.pool.lock().oldest_executable();
         let waited_ms = oldest.map_or(0, |since| node.clock.wall().0.saturating_sub(since.0));
-        let help = "How long the oldest payment has waited that a block could take";
+        let help = "How long the oldest executable transaction has been pending";
         gauge(encoder, "synod_pool_oldest_seconds", help, waited_ms / 1_000)?;
         let jobs = node.chain.jobs.seconds().map(|(job, seconds)| ([("task", job)], seconds));
-        gauges(encoder, "synod_job_failing_seconds", "For how long a background job has been failing", jobs)?;
+        gauges(encoder, "synod_job_failing_seconds", "How long a background job has been failing", jobs)?;
 
         let Some(side) = node.side.committee() else { return Ok(()) };
         members(encoder, &side.view(&node.peers, &node.chain.reader().head()))?;
         if let Ok(findings) = side.findings() {
-            gauge(encoder, "synod_evidence", "Findings in the folder evidence/", findings as u64)?;
+            gauge(
+                encoder,
+                "synod_evidence",
+                "Records of misbehaviour in the evidence/ directory",
+                findings as u64,
+            )?;
         }
         let name = "synod_leader_changes";
-        let help = "Changes of leader, by what this node knew of the old one";
+        let help = "Leader changes, by the old leader's state as this node saw it";
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
         for (reason, count) in node.chain.recent.changes() {
             ConstCounter::new(count).encode(family.encode_family(&[("reason", reason)])?)?;
@@ -51,11 +57,11 @@ impl Collector for HealthFigures {
 fn members(encoder: &mut DescriptorEncoder<'_>, view: &CommitteeView) -> fmt::Result {
     let connected = view.members.iter().filter(|member| member.connected).count();
     gauge(encoder, "synod_members", "Members of the committee", view.members.len() as u64)?;
-    gauge(encoder, "synod_members_quorum", "Members that must vote", view.quorum.into())?;
-    gauge(encoder, "synod_members_connected", "Members that are this node or its peers", connected as u64)?;
+    gauge(encoder, "synod_members_quorum", "Members needed for a quorum", view.quorum.into())?;
+    gauge(encoder, "synod_members_connected", "Connected members, including this node", connected as u64)?;
     let Some(voters) = diagnosis::voters(view) else { return Ok(()) };
-    gauge(encoder, "synod_members_voting", "Members that are there and have a vote", voters.len() as u64)?;
+    gauge(encoder, "synod_members_voting", "Members that are online and able to vote", voters.len() as u64)?;
     let each = view.members.iter();
     let each = each.map(|one| ([("member", one.name.as_str())], voters.contains(&one.index).into()));
-    gauges(encoder, "synod_member_voting", "1 for a member that is there and has a vote", each)
+    gauges(encoder, "synod_member_voting", "1 if the member is online and able to vote", each)
 }

@@ -1,4 +1,4 @@
-//! `synod_history`: an account's movements as items, in pages.
+//! Implements `synod_history`, which returns an account's transactions and transfers in pages.
 
 use synod_ledger::movements::{Movement, MovementKind, MovementPlace, Movements};
 use synod_ledger::state::{StateRead, View};
@@ -10,8 +10,8 @@ use crate::driver::views;
 use crate::rpc::query_limits::PAGE_READS;
 use crate::rpc::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, Refusal};
 
-/// The last place of the page before, and the account's money before it. A node without the first blocks finds the
-/// opening balance that way.
+/// A pagination cursor: the position of the previous page's last item, and the account's balance before that
+/// item. A pruned node uses the balance to calculate the opening balance.
 struct Cursor {
     place: MovementPlace,
     money: U256,
@@ -49,6 +49,7 @@ impl NodeBackend {
                 break;
             }
         }
+        // Items are listed newest first, so undo each of them to get the balance before this page.
         for (gained, lost) in items.iter().map(|item| item.gained_and_lost(account)) {
             money = money.saturating_add(lost).saturating_sub(gained);
         }
@@ -60,6 +61,7 @@ impl NodeBackend {
                 (_, place) => format!("{}.{}.{}.{money}", place.height, place.index, place.part),
             });
         let base_height = reader.base();
+        // A pruned node ends the history with an opening balance, so that the items still add up.
         if wanted.money && next_cursor.is_none() && base_height > Height(0) {
             let header = reader.header_at(base_height).map_err(refusals::internal)?;
             let (hash, seconds) =
@@ -70,7 +72,7 @@ impl NodeBackend {
         Ok(HistoryPage { items, next_cursor, height, base_height })
     }
 
-    /// An account's rewards that are not mature yet, in the state at a height.
+    /// Returns the total of an account's mining rewards that are not yet spendable at `height`.
     pub(super) fn immature(&self, view: &View, height: Height, account: Address) -> U256 {
         if view.system().immature.is_zero() {
             return U256::ZERO;
@@ -82,7 +84,8 @@ impl NodeBackend {
             .fold(U256::ZERO, |sum, reward| sum.saturating_add(reward.amount))
     }
 
-    /// An account's movements in one block. The block and each receipt are read once for all of them.
+    /// Builds the history items for an account's activity in one block. The block and each receipt are read
+    /// only once.
     fn items(
         &self,
         movements: &[Movement],

@@ -1,4 +1,4 @@
-//! The node's own figures for `/metrics`, read at every scrape.
+//! Collects the node's general metrics for `/metrics` at every scrape.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,7 +14,7 @@ use crate::getwork::server::Figures;
 use crate::rpc::Backend;
 use crate::web::openmetrics::{gauge, gauges};
 
-/// Reads the status at every scrape.
+/// A Prometheus collector that reads the node's status at every scrape.
 pub(in crate::driver) struct NodeFigures<B>(pub(in crate::driver) Arc<B>);
 
 impl<B> fmt::Debug for NodeFigures<B> {
@@ -28,7 +28,7 @@ impl<B: Backend> Collector for NodeFigures<B> {
         let status = self.0.status();
         let mut gauge = |name, help, value| gauge(&mut encoder, name, help, value);
         gauge("synod_height", "Height of the tip", status.head.height.0)?;
-        gauge("synod_settled_height", "Height at the settled depth", status.settled_height.0)?;
+        gauge("synod_settled_height", "Height of the last settled block", status.settled_height.0)?;
         gauge("synod_head_time_ms", "Time of the tip, Unix milliseconds", status.head.time.0)?;
         gauge(
             "synod_base_fee_wei",
@@ -37,13 +37,13 @@ impl<B: Backend> Collector for NodeFigures<B> {
         )?;
         gauge("synod_peers", "Connected peers", u64::from(status.peers))?;
         gauge("synod_isolated", "1 while the node expects peers and has none", status.isolated.into())?;
-        gauge("synod_pool_transactions", "Waiting transactions", status.mempool.transactions)?;
-        gauge("synod_pool_bytes", "Bytes of waiting transactions", status.mempool.bytes)?;
+        gauge("synod_pool_transactions", "Pending transactions in the mempool", status.mempool.transactions)?;
+        gauge("synod_pool_bytes", "Bytes of pending transactions in the mempool", status.mempool.bytes)?;
         let mining = status.mining.as_ref();
-        gauge("synod_mining_hash_rate", "Hashes a second", mining.map_or(0, |mining| mining.hash_rate))?;
+        gauge("synod_mining_hash_rate", "Hashes per second", mining.map_or(0, |mining| mining.hash_rate))?;
         ordering_facts(&mut encoder, &status.facts)?;
         let name = "synod_mining_thread_hash_rate";
-        let help = "Hashes a second of each thread";
+        let help = "Hashes per second of each mining thread";
         let rates = mining.map_or(&[][..], |mining| &mining.hash_rates).iter().enumerate();
         gauges(&mut encoder, name, help, rates.map(|(thread, rate)| ([("thread", thread)], *rate)))?;
         let mut counter = |name: &str, help: &str, value: u64| {
@@ -63,14 +63,15 @@ impl<B: Backend> Collector for NodeFigures<B> {
     }
 }
 
-/// The ordering's own figures by name, such as a view or an epoch. `true` becomes 1. Texts are left out,
-/// because each value would make a new time series. Only the phase is kept: it has few values.
+/// Exports the consensus protocol's numeric status values, such as its view or epoch. Booleans become 0 or 1.
+/// Text values are omitted, because each distinct value would create a new time series. The phase is an
+/// exception, as it has few values.
 fn ordering_facts(
     encoder: &mut DescriptorEncoder<'_>,
     facts: &BTreeMap<String, String>,
 ) -> Result<(), fmt::Error> {
     let name = "synod_ordering";
-    let help = "The ordering's own figures";
+    let help = "Status values of the consensus protocol";
     let mut figures = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
     for (fact, text) in facts {
         let truth = text.parse::<bool>().map(i64::from);
@@ -79,13 +80,13 @@ fn ordering_facts(
     }
     if let Some(phase) = facts.get("phase") {
         let name = "synod_ordering_phase";
-        let help = "1 for the ordering's phase";
+        let help = "1 for the current phase of the consensus protocol";
         gauges(encoder, name, help, [([("phase", phase)], 1)])?;
     }
     Ok(())
 }
 
-/// Reads the figures of the `getwork` server at every scrape.
+/// A Prometheus collector that reads the `getwork` server's statistics at every scrape.
 pub(in crate::driver) struct MinersFigures(pub(in crate::driver) Figures);
 
 impl fmt::Debug for MinersFigures {
@@ -105,7 +106,7 @@ impl Collector for MinersFigures {
         let help = "Units of work handed out";
         units.encode(encoder.encode_descriptor(name, help, None, units.metric_type())?)?;
         let name = "synod_getwork_solutions";
-        let help = "Solutions, by what became of them";
+        let help = "Submitted solutions, by outcome";
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
         let outcomes = [
             ("accepted", figures.accepted),

@@ -1,14 +1,16 @@
-//! Answers the RPC's and the monitors' questions about a running node.
+//! Handles RPC and monitoring requests for a running node.
 //!
-//! [`NodeBackend`] implements [`crate::rpc::Backend`]. It reads what the ordering thread and the ledger's thread
-//! publish. Only proofs and mining templates are made by the ledger's thread itself.
+//! [`NodeBackend`] implements [`crate::rpc::Backend`]. It reads the state that the ordering thread and the
+//! ledger's thread publish. Only proofs and mining templates are produced on the ledger's thread itself.
 //!
-//! - [`backend`]: accounts, blocks, transactions and the pool. [`status`]: `synod_status`. [`history`]: `synod_history`.
-//!   [`rules`]: `synod_rules`.
-//! - [`contracts`]: calls, estimates, logs and storage. [`traces`]: the same under a tracer.
-//!   [`code_size`]: the size of a contract that is too large.
-//! - [`not_ready`]: the backend of a node that cannot start yet. [`refusals`]: errors in the RPC's types.
-//! - [`metrics`], [`health`]: the figures for `/metrics`. [`peer_history`]: whether the node has ever had a peer.
+//! - [`backend`] serves accounts, blocks, transactions and the mempool.
+//! - [`status`], [`history`] and [`rules`] implement `synod_status`, `synod_history` and `synod_rules`.
+//! - [`contracts`] serves calls, gas estimates, logs and storage, and [`traces`] runs calls under a tracer.
+//! - [`code_size`] finds the size of a contract that exceeds the limit.
+//! - [`not_ready`] is the backend of a node that cannot start yet.
+//! - [`refusals`] converts errors into RPC errors.
+//! - [`metrics`] and [`health`] collect the values for `/metrics`.
+//! - [`peer_history`] records whether the node has ever had a peer.
 
 mod backend;
 mod code_size;

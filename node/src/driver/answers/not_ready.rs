@@ -1,5 +1,5 @@
-//! The RPC of a node that repairs its block log, or waits for room on its disk. It shows the node's identity, and
-//! answers everything else with `not_ready` and the reason.
+//! The RPC backend of a node that is repairing its block log or waiting for free disk space. It reports the
+//! node's identity, and responds to all other requests with a `not_ready` error that gives the reason.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ use crate::rpc::types::{
     TransactionStatusView,
 };
 
-/// The methods whose responses do not depend on the chain.
+/// The RPC methods whose responses do not depend on chain data.
 const WITHOUT_CHAIN: [&str; 12] = [
     "rpc.discover",
     "synod_status",
@@ -49,7 +49,7 @@ pub(in crate::driver) struct RepairBackend {
     genesis: Arc<Genesis>,
     head: BlockSummary,
     peer: PeerName,
-    /// None while the node waits without peers.
+    /// The network handle, or `None` if the node is waiting without networking.
     network: Option<Network>,
     concerns: Vec<Concern>,
     said: watch::Receiver<String>,
@@ -86,13 +86,13 @@ impl RepairBackend {
         }
     }
 
-    /// The same, with a problem to show.
+    /// Adds a problem to report in the node's status.
     pub(in crate::driver) fn concerned_by(mut self, concern: Concern) -> Self {
         self.concerns.push(concern);
         self
     }
 
-    /// Shows this block as the head in the status, if there is one.
+    /// Reports `block`, if given, as the chain head in the node's status.
     pub(in crate::driver) fn with_head(mut self, block: Option<Block>) -> Self {
         if let Some(block) = block {
             self.head = views::summary(&block);
@@ -106,7 +106,7 @@ impl RepairBackend {
 
     fn refusal(&self) -> Refusal {
         Refusal::new(ErrorCode::NotReady, format!("the node is not ready: {}", *self.said.borrow()))
-            .hint("ask another node, or wait: `synod doctor` shows how far it is")
+            .hint("use another node, or wait: `synod doctor` shows this node's progress")
     }
 
     fn not_ready<T>(&self) -> Result<T, Refusal> {
@@ -119,7 +119,8 @@ impl Backend for RepairBackend {
         if WITHOUT_CHAIN.contains(&method) { Ok(()) } else { self.not_ready() }
     }
 
-    /// The head is the genesis block unless the last stored block is known.
+    /// Returns the node's status. The reported head is the genesis block unless the last stored block is
+    /// known.
     fn status(&self) -> StatusView {
         StatusView {
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -160,7 +161,8 @@ impl Backend for RepairBackend {
         }
     }
 
-    /// It serves no block yet, and does not know how many there are.
+    /// Always reports the node as lagging, because it serves no blocks yet and does not know the network's
+    /// height.
     fn lags_behind(&self) -> Option<Height> {
         Some(Height(1))
     }

@@ -1,4 +1,4 @@
-//! Remembers across restarts whether this node has ever had a peer, for the diagnosis of isolation.
+//! Records across restarts whether this node has ever had a peer, which is used to diagnose isolation.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,12 +11,12 @@ use crate::discovery::read_book;
 use crate::driver::peers::PeerTable;
 use crate::network::Network;
 
-/// An empty file that exists once the node has had a peer.
+/// The name of an empty marker file that is created when the node first has a peer.
 const MARKER_FILE: &str = "peers.seen";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Whether the node has had a peer. Clones share the result.
+/// Tracks whether the node has ever had a peer. Clones share their state.
 #[derive(Clone)]
 pub(in crate::driver) struct PeerHistory {
     marker: PathBuf,
@@ -38,8 +38,8 @@ impl PeerHistory {
         Self { marker, network, heights, has_had_peers: Arc::new(AtomicBool::new(has_had_peers)) }
     }
 
-    /// Whether another node is connected, or ever was. A command that only downloads the genesis announces no height,
-    /// and does not count.
+    /// Returns true if another node is connected or has ever been. A CLI command that connects only to
+    /// download the genesis announces no height, and does not count.
     pub(super) fn has_had_peers(&self) -> bool {
         if self.has_had_peers.load(Ordering::Relaxed) {
             return true;
@@ -49,7 +49,7 @@ impl PeerHistory {
         has_peer
     }
 
-    /// Waits for the first peer, and writes the marker.
+    /// Waits for the node's first peer, and then writes the marker file.
     pub(in crate::driver) async fn record_first_peer(self) {
         while !self.has_had_peers() {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -58,7 +58,7 @@ impl PeerHistory {
             let marker = self.marker.clone();
             let written = tokio::task::spawn_blocking(move || synod_files::write::replace(&marker, &[]));
             let Ok(Err(error)) = written.await else { return };
-            tracing::warn!(%error, "{MARKER_FILE} was not written: the node tries again");
+            tracing::warn!(%error, "cannot write {MARKER_FILE}; retrying");
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }

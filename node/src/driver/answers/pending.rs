@@ -1,7 +1,8 @@
-//! The next block as this node would fill it from its pool, and the state after it. Ethereum's tools call it `pending`.
+//! Builds the `pending` block of Ethereum's RPC: the next block as this node would fill it from its mempool,
+//! and the resulting state.
 //!
-//! The pool is always read before the tip. A block that comes in between then holds transactions that were read
-//! already, and the ledger leaves those out. In the other order they would be in neither.
+//! The mempool is always read before the tip. If a block arrives between the two reads, its transactions
+//! appear twice, and the ledger skips the duplicates. In the opposite order, they would be missed.
 
 use synod_ledger::state::StateRead;
 use synod_ledger::trial::Next;
@@ -14,14 +15,14 @@ use crate::rpc::types::Refusal;
 use crate::rpc::{PendingAccount, Trial};
 
 impl NodeBackend {
-    /// The transactions of the next block, in order.
+    /// Returns the transactions that this node would put in the next block, in order.
     pub(super) fn next_transactions(&self) -> Vec<VerifiedTransaction> {
         let room = BlockRoom::within(&self.intake.pool.rules().limits);
         let base_fee = self.intake.pool.base_fee();
         self.intake.pool.lock().select(room, base_fee)
     }
 
-    /// The next block with all its transactions.
+    /// Returns the simulation context for the full pending block.
     pub(super) fn whole_next(&self) -> Next {
         Next {
             block: self.next_transactions(),
@@ -31,8 +32,9 @@ impl NodeBackend {
         }
     }
 
-    /// The time now, and the transactions that run before a trial. None do before a trial at the latest block. The
-    /// caller's own never do from the trial's nonce on.
+    /// Returns the context of a simulated call: the current time and the pending transactions to execute
+    /// first. No transactions precede a call at the latest block. The caller's own transactions are included
+    /// only below the call's nonce.
     pub(super) fn next(&self, trial: &Trial) -> Next {
         let call = &trial.call;
         let as_latest = trial.at.is_some();
@@ -49,7 +51,7 @@ impl NodeBackend {
         Next { now: self.clock.wall(), block, waiting: waiting.unwrap_or_default(), as_latest }
     }
 
-    /// An account and one of its slots after the next block.
+    /// Returns an account and one of its storage slots in the state after the pending block.
     pub(super) fn account_after_next(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
         let waiting = nonces_of(&self.intake.pool.lock(), address);
         let next = self.whole_next();
@@ -65,7 +67,8 @@ impl NodeBackend {
         Ok(self.bounded(|bounds| self.chain.reader().inspect_next(&next, bounds, look))?.answer)
     }
 
-    /// An account's nonce after its waiting transactions, unless code or other waiting transactions may change it too.
+    /// Returns an account's pending nonce without executing anything. Returns `None` if the account's code or
+    /// other pending transactions might also change the nonce.
     pub(super) fn plain_nonce(&self, address: Address) -> Option<u64> {
         let pool = self.intake.pool.lock();
         let waiting = (!pool.sets_other_nonces()).then(|| nonces_of(&pool, address))?;
@@ -79,7 +82,7 @@ fn nonces_of(pool: &Pool, sender: Address) -> Vec<u64> {
     pool.of_sender(sender).map(|listed| listed.transaction.body().nonce).collect()
 }
 
-/// The first nonce from `nonce` on that is not among the sorted `waiting` ones.
+/// Returns the first nonce at or above `nonce` that is not in the sorted list `waiting`.
 fn after(nonce: u64, waiting: &[u64]) -> u64 {
     waiting.iter().fold(nonce, |next, waiting| if *waiting == next { next.saturating_add(1) } else { next })
 }

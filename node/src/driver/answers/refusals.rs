@@ -1,5 +1,6 @@
-//! Turns the node's own errors into refusals for the RPC: a stable code, one sentence, and what to do next.
-//! None of them names a path (RPC-6). Errors of the pool and of the types are handled in [`crate::rpc`].
+//! Converts the node's errors into RPC errors, each with a stable code, a one-sentence message and a hint. No
+//! error reveals a file path (RPC-6). Errors from the mempool and the core types are handled in
+//! [`crate::rpc`].
 
 use std::fmt::Display;
 
@@ -9,53 +10,53 @@ use synod_types::{BlockHash, Height};
 use crate::driver::intake::Refused;
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
-/// A fault of this node. The log has the details.
+/// Logs an internal failure, and returns a generic RPC error that omits the details.
 pub(super) fn internal(error: impl Display) -> Refusal {
     tracing::error!(%error, "an RPC request failed");
-    Refusal::new(ErrorCode::Internal, "the node cannot read the data for this answer")
+    Refusal::new(ErrorCode::Internal, "the node cannot read the data for this request")
         .hint("see the node's log")
 }
 
-/// No such block.
+/// Returns the RPC error for an unknown block.
 pub(super) fn no_block(reference: &BlockReference) -> Refusal {
     Refusal::new(ErrorCode::NotFound, format!("there is no block {reference}"))
         .hint("`synod chain status` shows the height of the tip")
 }
 
-/// The block is below the lowest one that this node keeps.
+/// Returns the RPC error for a pruned block. `kept` is the height of the oldest stored block.
 pub(super) fn pruned(kept: Height) -> Refusal {
     Refusal::new(ErrorCode::Pruned, format!("pruned: this node keeps blocks from height {kept} on"))
-        .hint("ask a node that has the whole chain")
+        .hint("query a node that has the whole chain")
         .details(serde_json::json!({ "first_height": kept }))
 }
 
-/// The state at a block that left the chain is not kept.
+/// Returns the RPC error for a state query at a block that is no longer on the best chain.
 pub(super) fn not_on_best_chain(hash: BlockHash) -> Refusal {
     Refusal::new(
         ErrorCode::NotFound,
         format!("block {hash} is not on the best chain, so its state is not kept"),
     )
-    .hint("ask for a height, or for `latest`")
+    .hint("query by height, or use `latest`")
 }
 
-/// The state at a height is not kept.
+/// Returns the RPC error for a height whose state is not available.
 pub(super) fn no_state(error: NoState) -> Refusal {
     let code = match error {
         NoState::Pruned { .. } | NoState::Code(_) => ErrorCode::Pruned,
         NoState::Future { .. } => ErrorCode::NotFound,
         NoState::Unreadable { .. } => return internal(error),
     };
-    Refusal::new(code, error.to_string()).hint("ask for `latest`, or for a height that is kept")
+    Refusal::new(code, error.to_string()).hint("query `latest`, or a height whose state this node keeps")
 }
 
-/// A submission was refused.
+/// Returns the RPC error for a rejected transaction submission.
 pub(super) fn submission(refused: &Refused) -> Refusal {
     match refused {
         Refused::Invalid(error) => error.into(),
         Refused::Pool { rejection, .. } => (&**rejection).into(),
         Refused::Busy(busy) => (*busy).into(),
         Refused::Overloaded => Refusal::new(ErrorCode::Busy, refused.to_string())
-            .hint("send more slowly, and submit it again in a few seconds"),
+            .hint("send more slowly, and submit the transaction again in a few seconds"),
         Refused::Stopping => Refusal::new(ErrorCode::NotReady, refused.to_string())
             .hint("submit the transaction to another node"),
     }

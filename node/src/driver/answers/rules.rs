@@ -1,4 +1,4 @@
-//! `synod_rules`: the rules, the lists and the supply after a block.
+//! Implements `synod_rules`, which returns the chain rules, the allowlists and the coin supply after a block.
 
 use synod_ledger::execution::lists::{self, Listing, Register};
 use synod_ledger::state::StateRead;
@@ -8,7 +8,7 @@ use super::backend::NodeBackend;
 use super::refusals;
 use crate::rpc::types::{BlockReference, ListedAccountView, ListedNodeView, Refusal, RulesView};
 
-/// The most accounts in one answer.
+/// The maximum number of allowlisted accounts in one response.
 const ACCOUNTS: usize = 10_000;
 
 impl NodeBackend {

@@ -1,4 +1,4 @@
-//! Answers `synod_status`.
+//! Implements `synod_status`.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -19,8 +19,8 @@ use crate::rpc::types::{Concern, LinkView, MempoolSummary, StatusView, SyncView}
 
 /// A node that is further behind than this many blocks counts as synchronising.
 const BEHIND: u64 = 6;
-/// A node that is fewer blocks behind lags only if its tip is older than this, in milliseconds. On a busy chain every
-/// node hears of a block a moment before it has it.
+/// A node that is only a few blocks behind counts as lagging only if its tip is older than this many
+/// milliseconds. On a busy chain, every node learns of a block shortly before it has executed it.
 const STALE_MS: u64 = 2_000;
 
 impl NodeBackend {
@@ -48,7 +48,7 @@ impl NodeBackend {
         let oldest = pool.oldest_executable();
         drop(pool);
         let clock = self.clock.wall();
-        // A node that is behind sees an old state of its committee.
+        // Skip the diagnosis while syncing, because the node's view of the committee is out of date.
         let mut concerns = match &syncing {
             Some(_) => Vec::new(),
             None => self.concerns(&head, &facts, oldest, clock),
@@ -66,7 +66,7 @@ impl NodeBackend {
             name: self.config.name.clone(),
             chain_id: genesis.chain_id,
             genesis_hash: self.chain.reader().rules().genesis,
-            // A committee may have changed it since the genesis.
+            // Report the running protocol, because the committee may have changed it since the genesis.
             ordering: protocol.to_owned(),
             facts,
             waits_for,
@@ -116,7 +116,7 @@ impl NodeBackend {
         }
     }
 
-    /// The node's problems, by the rules that `/ready` and `synod doctor` share.
+    /// Diagnoses consensus and clock problems, using the rules that `/ready` and `synod doctor` share.
     fn concerns(
         &self,
         head: &Executed,
@@ -135,7 +135,7 @@ impl NodeBackend {
             return clock.into_iter().chain(chain_ahead(&self.chain, now)).collect();
         };
         let seconds_since = |time: UnixMillis| now.0.saturating_sub(time.0) / 1_000;
-        // Transactions that waited before the node started could not be decided here then. Skipped time is no wait, either.
+        // Waiting times count only from the node's start, and exclude time that a test network skipped.
         let up = seconds_since(self.started_at.max(test_time.moved_to));
         let waits_for = self.ordering.borrow().waits_for.clone();
         let mut concerns = diagnosis::of_committee(&CommitteeFacts {
@@ -149,21 +149,22 @@ impl NodeBackend {
         concerns
     }
 
-    /// Problems of this node's own machine, which stop nothing yet.
+    /// Returns warnings about this node's own machine, such as low disk space or failing background jobs.
     fn own_concerns(&self) -> Vec<Concern> {
         let name = &self.config.name;
         let disk = free_bytes(&self.config.folder).and_then(|free| diagnosis::of_disk(name, free));
         let disorder =
             (faults::disorder() != (0, 0)).then(|| diagnosis::of_disorder(name, faults::disordered()));
-        // No answer names a path (RPC-6).
+        // Responses must not reveal file paths (RPC-6).
         let folder = self.config.folder.join("");
         let mut jobs = self.chain.jobs.concerns(name, Instant::now());
         jobs.iter_mut().for_each(|job| job.sentence = job.sentence.replace(&*folder.to_string_lossy(), ""));
         disk.into_iter().chain(disorder).chain(jobs).collect()
     }
 
-    /// The height that the network has reached, if this node lags: by its ordering's knowledge, or by the word of more
-    /// members than may lie. The ordering knows nothing of later epochs.
+    /// Returns the network's height if this node is lagging. The height comes from the consensus protocol, or
+    /// from the announcements of more members than can be faulty. The announcements are needed because the
+    /// protocol knows nothing of later epochs.
     pub(super) fn height_ahead(&self) -> Option<Height> {
         let best = self.ordering.borrow().best_height;
         let head = self.chain.reader().head();
@@ -186,7 +187,7 @@ impl NodeBackend {
     }
 }
 
-/// The highest height that more than `faults` members have announced.
+/// Returns the greatest height that more than `faults` members claim to have reached.
 fn vouched(mut heights: Vec<Height>, faults: u32) -> Option<Height> {
     heights.sort_unstable();
     heights.into_iter().nth_back(faults as usize)

@@ -1,4 +1,4 @@
-//! Runs transactions again, and calls that are not sent, under a tracer.
+//! Traces included transactions and simulated calls.
 
 use synod_ledger::call::Watched;
 use synod_types::TransactionId;
@@ -10,7 +10,7 @@ use super::contracts::{count, log, reason};
 use crate::rpc::Traced;
 use crate::rpc::types::{ErrorCode, Refusal, TraceView, TracedCall};
 
-/// How many calls one trace holds, and how many bytes of their data.
+/// The maximum number of calls in one trace. `TRACE_BYTES` limits the size of their data.
 const TRACE_CALLS: usize = 10_000;
 const TRACE_BYTES: usize = 4 * 1024 * 1024;
 
@@ -33,7 +33,7 @@ impl NodeBackend {
         })
     }
 
-    /// Runs a transaction again, or a call that is not sent.
+    /// Re-executes an included transaction, or simulates a call, under a tracer.
     pub(super) fn run_traced<T: Tracer>(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal> {
         match what {
             Traced::Transaction(id) => {
@@ -54,7 +54,7 @@ impl NodeBackend {
                     ..pruned
                 };
             }
-            Refusal::new(ErrorCode::NotFound, "this transaction is in no block that this node knows")
+            Refusal::new(ErrorCode::NotFound, "this transaction is not in any block that this node knows")
                 .hint("wait until it is included")
         })
     }

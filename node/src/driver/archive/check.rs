@@ -1,4 +1,4 @@
-//! Checks an archive without a node.
+//! Verifies a chain archive without running a node.
 
 use std::path::Path;
 
@@ -13,26 +13,28 @@ use crate::driver::storage::archive_file::{Archive, ArchiveError, Entry};
 /// The result of checking an archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ArchiveCheck {
-    /// The height of its first block.
+    /// The height of the archive's first block.
     pub first: Height,
-    /// That of its last proven one; below `first` if it has none.
+    /// The height of the archive's last verified block. Less than `first` if there is none.
     pub last: Height,
-    /// Whether it ends within an entry, or with blocks that no certificate covers.
+    /// True if the archive is truncated: it ends inside an entry, or with blocks that no certificate covers.
     pub is_cut: bool,
-    /// Whether all signatures, or all targets of the work, were checked from the genesis on.
+    /// True if all certificate signatures, or all proof-of-work targets, were verified starting from the
+    /// genesis.
     pub is_proven: bool,
 }
 
-/// The hash of the genesis of an archive's network.
+/// Returns the genesis hash of the network that an archive belongs to.
 pub fn archive_network(path: &Path) -> Result<B256, ArchiveError> {
     Archive::open_any(path).map(|(_, genesis)| genesis)
 }
 
-/// Checks an archive's checksums and links, and that each epoch's end has a certificate. With the genesis it also checks
-/// signatures or targets, unless the archive begins in a later epoch. Nothing is executed.
+/// Verifies an archive's checksums and parent links, and that each epoch's last block has a certificate. If
+/// `genesis` is given, also verifies signatures or proof-of-work targets, unless the archive begins in a
+/// later epoch. No transactions are executed.
 ///
 /// # Errors
-/// [`ArchiveError`], for the first fault.
+/// Returns an [`ArchiveError`] for the first problem found.
 pub fn check_archive(
     path: &Path,
     genesis: Option<&Genesis>,
@@ -45,13 +47,13 @@ pub fn check_archive(
     Ok(ArchiveCheck { first: first.unwrap_or(Height(1)), last, is_cut, is_proven })
 }
 
-/// How far an archive is proven.
+/// The extent of the verified part of an archive.
 #[derive(Clone, Copy, Default)]
 pub(super) struct End {
     pub(in crate::driver) first: Option<Height>,
-    /// Under a committee, the last block with a certificate.
+    /// The last verified block. Under a committee, this is the last block that has a certificate.
     pub(in crate::driver) last: Option<Tip>,
-    /// The end of that block's entries.
+    /// The file offset just after the entries of the last verified block.
     pub(in crate::driver) offset: u64,
     is_cut: bool,
     is_proven: bool,

@@ -1,6 +1,8 @@
-//! Writes the settled blocks of a node's folder into an archive. It changes nothing there, so the node may run.
+//! Exports the settled blocks of a data directory to an archive. The directory is only read, so the node may
+//! keep running.
 //!
-//! It proves what it writes as an import does, by links, certificates and work, and executes nothing.
+//! Like an import, the export verifies parent links, certificates and proof of work. It executes no
+//! transactions.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -27,42 +29,47 @@ use crate::driver::storage::archive_file::{
 };
 use crate::home::{is_locked, read_genesis};
 
-/// A running node writes its certificates a moment after its blocks. An export looks for them so often, with this pause.
+/// How many times an export re-reads the logs of a running node, which writes certificates shortly after
+/// their blocks. Attempts are `CERTIFICATE_PAUSE` apart.
 const CERTIFICATE_TRIES: u32 = 8;
 const CERTIFICATE_PAUSE: Duration = Duration::from_millis(250);
-/// With more blocks above the last certificate, certificates are lost.
+/// If more than this many blocks follow the last certificate, their certificates are considered lost rather
+/// than delayed.
 const UNCERTIFIED: u64 = 16;
 
-/// The blocks to export. By default they are all that the archive lacks.
+/// The range of blocks to export. By default, all blocks that the archive does not yet contain are exported.
 #[derive(Debug, Clone, Default)]
 pub struct Selection {
-    /// Only those after the last one of this archive.
+    /// An earlier archive. If set, the export starts after that archive's last block.
     pub after: Option<PathBuf>,
-    /// The first height.
+    /// The height of the first block to export.
     pub from: Option<Height>,
-    /// The last height. Under a committee the archive ends at the first certified block from there on.
+    /// The height of the last block to export. Under a committee, the archive extends to the first certified
+    /// block at or above this height.
     pub to: Option<Height>,
 }
 
 /// The result of an export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Exported {
-    /// How many blocks were written.
+    /// The number of blocks written.
     pub blocks: u64,
     /// The height of the archive's first block.
     pub first: Height,
-    /// That of its last one; below `first` if it has none.
+    /// The height of the archive's last block. Less than `first` if the archive is empty.
     pub last: Height,
-    /// The size of the file.
+    /// The size of the archive file, in bytes.
     pub bytes: u64,
-    /// How many of the newest blocks were left out, because the folder has no certificate for them yet.
+    /// The number of recent blocks that were omitted because no certificate covers them yet.
     pub uncertified: u64,
 }
 
-/// Writes an archive, or continues the one at `path`. It is durable when this returns.
+/// Creates an archive at `path`, or appends to the existing archive there. The file is durable when the call
+/// returns.
 ///
 /// # Errors
-/// [`ArchiveError`]. The blocks that were written stay, and the next export continues after them.
+/// Returns an [`ArchiveError`] if blocks cannot be read, verified or written. Blocks already written are
+/// kept, and the next export resumes after them.
 pub fn export_chain(
     folder: &Path,
     path: &Path,
@@ -77,6 +84,8 @@ pub fn export_chain(
     let end_of = |path: &Path| End::of(Archive::open(path, genesis.hash())?, None, reached);
     let own = is_there.then(|| end_of(path)).transpose()?;
     let other = selection.after.as_deref().map(end_of).transpose()?;
+    // Resume after the output file's last verified block, or else after the archive given in
+    // `selection.after`.
     let before = own.and_then(|own| own.last).or(other.and_then(|other| other.last));
     let from = before.map_or(selection.from.unwrap_or(blocks.heights().start).max(Height(1)), |last| {
         Height(last.height.0 + 1)
@@ -86,7 +95,7 @@ pub fn export_chain(
         .is_some_and(|wanted| wanted.max(Height(1)) != own.and_then(|own| own.first).unwrap_or(from))
     {
         return Err(ArchiveError::Missing(format!(
-            "this archive goes on with block {from}: leave out --from, or name a new file"
+            "this archive continues at block {from}: leave out --from, or export to a new file"
         )));
     }
     check_joins(blocks, from, before)?;
@@ -97,6 +106,7 @@ pub fn export_chain(
     let wanted = selection.to.unwrap_or(Height(u64::MAX));
     let copied = source.copy(from..=wanted, &genesis, &mut out, reached);
     let last = out.last.unwrap_or(Height(from.0 - 1));
+    // Finish the file before reporting any error, so that the verified blocks are kept.
     let bytes = out.finish().map_err(failed(path))?;
     let problem = match copied {
         Err(error @ ArchiveError::File { .. }) => return Err(error),
@@ -119,7 +129,8 @@ pub fn export_chain(
     })
 }
 
-/// Checks that the folder has the chain from `from` on, and that it is the chain of the archive that ends at `before`.
+/// Checks that the node stores the chain from height `from`, and that this chain continues the archive that
+/// ends at `before`.
 fn check_joins(
     blocks: &ReadOnlyBlocks<RealDisk>,
     from: Height,
@@ -128,7 +139,8 @@ fn check_joins(
     let heights = blocks.heights();
     if from < heights.start {
         let problem = format!(
-            "block {from} is pruned here, where the chain begins at {}: export from a node that has it",
+            "block {from} is pruned on this node, whose chain begins at {}: export from a node that \
+             has the block",
             heights.start
         );
         return Err(ArchiveError::Missing(problem));
@@ -155,15 +167,16 @@ struct Source {
     blocks: ReadOnlyBlocks<RealDisk>,
     certificates: Option<Certified>,
     ends: Vec<Succession>,
-    /// The last block that may be settled.
+    /// The height of the last block that can be settled: the tip under a committee, or the last sufficiently
+    /// deep block under proof of work.
     settled: Height,
-    /// Whether the log has lost blocks above its tip.
+    /// True if the block log is damaged or has lost blocks above its tip.
     is_cut: bool,
 }
 
 impl Source {
     fn read(folder: &Path, genesis: &Genesis) -> Result<Self, ArchiveError> {
-        // These first, so that the blocks that they name are in the log.
+        // Read the certificates before the blocks, so that the blocks they refer to are already in the log.
         let mut certificates =
             genesis.ordering.has_committee().then(|| Certified::read(folder)).transpose()?;
         let known = known_height(folder).0.max(certificates.as_ref().map_or(0, |all| all.newest));
@@ -190,7 +203,8 @@ impl Source {
         Ok(Self { blocks, certificates, ends, settled, is_cut })
     }
 
-    /// Why an archive that ends at this block lacks settled ones.
+    /// Returns an explanation if data loss forced the archive to end at `last`, before the last settled
+    /// block.
     fn shortfall(&self, last: Height) -> Option<String> {
         if self.is_cut {
             let next = self.blocks.heights().end.max(Height(1));
@@ -219,10 +233,11 @@ impl Source {
         prover
             .knows_rules()
             .then_some(prover)
-            .ok_or_else(|| refused(from, "is of a committee whose record is lost"))
+            .ok_or_else(|| refused(from, "belongs to a committee whose record is lost"))
     }
 
-    /// Writes the settled blocks of a range, and those up to the next certificate.
+    /// Writes the settled blocks in `range` to the archive, continuing to the next certified block if
+    /// necessary.
     fn copy(
         &mut self,
         range: std::ops::RangeInclusive<Height>,
@@ -261,10 +276,11 @@ impl Source {
 struct Output {
     file: BufWriter<File>,
     path: PathBuf,
-    /// The last block that was written and proven.
+    /// The height of the last block that has been written and verified.
     last: Option<Height>,
     written: u64,
-    /// The archive is cut here at the end, because no certificate follows the later blocks.
+    /// The file offset after the last verified block. The finished archive is truncated here, because no
+    /// certificate covers the later blocks.
     proven: u64,
 }
 
@@ -300,10 +316,10 @@ impl Output {
     }
 }
 
-/// A folder's certificates, for a reader that asks for ascending heights.
+/// Reads a data directory's certificates in ascending order of height.
 struct Certified {
     sealed: SealedSegments<RealDisk>,
-    /// The segments that were not read yet, the lowest last.
+    /// The log segments that have not been read yet, in descending order of height.
     ahead: Vec<Summary>,
     read: BTreeMap<Height, Certificate>,
     newest: u64,

@@ -1,10 +1,10 @@
-//! Reads archives into the folder of a stopped node. Only the folder's genesis is trusted.
+//! Imports archives into the data directory of a stopped node. Only the directory's genesis is trusted.
 //!
-//! The archives are read twice. The first pass proves their blocks, so that no forged one ever enters the log. The second
-//! executes them, with every check of a running node.
+//! The archives are read twice. The first pass verifies certificates or proof of work, so that no forged
+//! block ever enters the log. The second pass executes the blocks, with all the checks of a running node.
 //!
-//! A node that lacks its first blocks gets a new log and a new index, from the archives and its own blocks. They replace
-//! the old ones when they are complete.
+//! If the node lacks its earliest blocks, a new log and index are built from the archives and the node's own
+//! blocks. They replace the old log and index once they are complete.
 
 use std::num::NonZero;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -36,10 +36,12 @@ use crate::driver::storage::{floor, space};
 use crate::home::Home;
 use crate::mempool::verify::Verifier;
 
-/// So many blocks, or fewer with so many transactions, share one sync.
+/// The maximum number of imported blocks per disk sync. A sync also happens after `GROUP_TRANSACTIONS`
+/// transactions.
 const GROUP_BLOCKS: u64 = 256;
 const GROUP_TRANSACTIONS: usize = 2_000;
-/// So many blocks are read ahead, or fewer with so many bytes of transactions.
+/// The maximum number of blocks read ahead for signature verification. `AHEAD_BYTES` limits the size of their
+/// transactions.
 const AHEAD_BLOCKS: usize = 8_192;
 const AHEAD_BYTES: usize = 8 << 20;
 
@@ -48,33 +50,37 @@ type Blocks = SharedBlocks<NodeDisk>;
 /// The result of an import.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Imported {
-    /// How many blocks were added above the node's tip.
+    /// The number of blocks added above the node's previous tip.
     pub newer: u64,
-    /// How many were added below its first one.
+    /// The number of blocks added below the node's oldest block.
     pub older: u64,
-    /// The node now has the blocks above this height.
+    /// The height above which the node now stores all blocks.
     pub base_height: Height,
-    /// Its tip.
+    /// The height of the node's tip after the import.
     pub height: Height,
-    /// Whether an archive ends within an entry, or with blocks that no certificate covers. That rest was left out.
+    /// True if an archive ends inside an entry, or with blocks that no certificate covers. That trailing part
+    /// was not imported.
     pub is_cut: bool,
-    /// Whether the archives have blocks below the node's first one that could not be used, because they lack block 1.
+    /// True if the archives contain blocks older than the node's oldest block, which could not be imported
+    /// because the archives do not start at block 1.
     pub lacks_beginning: bool,
-    /// Whether the archives prove that the directory is a restored copy of a member. Its vote journal was put aside.
+    /// True if the archives prove that the data directory is an outdated copy of a member's directory. Its
+    /// vote journal was then moved aside.
     pub votes_outdated: bool,
 }
 
-/// Imports archives, in any order. They may overlap.
+/// Imports archives, which may overlap and may be listed in any order.
 ///
 /// # Errors
-/// [`ArchiveError`]. Whatever was imported before stays, and the same call goes on from there.
+/// Returns an [`ArchiveError`] if an archive is invalid or the blocks cannot be stored. Blocks already
+/// imported are kept, and repeating the call resumes after them.
 pub fn import_chain(
     folder: &Path,
     paths: &[PathBuf],
     reached: Reached<'_>,
 ) -> Result<Imported, ArchiveError> {
     let home = Home::open(folder).map_err(of_node)?;
-    // The ledger unwinds when it cannot read its index, which is also how it meets a full disk.
+    // The ledger panics when it cannot read its index, which also happens when the disk is full.
     let outcome = catch_unwind(AssertUnwindSafe(|| import_into(&home, paths, reached)));
     let error = match outcome {
         Ok(Ok(imported)) => return Ok(imported),
@@ -111,6 +117,7 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     let end = chain_end(&stores.ledger.reader(), certificates.as_ref())?;
     let judge =
         |signatures: LatestSignatures| end.as_ref().map_or(Ok(false), |end| signatures.judge(folder, end));
+    // If there are no older blocks to restore, extend the node's ledger in place.
     if base == Height(0) || archives.first != Height(1) {
         let mut target = Target::new(stores.ledger, stores.blocks, certificates);
         let Proven { height: proven, is_cut, signatures } =
@@ -130,6 +137,7 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     }
     let folders = RealFolders(config.folder.clone());
     let own = stores.ledger.reader();
+    // The log is append-only, so restoring older blocks means rebuilding it from block 1 in a copy.
     let mut target = Target::copy(&config, genesis, certificates)?;
     let Proven { height: proven, is_cut, signatures } =
         archives.prove(&target.ledger.reader(), Some(&own), reached)?;
@@ -152,7 +160,8 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     target.commit()?;
     drop((target, own, stores));
     floor::write(&config.folder, Floor::default())?;
-    // The old index goes first. After a crash in between, the next start makes a new one from whichever log it finds.
+    // Remove the old index first. After a crash during these steps, the next startup rebuilds the index from
+    // whichever log it finds.
     folders
         .remove_folder(INDEX)
         .and_then(|()| folders.sync())
@@ -172,7 +181,7 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     })
 }
 
-/// The end of the node's own chain; `None` under proof of work.
+/// Returns the committee, height and time at the end of the node's own chain, or `None` under proof of work.
 fn chain_end(
     reader: &Reader<Blocks>,
     certificates: Option<&Certificates<NodeDisk>>,
@@ -187,16 +196,16 @@ fn chain_end(
     }))
 }
 
-/// The result of the first pass over the archives.
+/// The result of the verification pass over the archives.
 struct Proven {
-    /// The height up to which the blocks are proven.
+    /// The height of the last verified block.
     height: Height,
-    /// Whether anything follows that height.
+    /// True if unverifiable or truncated data follows the last verified block.
     is_cut: bool,
     signatures: LatestSignatures,
 }
 
-/// The files, by their first blocks.
+/// The archive files to import, sorted by the height of their first block.
 struct Archives {
     paths: Vec<PathBuf>,
     genesis: B256,
@@ -219,7 +228,7 @@ impl Archives {
         Ok(Self { paths: found.into_iter().map(|(_, path)| path).collect(), genesis, first })
     }
 
-    /// Calls `each` with every entry. Returns whether the last file is cut.
+    /// Calls `each` for every entry of every archive. Returns true if the last file is truncated.
     fn read(&self, mut each: impl FnMut(Entry) -> Result<(), ArchiveError>) -> Result<bool, ArchiveError> {
         let mut is_cut = false;
         for path in &self.paths {
@@ -232,7 +241,8 @@ impl Archives {
         Ok(is_cut)
     }
 
-    /// Proves the blocks above `target`'s head. Where `target` or `own` has a block, the archives must have the same.
+    /// Verifies the archived blocks above `target`'s head. At heights where `target` or `own` already has a
+    /// block, the archives must contain the same block.
     fn prove(
         &self,
         target: &Reader<Blocks>,
@@ -256,7 +266,7 @@ impl Archives {
                 {
                     return Err(refused(
                         height,
-                        "differs from this node's: the archive is of another branch",
+                        "differs from this node's: the archive belongs to another branch",
                     ));
                 }
                 if height.0 > next {
@@ -278,12 +288,12 @@ impl Archives {
     }
 }
 
-/// The ledger that takes the blocks.
+/// The ledger and logs into which blocks are imported.
 struct Target {
     ledger: Ledger<Blocks>,
     blocks: Blocks,
     certificates: Option<Certificates<NodeDisk>>,
-    /// Of the blocks since the last commit: their certificates, and the number of their transactions.
+    /// The certificates and the transaction count of the blocks appended since the last commit.
     group: (Vec<Certificate>, usize),
 }
 
@@ -292,7 +302,7 @@ impl Target {
         Self { ledger, blocks, certificates, group: Default::default() }
     }
 
-    /// An empty ledger beside the node's own.
+    /// Creates an empty temporary ledger, which will replace the node's own ledger after the import.
     fn copy(
         config: &Config,
         genesis: &Genesis,
@@ -369,7 +379,8 @@ impl Target {
         }
     }
 
-    /// Certificates go first. A node fetches the blocks that one names, but nobody signs an old epoch's end again.
+    /// Makes the appended blocks durable. Certificates are written first, because a node can fetch a missing
+    /// certified block from peers, but nobody will sign the last block of an old epoch again.
     fn commit(&mut self) -> Result<(), ArchiveError> {
         let (group, _) = std::mem::take(&mut self.group);
         if let Some(certificates) = &self.certificates {

@@ -1,8 +1,9 @@
-//! Archives: files with a chain's blocks and their certificates.
+//! Exports and imports archives, which are files that contain a chain's blocks and certificates.
 //!
-//! - [`export`]: writes one from a node's folder, while the node may run.
-//! - [`check`]: reads one without a node.
-//! - [`import`]: reads some into a stopped node's folder. [`proving`] first checks that their blocks are the network's.
+//! - [`export`] writes an archive from a data directory, even while the node is running.
+//! - [`check`] verifies an archive without a node.
+//! - [`import`] reads archives into the data directory of a stopped node.
+//! - [`proving`] verifies that archived blocks belong to the network's chain.
 
 mod check;
 mod export;
@@ -17,14 +18,14 @@ pub use self::import::{Imported, import_chain};
 use super::error::NodeError;
 use super::storage::archive_file::ArchiveError;
 
-/// Told the height that was reached, and the last one.
+/// A progress callback, which receives the name of the phase, the current height and the target height.
 pub type Reached<'a> = &'a dyn Fn(&str, Height, Height);
 
 fn refused(height: Height, problem: impl std::fmt::Display) -> ArchiveError {
     ArchiveError::Refused { height, problem: problem.to_string() }
 }
 
-/// Any error that a node can have at its start.
+/// Wraps a node startup error in an `ArchiveError`.
 fn of_node(error: impl Into<NodeError>) -> ArchiveError {
     ArchiveError::Node(error.into())
 }

@@ -1,4 +1,5 @@
-//! Finds out how far some blocks are the network's: by certificates, or by their work. Nothing is executed here.
+//! Verifies that a sequence of blocks belongs to the network's chain, using certificates or proof of work. No
+//! transactions are executed.
 
 use std::collections::VecDeque;
 use std::fmt::Display;
@@ -19,32 +20,37 @@ use crate::driver::committee::seat::imported::LatestSignatures;
 use crate::driver::error::NodeError;
 use crate::driver::storage::archive_file::ArchiveError;
 
-/// So many certificates are checked together.
+/// The number of certificates whose signatures are verified together in one parallel batch.
 const DEFERRED: usize = 1_024;
 
-/// Follows blocks upwards from one that is trusted.
+/// Verifies blocks in ascending order, starting from a trusted block.
 pub(super) struct Prover {
-    /// The last block that was taken.
+    /// The last block that was added.
     pub(super) tip: Tip,
-    /// All blocks up to this height are proven.
+    /// The height up to which certificates or proof of work cover the blocks.
     pub(super) proven: Height,
-    /// Who has signed the certificates so far.
+    /// The latest signatures of each member, from the certificates seen so far.
     pub(super) signatures: LatestSignatures,
     by: By,
-    /// Certificates whose signatures wait for [`Prover::check_deferred`]. `None` if each is checked at once.
+    /// The certificates whose signatures [`Prover::check_deferred`] has yet to verify. `None` if each
+    /// certificate is verified immediately.
     deferred: Option<Vec<(Committee, Certificate)>>,
 }
 
-/// Without the committee or the rules, only the form of a certificate or of the work is checked.
+/// The method used to verify blocks. If the committee or the mining rules are unknown, certificates and
+/// proofs of work are checked only for well-formedness.
 enum By {
-    /// The current committee, and the last block if it ends the epoch.
+    /// Verification by certificates. Holds the current committee, and the last block if that block ends the
+    /// epoch.
     Certificates(Option<Committee>, Option<Box<Block>>),
-    /// The times of the last blocks, newest first.
+    /// Verification by proof of work. Holds the mining rules and the timestamps of the latest blocks, newest
+    /// first.
     Work(Option<Box<Rules>>, VecDeque<u32>),
 }
 
 impl Prover {
-    /// Begins at a ledger's head. `proven` holds only after [`Prover::check_deferred`].
+    /// Creates a verifier that starts at a ledger's head. Its `proven` height is reliable only after
+    /// [`Prover::check_deferred`].
     pub(super) fn above<H: BlockHistory<Error: Into<NodeError>>>(
         reader: &Reader<H>,
     ) -> Result<Self, ArchiveError> {
@@ -73,7 +79,8 @@ impl Prover {
         })
     }
 
-    /// Begins below any block. `record` is that of its epoch, unless that is the first one.
+    /// Creates a verifier that starts at the parent of `block`. `record` describes the committee of the
+    /// block's epoch, and is not needed for the first epoch.
     pub(super) fn before(
         block: &Block,
         genesis: Option<&Genesis>,
@@ -106,13 +113,13 @@ impl Prover {
         matches!(self.by, By::Certificates(Some(_), _) | By::Work(Some(_), _))
     }
 
-    /// Takes the block above the tip.
+    /// Checks the next block and makes it the verifier's tip.
     pub(super) fn block(&mut self, block: &Block) -> Result<(), ArchiveError> {
         let height = block.height();
         if block.header.parent != self.tip.hash || self.tip.height.next() != Some(height) {
             return Err(refused(
                 height,
-                "does not follow the block below it: the archive is of another branch",
+                "does not follow the previous block: the archive belongs to another branch",
             ));
         }
         block.check_body().map_err(|error| refused(height, format!("was changed: {error}")))?;
@@ -152,7 +159,7 @@ impl Prover {
         Ok(())
     }
 
-    /// Takes the tip's certificate.
+    /// Processes the certificate of the last added block, and marks that block as verified.
     pub(super) fn certificate(&mut self, certificate: &Certificate) -> Result<(), ArchiveError> {
         let statement = certificate.statement;
         let height = self.tip.height;
@@ -187,7 +194,7 @@ impl Prover {
         Ok(())
     }
 
-    /// Checks the certificates that wait, on all cores.
+    /// Verifies the signatures of the deferred certificates, using all cores.
     pub(super) fn check_deferred(&mut self) -> Result<(), ArchiveError> {
         let deferred = self.deferred.as_mut().map(std::mem::take).unwrap_or_default();
         let check = |(committee, one): &(Committee, Certificate)| {

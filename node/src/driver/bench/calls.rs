@@ -1,4 +1,4 @@
-//! Payloads that wait, payloads in flight, and the clients that wait for them.
+//! Tracks the benchmark's queued and proposed payloads, and the clients that are waiting for them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,14 +21,14 @@ use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The length of one payload, in bytes.
 pub(crate) const PAYLOAD_BYTES: usize = 512;
-/// How many bytes may wait.
+/// The maximum total size of the queued payloads, in bytes.
 const WAITING: usize = 128 << 20;
-/// How many times from proposal to decision are kept for the figures.
+/// The number of proposal-to-decision latencies kept for the statistics.
 const TIMES: usize = 100_000;
 
 type Reply = oneshot::Sender<Height>;
 
-/// Calls on their way from the client to a decision.
+/// The benchmark's client requests, tracked from submission until they are final.
 pub(super) struct Calls {
     state: Mutex<State>,
     board: DemandBoard,
@@ -39,18 +39,18 @@ pub(super) struct Calls {
 
 #[derive(Default)]
 struct State {
-    /// Whether this member takes payloads.
+    /// True if this member accepts payloads from clients.
     leads: bool,
-    /// Since when clients were turned away because another member leads. Until something is decided, this
-    /// counts as waiting demand, so that a leader that is gone is replaced.
+    /// The time since which clients have been rejected because another member is the leader. Until the next
+    /// decision, this counts as pending demand, so that a failed leader is replaced.
     refused_since: Option<Time>,
     waiting: VecDeque<Call>,
     waiting_bytes: usize,
     offered: BTreeMap<B256, Offer>,
     appended: BTreeMap<Height, Vec<Reply>>,
-    /// Every slot up to here is final.
+    /// The height up to which all slots are final.
     settled: Height,
-    /// How long this member's proposals took to be decided.
+    /// The proposal-to-decision latencies of this member's recent proposals.
     decided_after: VecDeque<std::time::Duration>,
 }
 
@@ -67,7 +67,8 @@ struct Offer {
 }
 
 impl Calls {
-    /// `first` leads until ordering names a leader.
+    /// Creates an empty request queue. `first` is treated as the leader until the consensus protocol
+    /// announces a leader.
     pub(super) fn new(
         board: DemandBoard,
         clock: Clock,
@@ -78,7 +79,7 @@ impl Calls {
         Self { state: Mutex::new(state), board, clock, own, has_leader: true }
     }
 
-    /// The same under an ordering without a leader: every member takes payloads.
+    /// Configures the request queue for a leaderless protocol, in which every member accepts payloads.
     pub(super) fn without_leader(mut self) -> Self {
         self.has_leader = false;
         self.state().leads = self.own.is_some();
@@ -89,7 +90,8 @@ impl Calls {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reports demand to ordering. The state stays locked meanwhile, so that no older report arrives last.
+    /// Reports the pending demand to the ordering thread. The caller holds the state lock, so a stale report
+    /// cannot overwrite a newer report.
     fn report(&self, state: &State) {
         let oldest_since = state.waiting.front().map(|call| call.since).or(state.refused_since);
         self.board.write(Demand {
@@ -99,15 +101,15 @@ impl Calls {
         });
     }
 
-    /// Reports demand once more.
+    /// Reports the current amount of queued work to the ordering thread.
     pub(super) fn report_demand(&self) {
         self.report(&self.state());
     }
 
-    /// Takes a client's payloads. The receiver gets the height once they are final.
+    /// Queues a client's payloads. The returned receiver yields their height once they are final.
     ///
     /// # Errors
-    /// Another member leads, or too much waits.
+    /// Fails if another member is the leader or the queue is full.
     pub(super) fn hand_in(&self, bytes: Bytes) -> Result<oneshot::Receiver<Height>, Refusal> {
         let mut state = self.state();
         if !state.leads {
@@ -120,7 +122,7 @@ impl Calls {
             );
         }
         if state.waiting_bytes + bytes.len() > WAITING {
-            return Err(Refusal::new(ErrorCode::Busy, "too many payloads wait to be ordered")
+            return Err(Refusal::new(ErrorCode::Busy, "too many payloads are waiting to be ordered")
                 .hint("try again in a few seconds"));
         }
         let (reply, answer) = oneshot::channel();
@@ -130,7 +132,7 @@ impl Calls {
         Ok(answer)
     }
 
-    /// Makes a payload of whole calls, in order.
+    /// Builds a proposal from the queued client requests, in order and without splitting a request.
     pub(super) fn assemble(&self, max_bytes: usize, most: usize) -> Option<Payload> {
         let room = (max_bytes.saturating_sub(8) / PAYLOAD_BYTES).min(most) * PAYLOAD_BYTES;
         let mut content = self.clock.wall().0.to_be_bytes().to_vec();
@@ -156,7 +158,7 @@ impl Calls {
         Some(payload)
     }
 
-    /// A payload is decided and goes into the log.
+    /// Records that the payload with this digest was decided at `height`.
     pub(super) fn decided(&self, digest: B256, height: Height) {
         let mut state = self.state();
         if state.refused_since.take().is_some() {
@@ -170,12 +172,12 @@ impl Calls {
         if state.settled < height {
             state.appended.insert(height, offer.replies);
         } else {
-            // Other members were faster, so it is final already.
+            // Other members were faster, so the slot is already final.
             answer(height, offer.replies);
         }
     }
 
-    /// Every slot up to here is final.
+    /// Marks all slots up to `height` as final, and responds to their clients.
     pub(super) fn settled(&self, height: Height) {
         let mut state = self.state();
         state.settled = state.settled.max(height);
@@ -185,12 +187,13 @@ impl Calls {
         done.into_iter().for_each(|(height, replies)| answer(height, replies));
     }
 
-    /// A payload will not be decided in its slot. Its clients are told to try again.
+    /// Drops a proposed payload that will not be decided. Its clients are told to retry.
     pub(super) fn abandoned(&self, digest: B256) {
         self.state().offered.remove(&digest);
     }
 
-    /// A view began with this leader. Without leaders, a member only took over another one's payload.
+    /// Handles a leader change. Does nothing under a leaderless protocol, where the event only means that a
+    /// member took over another member's payload.
     pub(super) fn leads(&self, leader: u64) {
         if !self.has_leader {
             return;

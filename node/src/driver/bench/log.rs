@@ -1,11 +1,11 @@
-//! The thread that appends decided payloads to their log. All that wait share one frame and one sync, and
-//! only then does ordering hear that they are executed.
+//! The benchmark thread that appends decided payloads to a log. All queued payloads share one frame and one
+//! sync, and only then are they reported to the ordering thread as executed.
 //!
-//! Where members may lie, each group is synced at once, because this member's attestation depends on it.
-//! Where members only crash, a decided payload is already in the journals of a quorum, this member's among
-//! them, and would be decided again from there. Clients then get their answer as soon as the payload is
-//! executed here. The log is synced a little later, as a database file is after its journal, and the journal
-//! keeps everything until then.
+//! Under a Byzantine fault model, each group is synced immediately, because this member's attestation depends
+//! on it. Under a crash fault model, a decided payload is already in the vote journals of a quorum that
+//! includes this member, and can be recovered from there. Clients therefore get their response as soon as the
+//! payload is executed. The log is synced slightly later, like a database file after its write-ahead log, and
+//! the vote journal keeps everything until then.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -27,43 +27,43 @@ use super::calls::Calls;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
 
-/// The log's folder in the member's folder.
+/// The name of the payload log's directory within the data directory.
 pub(super) const FOLDER: &str = "ordered";
-/// A frame that has reached this length is written.
+/// The size in bytes above which a log frame is written immediately.
 const FRAME: usize = 4 << 20;
-/// Where members only crash, the log is synced when this many slots wait, ...
+/// Under a crash fault model, the log is synced once this many slots are unsynced.
 const MOST_SLOTS: usize = 8;
-/// ... or this long after the first of them arrived.
+/// Under a crash fault model, the longest time that a slot stays unsynced.
 const LATEST: Duration = Duration::from_millis(10);
-/// Practically for ever.
+/// An effectively infinite timeout, used while there is nothing to sync.
 const LONG: Duration = Duration::from_secs(3_600);
-/// Written in place of a payload's length. The number of skipped slots follows; this member does not have
-/// their payloads.
+/// A marker written in place of a payload's length. It is followed by the number of skipped slots, whose
+/// payloads this member does not have.
 const SKIPPED: u32 = u32::MAX;
-/// The domain tag of a decided payload's hash in the chain of hashes.
+/// The domain separation tag for the hash chain of decided payloads.
 const TAG: &[u8] = b"synod/ordered/v1";
 
-/// A task from ordering.
+/// A task that the ordering thread sends to the log thread.
 pub(super) enum LogTask {
     /// Append a decided payload.
     Append {
-        /// Its place in the order.
+        /// The epoch and slot in which the payload was decided.
         position: Position,
-        /// The payload. It is empty if the slot was given up.
+        /// The payload, which is empty if the slot was decided as a no-op.
         body: Bytes,
-        /// Its digest. Zero if the payload is empty.
+        /// The payload's digest, or zero if the payload is empty.
         digest: B256,
     },
-    /// Continue after this certificate.
+    /// Skip all slots up to the certified slot, because this member has fallen behind.
     Skip { certificate: Certificate },
 }
 
-/// The thread that appends.
+/// The state of the thread that appends decided payloads to the log.
 pub(super) struct Appender {
     log: FrameLog<NodeDisk>,
     calls: Arc<Calls>,
     model: FaultModel,
-    /// Whether a sync may wait for further slots.
+    /// True if a sync may be delayed in order to batch more slots.
     collects: bool,
     answers: Sender<Input<Agreement>>,
     head: B256,
@@ -72,12 +72,12 @@ pub(super) struct Appender {
     /// The frame that is being filled. For each payload it holds the length, in four bytes, and the payload.
     frame: Vec<u8>,
     written: Vec<(Position, BlockHash)>,
-    /// When the first of them arrived.
+    /// The arrival time of the oldest unsynced payload.
     since: Instant,
 }
 
 impl Appender {
-    /// Creates a log. There must be none yet.
+    /// Creates a new payload log, which must not exist yet.
     pub(super) fn create(
         disk: NodeDisk,
         salt: Salt,
@@ -102,15 +102,16 @@ impl Appender {
         })
     }
 
-    /// The same for an ordering that proposes the next payload only when the last one is durable.
+    /// Disables delayed syncs, for protocols that propose the next payload only after the previous payload is
+    /// durable.
     pub(super) fn one_by_one(self) -> Self {
         Self { collects: false, ..self }
     }
 
-    /// Starts the thread.
+    /// Starts the log thread.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(super) fn spawn(mut self, tasks: Receiver<LogTask>, stop: Stop) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("execution".to_owned()).spawn(move || {
             loop {
@@ -161,8 +162,9 @@ impl Appender {
         Ok(())
     }
 
-    /// The log records how many slots are missing. No member serves old payloads, but a quorum has them, as
-    /// the certificate says, and nothing here depends on more than their number.
+    /// Skips to the certified slot, and records the number of missing slots in the log. Benchmark members do
+    /// not serve old payloads, but the certificate proves that a quorum has them, and only their number
+    /// matters here.
     fn skip(&mut self, certificate: &Certificate) -> Result<(), LogError> {
         self.commit()?;
         let slot = certificate.slot();
@@ -171,22 +173,22 @@ impl Appender {
             self.log.commit()?;
             self.last = slot;
             self.head = certificate.statement.block_hash.0;
-            tracing::warn!(%slot, missing, "this member fell behind, and continues after a certificate");
+            tracing::warn!(%slot, missing, "this member fell behind, and skips ahead to the certified slot");
         }
         let position = Position { epoch: certificate.statement.position.epoch, slot: self.last };
         self.answer(Input::Done(Outcome::Installed { position, block_hash: BlockHash(self.head) }));
         Ok(())
     }
 
-    /// Where members only crash, a quorum has accepted everything that is executed here, so clients can be
-    /// answered.
+    /// Under a crash fault model, responds to the clients of all executed payloads, since a quorum has
+    /// already accepted them.
     fn settle(&self) {
         if let (FaultModel::Crash, Some((last, _))) = (self.model, self.written.last()) {
             self.calls.settled(Height(last.slot.0));
         }
     }
 
-    /// Ends a group, after all waiting tasks were carried out.
+    /// Finishes a batch of tasks by syncing the log, unless the sync may still be delayed.
     fn end_group(&mut self) -> Result<(), LogError> {
         if self.collects {
             self.settle();
@@ -198,7 +200,7 @@ impl Appender {
         self.commit()
     }
 
-    /// How long the thread waits for a task before it syncs the group.
+    /// Returns how long the thread may wait for another task before it must sync the log.
     fn patience(&self) -> Duration {
         if self.written.is_empty() { LONG } else { LATEST.saturating_sub(self.since.elapsed()) }
     }
@@ -218,16 +220,16 @@ impl Appender {
     }
 
     fn answer(&self, input: Input<Agreement>) {
-        // Ordering has ended only if the member is stopping.
+        // The send fails only if the member is shutting down.
         let _ = self.answers.send(input);
     }
 }
 
-/// Reads the log of a stopped member from its folder: the payloads of each decided slot, in order. `None`
-/// stands for a slot that the member skipped when it continued after a certificate.
+/// Reads a stopped member's payload log, and calls `each` with the payloads of every decided slot, in order.
+/// `None` stands for a slot that the member skipped while catching up.
 ///
 /// # Errors
-/// The problem with the log, or the error of `each`.
+/// Fails if the log cannot be read or `each` fails.
 pub fn ordered_log(
     folder: &Path,
     mut each: impl FnMut(Option<&[u8]>) -> Result<(), String>,
@@ -251,7 +253,7 @@ pub fn ordered_log(
                 continue;
             }
             let (body, after) = after.split_at_checked(length as usize).ok_or_else(cut)?;
-            // The payload of a slot that was given up is empty. All others begin with a time.
+            // A no-op slot has an empty payload. All other payloads begin with a timestamp.
             each(Some(body.get(8..).unwrap_or_default()))?;
             rest = after;
         }
@@ -274,10 +276,10 @@ mod tests {
     use crate::driver::committee::fixture::Four;
     use crate::driver::ordering;
 
-    /// The length of the longest payload. Three of them exceed a frame.
+    /// The length of the longest payload. Three such payloads exceed the frame size.
     const LONG_PAYLOAD: usize = 4_000 * PAYLOAD_BYTES;
 
-    /// A member that leads, the thread's state, and what it answers to ordering.
+    /// A test leader: the log thread's state and the results that it sends to the ordering thread.
     struct Member {
         appender: Appender,
         answers: Receiver<Input<Agreement>>,
@@ -297,7 +299,7 @@ mod tests {
             Self { appender, answers, slot: 0, folder }
         }
 
-        /// A client submits a payload of this length, and the next slot decides it.
+        /// Submits a payload of this length, and decides it in the next slot.
         fn append(&mut self, length: usize) -> oneshot::Receiver<Height> {
             let told = self.appender.calls.hand_in(vec![7; length].into()).unwrap();
             let payload = self.appender.calls.assemble(length + 8, usize::MAX).unwrap();
@@ -309,7 +311,7 @@ mod tests {
             told
         }
 
-        /// The slots that ordering heard to be executed since the last call.
+        /// Returns the slots reported as executed since the last call.
         fn executed(&self) -> Vec<u64> {
             let slots = self.answers.try_iter().map(|input| match input {
                 Input::Executed { position, .. } => position.slot.0,
@@ -320,8 +322,8 @@ mod tests {
         }
     }
 
-    /// The group's last payload fills the frame, which is then written at once. At the group's end nothing is
-    /// left to write, and no further payload may come.
+    /// If a batch's last payload fills the frame, the frame is written immediately and nothing is left for
+    /// the end of the batch. Clients must still get their response.
     #[test]
     fn clients_hear_of_what_fills_a_frame_at_a_groups_end() {
         let mut member = Member::of(FaultModel::Crash);
@@ -354,7 +356,7 @@ mod tests {
         assert_eq!(member.appender.head, B256::repeat_byte(9));
     }
 
-    /// Where members only crash, clients do not wait for this log's sync, but ordering does.
+    /// Under a crash fault model, clients do not wait for the log's sync, but the ordering thread does.
     #[test]
     fn crash_members_sync_behind_their_clients() {
         let mut member = Member::of(FaultModel::Crash);
@@ -374,7 +376,8 @@ mod tests {
         assert_eq!(member.executed(), [MOST_SLOTS as u64 + 1], "it has waited long enough for others");
     }
 
-    /// Where members may lie, nobody is answered before the certificate, and each group is synced.
+    /// Under a Byzantine fault model, every batch is synced, and clients get no response before the
+    /// certificate.
     #[test]
     fn among_liars_clients_wait_for_the_certificate() {
         let mut member = Member::of(FaultModel::Byzantine);

@@ -1,15 +1,18 @@
-//! A committee member that orders bytes and executes nothing. It measures the ordering alone.
+//! A committee member that orders opaque bytes without executing them, used to benchmark consensus alone.
 //!
-//! Everything up to a decision is the same as in a node: direct streams, checks off the ordering thread, the
-//! ordering thread and its journal, payloads stored before votes, attestations and certificates. Only the
-//! ledger is missing. A decided payload is appended to a separate log and synced, and members attest its hash
-//! in a chain of hashes. Where members may lie, a call is answered with the certificate. Where they only
-//! crash, it is answered once its payloads are decided and durable at the answering member. No member serves
-//! old payloads: one that fell far behind continues after a certificate, and its log says how many slots it
-//! lacks. This is not for money. It starts only on test networks that listen on loopback alone.
+//! Consensus works exactly as in a real node: direct streams, verification off the ordering thread, the vote
+//! journal, payloads stored before votes, attestations and certificates. Only the ledger is missing. A
+//! decided payload is appended to a separate log and synced, and members attest its hash in a hash chain.
 //!
-//! - [`calls`]: the clients' calls that wait or are in flight. [`log`]: the thread that appends.
-//! - [`outlet`]: carries out ordering's effects. [`wiring`]: starts the threads.
+//! Under a Byzantine fault model, a request completes when its certificate exists. Under a crash fault model,
+//! it completes once its payloads are decided and durable at the responding member. Members do not serve old
+//! payloads: a member that falls far behind skips to a certificate, and logs how many slots it missed. This
+//! mode is unsuitable for real funds, and starts only on test networks that listen only on loopback.
+//!
+//! - [`calls`] tracks the clients' requests.
+//! - [`log`] is the thread that appends decided payloads.
+//! - [`outlet`] performs the protocol's effects.
+//! - [`wiring`] starts the threads.
 
 mod calls;
 pub mod growth;
@@ -37,13 +40,15 @@ use crate::network::{self, Network};
 use crate::rpc::limits::Rate;
 use crate::rpc::{RpcConfig, RpcLimits, RpcServer};
 
-/// How many bytes of submissions may be in flight. A call is answered only when its payloads are final.
+/// The maximum total size of the requests in progress, in bytes. A request stays in progress until its
+/// payloads are final.
 const BODIES: usize = 128 << 20;
-/// How often clients on this machine may call (RPC-1). There is no limit, since the rate of answers is what
-/// is measured.
+/// The RPC rate limit for loopback clients (RPC-1). It is effectively unlimited, because the benchmark
+/// measures the response rate.
 const RATE: Rate = Rate { per_second: u32::MAX, burst: u32::MAX };
 
-/// The limits of a node's RPC, except for clients on this machine.
+/// Returns the default RPC limits, with the loopback rate and the total request size raised for the
+/// benchmark.
 fn rpc_limits() -> RpcLimits {
     RpcLimits { bodies_bytes: BODIES, loopback_rate: RATE, ..RpcLimits::default() }
 }
@@ -52,7 +57,7 @@ fn rpc_limits() -> RpcLimits {
 #[deprecated(since = "0.3.0", note = "use `BenchMember`")]
 pub type OpaqueMember = BenchMember;
 
-/// A running member that orders bytes and executes nothing.
+/// A running committee member for benchmarks, which orders opaque bytes without executing them.
 pub struct BenchMember {
     stop: Stop,
     home: Home,
@@ -86,16 +91,16 @@ impl BenchMember {
         Ok(Self { stop, home, network, rpc, threads })
     }
 
-    /// Asks the member to stop.
+    /// Returns a function that asks the member to stop.
     pub fn stopper(&self) -> impl Fn() + Send + 'static {
         let stop = self.stop.clone();
         move || stop.ask()
     }
 
-    /// Runs until the member is asked to stop or must stop, then takes it down.
+    /// Runs until the member fails or is asked to stop, and then shuts it down.
     pub async fn run(self) -> Reason {
         let reason = self.stop.stopped().await;
-        // Calls that wait for payloads which will not be decided any more must not delay the stop.
+        // Requests that are waiting for payloads which will never be decided must not delay the shutdown.
         drop(self.rpc);
         self.network.shutdown().await;
         let threads = self.threads;
@@ -107,7 +112,7 @@ impl BenchMember {
     }
 }
 
-/// Refuses everything but a test network that listens on loopback alone.
+/// Fails unless the member is on a test network and listens only on loopback addresses.
 fn check_is_local(config: &Config, genesis: &Genesis) -> Result<(), NodeError> {
     let mut listeners = config.p2p.listen.iter().chain([&config.rpc.listen]);
     if genesis.testnet && listeners.all(|one| one.ip().is_loopback()) {
@@ -124,8 +129,8 @@ mod tests {
     use super::rpc_limits;
     use crate::rpc::rate::Rates;
 
-    /// Three members on a fast machine answer more calls than a node allows from one address. A bench that
-    /// kept 16 calls in flight for six seconds was refused.
+    /// Three members on a fast machine serve more requests than a node's default limit for one address, so
+    /// the benchmark must not be rate-limited.
     #[test]
     fn rpc_1_the_load_of_a_bench_is_never_too_fast() {
         let limits = rpc_limits();

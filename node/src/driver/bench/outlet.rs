@@ -1,4 +1,4 @@
-//! Carries out ordering's effects in a member without a ledger.
+//! Performs the consensus protocol's effects in a benchmark member, which has no ledger.
 
 use std::sync::Arc;
 
@@ -15,11 +15,12 @@ use crate::driver::ordering::Outlet;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
 
-/// Carries out ordering's effects.
+/// Performs the consensus protocol's effects, such as sending messages and appending payloads, in a benchmark
+/// member.
 pub(super) struct BenchOutlet {
     pub(super) writer: Writer,
     pub(super) tasks: Sender<LogTask>,
-    /// An assembled payload that found no room in the queue of answers.
+    /// An assembled payload that is waiting for space in the ordering thread's input queue.
     pub(super) assembled: Option<Input<Agreement>>,
     pub(super) answers: Sender<Input<Agreement>>,
     pub(super) certificates: Certificates<NodeDisk>,
@@ -55,11 +56,11 @@ impl Outlet<Agreement> for BenchOutlet {
 }
 
 impl BenchOutlet {
-    /// Answers with a payload of what waits. It is made in this thread. The ordering thread must not wait for
-    /// a disk, and waking another thread would take a good part of a single payload's time.
+    /// Builds a payload from the queued requests and passes it to the protocol. This runs on the ordering
+    /// thread, because it needs no disk access and waking another thread would add significant latency.
     ///
     /// # Errors
-    /// The queue of answers is full.
+    /// Fails if the ordering thread's input queue is full.
     fn assemble(&mut self, max_bytes: usize, most: usize) -> Result<(), ()> {
         let calls = &self.calls;
         let made = || Input::Done(Outcome::Assembled(calls.assemble(max_bytes, most)));
@@ -68,7 +69,8 @@ impl BenchOutlet {
             self.assembled = Some(answer);
             return Err(());
         }
-        // Ordering subtracts this payload from the last demand that it heard, which may be newer.
+        // The protocol subtracts this payload from the last reported demand, which may already exclude it.
+        // Report again to correct that.
         self.calls.report_demand();
         Ok(())
     }
@@ -96,8 +98,11 @@ impl BenchOutlet {
                 self.stop.fail(format!("this member and the committee disagree at {position}"));
             }
             _ => {
-                self.stop
-                    .fail("ordering asked for something that committees never do: this is a bug".to_owned());
+                self.stop.fail(
+                    "the consensus protocol requested an effect that committees do not support: this \
+                         is a bug"
+                        .to_owned(),
+                );
             }
         }
     }

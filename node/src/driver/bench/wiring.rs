@@ -1,4 +1,5 @@
-//! Starts the threads of the bench's member: those of a committee's node, with a log in place of the ledger.
+//! Starts the threads of a benchmark member. They are those of a committee node, with a payload log in place
+//! of the ledger.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,7 +40,7 @@ use crate::driver::stop::Stop;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::network::{GossipId, Network, NetworkEvents, PeerName, Verdict};
 
-/// How many tasks may wait for the thread that appends.
+/// The capacity of the log thread's task queue.
 const LOG_TASKS: usize = 256;
 
 /// Builds the state of each thread from the handles that they share.
@@ -150,7 +151,7 @@ impl Wiring<'_> {
         certificates: Certificates<NodeDisk>,
     ) -> Reader<NoTransactions, OneEpoch> {
         let folder = &self.config.folder;
-        // All members are configured, and only the ordering is to be measured.
+        // Discovery is off: all members are configured as peers, and only consensus is measured.
         let contacts =
             Contacts::open(folder, self.genesis.hash(), None, false, now.current().committee().record());
         Reader {
@@ -165,13 +166,13 @@ impl Wiring<'_> {
             heights: PeerTable::default(),
             seat: OwnSeat::default(),
             transactions: NoTransactions(self.network.clone()),
-            // No thread serves blocks, so questions about them are refused.
+            // No thread serves blocks, so block requests are rejected.
             questions: bounded(QUESTIONS).0,
         }
     }
 }
 
-/// A payload is a time and some items of the fixed length.
+/// The benchmark's payload validator, which accepts a timestamp followed by one or more fixed-length items.
 #[derive(Debug)]
 struct Framed;
 
@@ -187,7 +188,7 @@ impl Validity for Framed {
     }
 }
 
-/// There are no transactions here.
+/// A transaction handler that ignores all input, because the benchmark has no transactions.
 struct NoTransactions(Network);
 
 impl TransactionHandler for NoTransactions {
@@ -202,7 +203,7 @@ impl TransactionHandler for NoTransactions {
     }
 }
 
-/// The only epoch.
+/// The epoch history of a benchmark member, whose committee never changes.
 struct OneEpoch(Certificates<NodeDisk>);
 
 impl Known for OneEpoch {

@@ -1,9 +1,9 @@
-//! Begins an epoch, at the node's start or when the previous one has ended.
+//! Starts an epoch, either at node startup or when the previous epoch has ended.
 //!
-//! An epoch has ended for this node once its last block is durable here and certified. The certificate is
-//! stored first. With it, a restarting node knows that the next epoch has begun, and lagging nodes can catch
-//! up. Without it, a restarting node is still at the end of the old epoch: it sends its attestation again,
-//! and waits.
+//! For this node, an epoch ends once its last block is durable and certified. That certificate is stored
+//! before the next epoch starts. It tells a restarting node that the next epoch has begun, and lets lagging
+//! nodes catch up. A node that restarts without the certificate is still at the end of the old epoch, so it
+//! resends its attestation and waits.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -32,16 +32,16 @@ use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::lost_blocks::may_lack_signed;
 use crate::network::Network;
 
-/// Everything that an epoch begins with.
+/// The consensus configuration, replica and vote journal of a newly started epoch.
 pub(in crate::driver) struct Begun {
     pub(in crate::driver) config: Config,
     pub(in crate::driver) replica: Replica<Agreement>,
     pub(in crate::driver) journal: VoteJournal,
-    /// As in [`Opened`].
+    /// The owner recorded for the vote journal that was found on disk, copied from [`Opened`].
     found: Option<Owner>,
 }
 
-/// Begins epochs.
+/// Sets up the consensus replica and vote journal for each new epoch.
 pub(in crate::driver) struct EpochStarter {
     pub(in crate::driver) folder: PathBuf,
     pub(in crate::driver) seat: OwnSeat,
@@ -54,13 +54,13 @@ pub(in crate::driver) struct EpochStarter {
     pub(in crate::driver) network: Network,
     pub(in crate::driver) checked: CheckedPayloads,
     pub(in crate::driver) clock: Clock,
-    /// The limits of this member's ordering.
+    /// The resource limits of this member's consensus protocol.
     pub(in crate::driver) limits: Limits,
     pub(in crate::driver) syncs: SyncTimes,
 }
 
 impl EpochStarter {
-    /// Opens the epoch that this node was in when it stopped, and tells the chain how far it is certified.
+    /// Reopens the epoch that this node was in when it stopped, and restores the chain's certified height.
     pub(in crate::driver) fn resume(&self) -> Result<Begun, NodeError> {
         let (committee, has_ended) = self.standing()?;
         if let Some(certificate) = self.certificates.newest() {
@@ -69,7 +69,8 @@ impl EpochStarter {
         self.begin(&committee, has_ended)
     }
 
-    /// Tells the seat what the folder accounts for at the node's start.
+    /// Starts the check for a data directory restored from an outdated backup, by recording the height up to
+    /// which the directory accounts for this member's signatures.
     pub(in crate::driver) fn begin_inquiry(&self, begun: &Begun) -> Result<(), NodeError> {
         let tip = self.chain.reader().head().time();
         let may_lack = begun
@@ -83,8 +84,8 @@ impl EpochStarter {
         Ok(Committee::new(self.genesis.hash(), record)?)
     }
 
-    /// The committee of this node's current epoch, from what is on disk, and whether the tip is that epoch's
-    /// last block.
+    /// Determines the current epoch's committee from the data on disk. Also returns whether the tip is that
+    /// epoch's last block.
     fn standing(&self) -> Result<(Committee, bool), NodeError> {
         let none = || NodeError::Ordering(self.genesis.ordering);
         let reader = self.chain.reader();
@@ -93,6 +94,7 @@ impl EpochStarter {
         if head.commitment.next_committee == B256::ZERO {
             return Ok((self.committee(next)?, false));
         }
+        // The tip ends an epoch, but the next epoch starts only once the old committee has certified the tip.
         let ended = self.epochs.record_before(&next).ok_or_else(none)?;
         let ended = self.committee(ended)?;
         let proof = self.epochs.certificate_at(head.height());
@@ -102,7 +104,7 @@ impl EpochStarter {
         }
     }
 
-    /// Opens an epoch's ordering, beginning at the block log's tip.
+    /// Starts an epoch's consensus replica from the tip of the block log.
     fn begin(&self, committee: &Committee, has_ended: bool) -> Result<Begun, NodeError> {
         let Opened { mut journal, records, signer, found } = self.seat.enter(committee)?;
         journal.syncs = self.syncs.clone();
@@ -136,7 +138,8 @@ impl EpochStarter {
         Ok(Begun { config, replica, journal, found })
     }
 
-    /// A block whose state has the epoch's rules. After the epoch's last block, the state has those of the next one.
+    /// Returns a block whose state holds the current epoch's rules. If the tip ends the epoch, this is the
+    /// tip's parent, because the tip's state already holds the next epoch's rules.
     fn block_within(&self, has_ended: bool) -> Arc<Executed> {
         let reader = self.chain.reader();
         let head = self.chain.reader().head();
@@ -158,12 +161,13 @@ impl EpochStarter {
         }
     }
 
-    /// The blocks above `certified`. Their attestations are sent again.
+    /// Returns the hashes of the blocks above height `certified`, whose attestations must be resent.
     fn uncertified(&self, certified: Height, tip: Height) -> Vec<BlockHash> {
         (certified.0 + 1..=tip.0).filter_map(|height| self.chain.hash_at(Height(height))).collect()
     }
 
-    /// Tells the ordering thread after each step whether the next epoch begins.
+    /// Returns the callback that the ordering thread calls after each step to check for, and start, the next
+    /// epoch.
     pub(in crate::driver) fn successor(self, now: Now, writer: Writer) -> Successor<Agreement, VoteJournal> {
         let starter = Arc::new(self);
         Box::new(move |replica| {
@@ -193,8 +197,7 @@ impl EpochStarter {
             "a new epoch begins"
         );
         now.begin(Current::new(config, sender));
-        // Proposals of the old epoch that were not decided are void, and their transactions can be proposed
-        // again.
+        // Undecided proposals of the old epoch are void, so their transactions can be proposed again.
         self.intake.pool.give_up_offers();
         self.intake.route.set(None);
         self.intake.demand.pick_up(Pickup::AtOnce);

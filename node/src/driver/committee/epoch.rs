@@ -1,8 +1,8 @@
-//! The current epoch, as the node's threads share it.
+//! Shares the current epoch, and the history of past epochs, between the node's threads.
 //!
-//! Everything that depends on the committee is in one [`Current`], which is replaced as a whole. A thread
-//! that checks a message takes the committee, the queue into ordering and the table of members from the same
-//! one. So no message that was checked for one committee reaches another's ordering.
+//! Everything that depends on the committee is in one [`Current`], which is replaced atomically. A thread
+//! that verifies a message takes the committee, the ordering thread's queue and the member table from the
+//! same instance. A message verified for one committee therefore never reaches another committee's replica.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -20,14 +20,14 @@ use crate::driver::chain::Chain;
 use crate::driver::storage::disk::NodeDisk;
 use crate::rpc::types::WeakestView;
 
-/// The data of one epoch.
+/// The committee-dependent state of one epoch.
 #[derive(Debug)]
 pub(in crate::driver) struct Current {
     /// The committee, and this node's signer if it is a member.
     pub(in crate::driver) config: Config,
-    /// Which peer is which member.
+    /// The mapping between connected peers and committee members.
     pub(in crate::driver) members: Members,
-    /// The queue into the epoch's ordering.
+    /// The input queue of this epoch's consensus replica.
     pub(in crate::driver) ordering: Sender<Input<Agreement>>,
 }
 
@@ -46,12 +46,13 @@ impl Current {
     }
 
     pub(super) fn hand_on(&self, input: Input<Agreement>) {
-        // Ordering has ended if the node is stopping or the epoch is over. The message does not matter then.
+        // The send fails only if the node is stopping or the epoch is over, in which case the message is
+        // irrelevant.
         let _ = self.ordering.send(input);
     }
 }
 
-/// The current epoch. When the next one begins, all clones switch to it.
+/// A shared handle to the current epoch's state. When a new epoch begins, all clones switch to it.
 #[derive(Debug, Clone)]
 pub(in crate::driver) struct Now(Arc<RwLock<Arc<Current>>>);
 
@@ -60,39 +61,39 @@ impl Now {
         Self(Arc::new(RwLock::new(Arc::new(current))))
     }
 
-    /// The epoch at this moment. It may end at any time.
+    /// Returns the current epoch's state. The epoch may end at any time after the call.
     pub(in crate::driver) fn current(&self) -> Arc<Current> {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Begins the next one.
+    /// Switches all clones of this handle to the next epoch.
     pub(in crate::driver) fn begin(&self, next: Current) {
         *self.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(next);
     }
 }
 
-/// The data that can be sent to lagging peers.
+/// Provides the certificates and epoch information that this node sends to lagging peers.
 pub(in crate::driver) trait Known: Send + 'static {
-    /// The newest certificate.
+    /// Returns the newest finality certificate.
     fn newest(&self) -> Option<Certificate>;
-    /// For each member, the highest certificate with its signature.
+    /// Returns, for each member, the highest certificate that contains its signature.
     fn newest_of_each_signer(&self) -> Vec<Certificate> {
         self.newest().into_iter().collect()
     }
 
-    /// The tip's height.
+    /// Returns the height of the chain tip.
     fn tip(&self) -> Height;
-    /// The certificate of the last block of an epoch.
+    /// Returns the certificate of an epoch's last block.
     fn end_of(&self, epoch: Epoch) -> Option<Certificate>;
-    /// The name of the protocol that orders an epoch.
+    /// Returns the name of an epoch's consensus protocol.
     fn ordering_of(&self, epoch: Epoch) -> Option<String>;
 }
 
-/// The epochs, as far as this node's log and certificates go back.
+/// The history of epochs and their committees, read from this node's block log and certificates.
 pub(in crate::driver) struct Epochs {
     chain: Arc<Chain>,
     certificates: Certificates<NodeDisk>,
-    /// The ends of earlier epochs, whose blocks may not be here.
+    /// Proofs of earlier committee changes, kept because their blocks may not be stored on this node.
     inherited: Arc<RwLock<Arc<[Succession]>>>,
 }
 
@@ -124,15 +125,15 @@ impl Epochs {
             .cloned()
     }
 
-    /// Remembers the ends of the epochs up to a height, whose blocks are about to be pruned, and returns them. `None` while
-    /// a certificate is missing.
+    /// Caches and returns the proofs of all committee changes up to `height`, before their blocks are pruned.
+    /// Returns `None` if a certificate is missing.
     pub(in crate::driver) fn inherit_up_to(&self, height: Height) -> Option<Vec<Succession>> {
         let ends = self.successions(self.records().find(|record| record.base <= height)?.epoch)?;
         self.inherit(ends.clone());
         Some(ends)
     }
 
-    /// Remembers the proven ends of the first epochs.
+    /// Caches verified proofs of the committee changes since the genesis, unless more are already cached.
     pub(in crate::driver) fn inherit(&self, ends: Vec<Succession>) {
         let mut inherited = self.inherited.write().unwrap_or_else(PoisonError::into_inner);
         if ends.len() > inherited.len() {
@@ -140,7 +141,7 @@ impl Epochs {
         }
     }
 
-    /// The records of all epochs, newest first, beginning with that of the next block.
+    /// Returns the records of all epochs, newest first, starting with the epoch of the next block.
     pub(in crate::driver) fn records(&self) -> impl Iterator<Item = EpochRecord> {
         let reader = self.chain.reader();
         let mut next = reader.record_after(&reader.head());
@@ -151,7 +152,7 @@ impl Epochs {
         })
     }
 
-    /// The record of the epoch before `record`'s; `None` before the first.
+    /// Returns the record of the epoch that precedes `record`, or `None` for the first epoch.
     pub(super) fn record_before(&self, record: &EpochRecord) -> Option<EpochRecord> {
         let reader = self.chain.reader();
         let before = Epoch(record.epoch.0.checked_sub(1)?);
@@ -163,12 +164,12 @@ impl Epochs {
         reader.record_before(record).ok().flatten().or_else(inherited)
     }
 
-    /// The record of an epoch.
+    /// Returns the record (members and protocol) of an epoch.
     pub(in crate::driver) fn record(&self, epoch: Epoch) -> Option<EpochRecord> {
         self.records().find(|record| record.epoch == epoch)
     }
 
-    /// The committees of these epochs, as far as they are known here.
+    /// Returns the committees of the given epochs, omitting epochs that this node does not know.
     pub(super) fn committees(
         &self,
         genesis: B256,
@@ -180,8 +181,9 @@ impl Epochs {
         committees.map(|committee| (committee.epoch(), committee)).collect()
     }
 
-    /// The first epoch up to `epoch` whose protocol assumes that members do not lie. Its committee vouches for all
-    /// later ones, so a proof that crosses it rests on that assumption, even if PBFT orders now.
+    /// Returns the first epoch up to `epoch` whose protocol does not tolerate Byzantine members. That epoch's
+    /// committee vouches for all later committees, so any proof that spans it assumes that its members were
+    /// honest, even if the network now runs PBFT.
     pub(super) fn weakest(&self, epoch: Epoch) -> Option<WeakestView> {
         let weak =
             self.records().filter(|record| record.epoch <= epoch && record.model.assumption().is_some());
@@ -190,19 +192,20 @@ impl Epochs {
         Some(WeakestView { epoch: record.epoch.0, ordering: record.ordering, assumes })
     }
 
-    /// This block's own certificate, if it has one.
+    /// Returns the certificate for exactly this height, if there is one.
     pub(in crate::driver) fn certificate_at(&self, height: Height) -> Option<Certificate> {
         let kept = self.certificates.covering(height).filter(|one| one.statement.height == height);
         kept.or_else(|| self.inherited(|next| next.base == height).map(|end| end.certificate))
     }
 
-    /// How the committees followed each other up to `epoch`, oldest first. `None` while a certificate is
-    /// missing.
+    /// Returns the proofs of all committee changes up to `epoch`, oldest first. Returns `None` if a
+    /// certificate is missing.
     pub(in crate::driver) fn successions(&self, epoch: Epoch) -> Option<Vec<Succession>> {
         self.ends_of(Epoch(0)..epoch)
     }
 
-    /// The same for the ends of these epochs only.
+    /// Returns the proofs of the committee changes that ended the given epochs, oldest first. Returns `None`
+    /// if a proof is unavailable.
     pub(super) fn ends_of(&self, epochs: std::ops::Range<Epoch>) -> Option<Vec<Succession>> {
         let reader = self.chain.reader();
         let prove = |next: EpochRecord| {

@@ -1,4 +1,5 @@
-//! The ledger under a committee: turns decided payloads into blocks, and waiting transactions into payloads.
+//! Runs the ledger for a committee: executes decided payloads as blocks, and assembles pending transactions
+//! into new payloads.
 
 use std::sync::Arc;
 
@@ -26,44 +27,47 @@ use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
 use crate::driver::intake::Proposer;
 use crate::mempool::{BlockRoom, Selection};
 
-/// A task that a committee's ordering gives to the ledger.
+/// A task for the ledger's thread on a network with a committee.
 pub(in crate::driver) enum Task {
-    /// Build the payload's block and append it. (An empty payload gives an empty block with its parent's
-    /// time.) The answer is `Executed`.
+    /// Builds a block from a decided payload and appends it, then responds with `Executed`. An empty payload
+    /// produces an empty block with its parent's time.
     Append {
         position: Position,
-        /// The payload.
+        /// The encoded payload.
         body: Bytes,
-        /// Its digest, unless the payload is empty.
+        /// The payload's digest, or `None` if the payload is empty.
         digest: Option<B256>,
     },
-    /// Make a payload of waiting transactions. The answer is `Assembled`.
+    /// Builds a payload from pending transactions, and responds with `Assembled`.
     Assemble {
-        /// The most bytes.
+        /// The maximum size of the payload, in bytes.
         max_bytes: usize,
-        /// The most transactions.
+        /// The maximum number of transactions in the payload.
         max_transactions: usize,
     },
-    /// Make a payload without transactions. The answer is `Assembled`.
+    /// Builds a payload without transactions, and responds with `Assembled`.
     Heartbeat,
-    /// Append fetched blocks that lead to a certificate. The reply comes once they are durable.
+    /// Appends certified blocks that were fetched from peers. The reply is sent once they are durable.
     Install { blocks: Vec<Block>, reply: Sender<Result<(), ExecutionError>> },
-    /// A fetch ended. The answer is `Installed`.
+    /// Signals that fetching blocks has finished. The ledger responds with `Installed`, which reports its new
+    /// tip.
     FetchEnded,
 }
 
-/// Changes the transactions that this member would propose. An honest member has none.
+/// A hook that alters the transactions selected for a proposal. Only Byzantine members of test networks use
+/// it.
 pub(in crate::driver) type SelectionFilter = Box<dyn FnMut(&mut Vec<VerifiedTransaction>) + Send>;
 
-/// The worker under a committee.
+/// Executes decided payloads and assembles new payloads, on the ledger's thread.
 pub(in crate::driver) struct Executor {
-    /// This node proposes under the address of its present key.
+    /// This node's validator keys. Its payloads name the current key's address as the proposer.
     pub(in crate::driver) keys: OwnKeys,
-    /// The address for the tips of this node's payloads, if it is another one.
+    /// The recipient of the priority fees from this node's payloads. Defaults to the proposer's address.
     pub(in crate::driver) reward_to: Option<Address>,
-    /// The record of the epoch of the next block.
+    /// The record of the epoch that the next block belongs to.
     pub(in crate::driver) record: EpochRecord,
-    /// The epoch that ordering is in. It follows `record` once the previous epoch's last block is certified.
+    /// The ordering thread's current epoch, which lags behind `record` until the previous epoch's last block
+    /// is certified.
     pub(in crate::driver) now: Now,
     pub(in crate::driver) checked: CheckedPayloads,
     pub(in crate::driver) filter: Option<SelectionFilter>,
@@ -82,8 +86,9 @@ impl Worker for Executor {
                 let payload = self.assemble(max_bytes, max_transactions, context);
                 let is_given = payload.is_some();
                 context.answer(Input::Done(Outcome::Assembled(payload)));
-                // Ordering subtracts this payload from the last demand that it heard, which may be newer. Without a
-                // payload, the same demand would only make it ask again.
+                // The protocol subtracts this payload from the last reported demand, which may already
+                // exclude it, so report again. If no payload was built, repeating the same demand would only
+                // trigger another request.
                 if is_given {
                     context.intake.demand.report();
                 }
@@ -121,13 +126,14 @@ impl Worker for Executor {
 }
 
 impl Executor {
-    /// The proposer of this node's payloads, and who gets their tips.
+    /// Returns the proposer address and the fee recipient for this node's payloads.
     fn addresses(&self) -> (Address, Address) {
         let proposer = self.keys.public().map(|key| address_of(&key)).unwrap_or_default();
         (proposer, self.reward_to.unwrap_or(proposer))
     }
 
-    /// The member that proposed a block, if it is connected. It most likely proposes the next one, too.
+    /// Returns the member that proposed `block`, if it is this node or a connected peer. That member is
+    /// likely to propose the next block too.
     fn proposer_of(&self, block: &Executed) -> Option<Proposer> {
         let current = self.now.current();
         let mut members = current.committee().indexes().zip(&current.committee().record().members);
@@ -139,8 +145,8 @@ impl Executor {
         }
     }
 
-    /// Records a new tip. Ordering hears of an epoch's last block before it is durable, and what it appends
-    /// after that block is void.
+    /// Handles a new tip block. If the block ends the epoch, the ordering thread is told immediately, before
+    /// the block is durable, and any later payloads of that epoch are discarded.
     fn extended(&mut self, block: &Executed, context: &CommitteeContext) {
         if block.commitment.next_committee == B256::ZERO {
             return;
@@ -182,6 +188,8 @@ impl Executor {
         for (transaction, reason) in &extended.left_out {
             tracing::debug!(id = %transaction.id(), %reason, "transaction left out of a block");
         }
+        // If one member proposes all payloads, remember it so that clients' transactions can be sent to it
+        // directly.
         let has_one = context.intake.demand.has_one_proposer();
         context.intake.route.set(self.proposer_of(&extended.executed).filter(|_| has_one));
         self.extended(&extended.executed, context);
@@ -193,7 +201,8 @@ impl Executor {
         Ok(())
     }
 
-    /// Stops the node before a block that begins an epoch which this release cannot take part in or follow.
+    /// Fails, and thereby stops the node, if the transactions would switch to a consensus protocol that this
+    /// release does not support.
     fn demand_known_ordering<'a>(
         &self,
         transactions: impl Iterator<Item = Body<'a>>,
@@ -226,13 +235,14 @@ impl Executor {
         max_transactions: usize,
         context: &CommitteeContext,
     ) -> Option<Payload> {
-        // A payload after the epoch's last block is void. Made under the next rules, it could even be invalid.
+        // A payload after the epoch's last block would be discarded. If it were built under the next epoch's
+        // rules, it could even be invalid.
         if self.now.current().epoch() != self.record.epoch {
             return None;
         }
-        // A block's time is never below its parent's. The payload still carries this node's own clock time.
-        // If wrong clocks had put the parent far into the future, all members would refuse a payload with
-        // that time for as long (PBFT-2).
+        // A block's time is never earlier than its parent's, but the payload carries this node's own clock
+        // time. Otherwise, if wrong clocks had put the parent far into the future, all members would reject
+        // new payloads until that time (PBFT-2).
         let time = context.clock.wall();
         let base_fee = context.ledger.base_fee_at(time.max(context.ledger.head().time()));
         let whole = BlockRoom::within(&context.ledger.next_rules().limits);

@@ -1,4 +1,4 @@
-//! A committee of four, for tests.
+//! Provides a committee of four members for tests.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ impl Four {
         Self { committee, signers }
     }
 
-    /// A certificate of the block `hash` at `height`.
+    /// Returns a certificate for block `hash` at `height`, signed by three members.
     pub(in crate::driver) fn certificate(&self, height: u64, hash: BlockHash) -> Certificate {
         let position = Position { epoch: Epoch(0), slot: Slot(height) };
         let statement = Attested { position, height: Height(height), block_hash: hash };
@@ -44,7 +44,7 @@ impl Four {
     }
 }
 
-/// A genesis with default values.
+/// Returns a test genesis with default values.
 pub(in crate::driver) fn genesis() -> Genesis {
     Genesis {
         chain_id: 1,

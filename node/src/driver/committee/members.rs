@@ -1,10 +1,10 @@
-//! Which peer is which member.
+//! Maps connected peers to committee members.
 //!
-//! A node has two keys: the network key opens connections, the validator key signs votes. So a member
-//! introduces itself over each new connection. It signs the network, the epoch and the peer's name with its
-//! validator key (P2P-12). Members' messages from a peer are ignored until then. When two connections
-//! introduce themselves as one member, that is an alarm: its key is in two places, or there is a proxy in
-//! between.
+//! A node has two keys: the network key authenticates connections, and the validator key signs votes. To link
+//! them, a member sends an *introduction* on each new connection, in which it signs the network, the epoch
+//! and its peer ID with its validator key (P2P-12). Consensus messages from a peer are ignored until it has
+//! introduced itself. If two connections introduce themselves as the same member, the node raises an alarm:
+//! either the key is in use in two places, or there is a proxy in between.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,35 +16,36 @@ use synod_types::{Epoch, Signature};
 
 use crate::network::PeerName;
 
-/// A member may urge its leader this often. Honest ones do so after half of their timeout at the earliest.
+/// The minimum interval between a member's requests that the leader prioritise a transaction. Honest members
+/// wait for at least half of their timeout.
 const URGING_PAUSE: Duration = Duration::from_millis(40);
-/// The domain tag of an introduction.
+/// The domain separation tag for the signature that links a peer ID to a member.
 const TAG: &[u8] = b"synod/introduction/v1";
 
-/// "This peer speaks for this member."
+/// A member's signed statement that a peer ID belongs to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Introduction {
-    /// The epoch. The committee of another epoch cannot check the signature.
+    /// The epoch whose committee can verify the signature.
     pub(super) epoch: Epoch,
     member: MemberIndex,
     signature: Signature,
 }
 
 impl Introduction {
-    /// The introduction of `signer`'s node.
+    /// Signs the statement that `peer` is the node of `signer`.
     pub(super) fn new(committee: &Committee, signer: &Signer, peer: PeerName) -> Self {
         let epoch = committee.epoch();
         Self { epoch, member: signer.index(), signature: signer.sign(committee, TAG, peer.as_bytes()) }
     }
 
-    /// The member, if it signed this peer's name.
+    /// Returns the member's index if its signature is valid for this peer ID.
     fn member(&self, committee: &Committee, peer: PeerName) -> Option<MemberIndex> {
         let is_signed = committee.verify(self.member, TAG, peer.as_bytes(), &self.signature);
         is_signed.then_some(self.member)
     }
 }
 
-/// The table. Clones share it.
+/// The mapping between connected peers and committee members. Clones share their state.
 #[derive(Debug, Clone)]
 pub(in crate::driver) struct Members {
     committee: Committee,
@@ -55,18 +56,18 @@ pub(in crate::driver) struct Members {
 struct Table {
     peers: BTreeMap<MemberIndex, PeerName>,
     members: BTreeMap<PeerName, MemberIndex>,
-    /// What each connected member last said about itself.
+    /// The latest self-reported status of each connected member.
     claims: BTreeMap<PeerName, Claims>,
-    /// When each member last urged this one.
+    /// The time at which each member last asked this node to prioritise a transaction.
     urged_at: BTreeMap<MemberIndex, Instant>,
 }
 
-/// Why an introduction is refused.
+/// The reason why a peer's claim to be a committee member was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Refused {
-    /// The member did not sign this peer's name.
+    /// The member's signature over the peer ID is invalid.
     Forged,
-    /// Another connection has introduced itself as this member.
+    /// Another connected peer has already identified itself as this member.
     Twin,
 }
 
@@ -79,7 +80,8 @@ impl Members {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes an introduction. Returns `None` when the peer was known already.
+    /// Verifies a peer's proof that it is a committee member, and records the mapping. Returns `None` if the
+    /// peer is already known.
     pub(super) fn introduced(
         &self,
         peer: PeerName,
@@ -98,7 +100,7 @@ impl Members {
         Ok(Some(member))
     }
 
-    /// Forgets a connection, and returns its member.
+    /// Removes a disconnected peer, and returns its member index if it was a member.
     pub(super) fn disconnected(&self, peer: PeerName) -> Option<MemberIndex> {
         let mut table = self.table();
         let member = table.members.remove(&peer)?;
@@ -107,12 +109,12 @@ impl Members {
         Some(member)
     }
 
-    /// The member behind a peer.
+    /// Returns the member index of a connected peer.
     pub(super) fn member(&self, peer: PeerName) -> Option<MemberIndex> {
         self.table().members.get(&peer).copied()
     }
 
-    /// Stores a peer's claims, if it is a member.
+    /// Stores a peer's self-reported status, if the peer is a member.
     pub(super) fn claimed(&self, peer: PeerName, claims: Claims) {
         let mut table = self.table();
         if table.members.contains_key(&peer) {
@@ -124,14 +126,16 @@ impl Members {
         self.table().claims.get(&peer).copied()
     }
 
-    /// Whether all other members of a committee of this size say that they are connected to all members, and to no other node.
+    /// Returns true if all other members of a committee of `size` members report being connected to every
+    /// member and to no other node.
     pub(super) fn are_among_themselves(&self, size: usize) -> bool {
         let table = self.table();
         let complete = table.claims.values().filter(|it| it.reaches >= size as u64 && !it.has_others);
         complete.count() + 1 >= size
     }
 
-    /// The member behind a peer, unless it has just urged this one.
+    /// Rate-limits requests to prioritise a transaction. Returns the peer's member index, or `None` if the
+    /// peer is not a member or its last request was too recent.
     pub(super) fn may_urge(&self, peer: PeerName, now: Instant) -> Option<MemberIndex> {
         let mut table = self.table();
         let member = *table.members.get(&peer)?;
@@ -142,27 +146,27 @@ impl Members {
         Some(member)
     }
 
-    /// The peer of a member.
+    /// Returns the peer ID of a connected member.
     pub(super) fn peer(&self, member: MemberIndex) -> Option<PeerName> {
         self.table().peers.get(&member).copied()
     }
 
-    /// The peers of all connected members.
+    /// Returns the peer IDs of all connected members.
     pub(in crate::driver) fn peers(&self) -> Vec<PeerName> {
         self.table().members.keys().copied().collect()
     }
 }
 
-/// What a member says about itself.
+/// A member's self-reported, unverified timing and connectivity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Claims {
-    /// The floor of its timeout, in milliseconds.
+    /// The member's minimum leader timeout, in milliseconds.
     pub(super) timeout_ms: u64,
-    /// How long its journal's syncs take, in milliseconds.
+    /// The time that the member needs to sync its vote journal, in milliseconds.
     pub(super) sync_ms: u64,
-    /// How many members it is connected to, with itself.
+    /// The number of members that the member is connected to, including itself.
     pub(super) reaches: u64,
-    /// Whether it is connected to a node that is no member.
+    /// True if the member is connected to a node outside the committee.
     pub(super) has_others: bool,
 }
 

@@ -1,4 +1,4 @@
-//! A node that a committee orders: what runs [`synod_consensus_core::agreement`].
+//! Runs [`synod_consensus_core::agreement`] on a node whose network has a committee.
 //!
 //! ```text
 //!   network ──► wire ──► ordering ◄──► execution ──► certificates
@@ -6,14 +6,15 @@
 //!      └── outlet ◄──────────┘             └── fetch (blocks up to a certificate, from peers)
 //! ```
 //!
-//! - [`begin`]: how an epoch begins. [`epoch`]: the current committee, which all threads share.
-//! - [`members`]: which peer is which member. [`contacts`]: where members are reached.
-//! - [`wire`]: messages and their checks. [`payload`]: their content. [`execution`]: turns payloads into blocks.
-//! - [`seat`]: this node's keys and votes. [`questions`]: asks peers who may vote.
-//! - [`proofs`]: certificates and evidence.
-//! - [`catch_up`]: fetches blocks and snapshots, and serves them.
-//! - [`changes`]: what a change of members, ordering or rules needs.
-//! - [`reads`]: reads that see everything that was final before them. [`side`]: answers the RPC's other questions.
+//! - [`begin`] starts an epoch, and [`epoch`] shares the current committee between threads.
+//! - [`members`] maps peers to members, and [`contacts`] distributes the members' addresses.
+//! - [`wire`] sends and verifies messages.
+//! - [`payload`] encodes and validates payloads, and [`execution`] turns them into blocks.
+//! - [`seat`] manages this node's keys and vote journal, and [`questions`] queries peers about who may vote.
+//! - [`proofs`] stores certificates and evidence.
+//! - [`catch_up`] fetches and serves blocks and snapshots.
+//! - [`changes`] supports changes of the members, the protocol and the rules.
+//! - [`reads`] implements linearisable reads, and [`side`] handles the other committee-related RPC requests.
 
 pub(super) mod begin;
 pub(super) mod catch_up;

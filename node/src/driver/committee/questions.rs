@@ -1,4 +1,5 @@
-//! Questions about who may vote. They have protocol names of their own, which older releases do not offer.
+//! Defines the peer requests about validator keys and signatures that determine who may vote. They use their
+//! own protocol names, which older releases do not support.
 
 use std::time::Duration;
 
@@ -9,26 +10,27 @@ use synod_types::codec;
 
 use crate::network::{Network, PeerName, RequestError, Subject};
 
-/// The longest answer: a certificate of the largest committee for each of its members.
+/// The maximum size of a response, which fits one certificate per member of the largest possible committee.
 const ANSWER_LIMIT: usize = 512 * 1024;
-/// The most members of a committee.
+/// The maximum number of members in a committee.
 const MEMBERS: usize = 64;
-/// How long a peer may take.
+/// The timeout for a peer's response.
 pub(in crate::driver) const PATIENCE: Duration = Duration::from_secs(4);
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(in crate::driver) enum Question {
-    /// The answer is a `Candidate`.
+    /// Requests the peer's usable validator keys. The response is a `Candidate`.
     Keys,
-    /// The answer is a list of certificates.
+    /// Requests the newest certificate that each member has signed. The response is a list of certificates.
     Signed,
-    /// The answer is a `Seen`.
+    /// Requests the peer's supported chain rules and connected followers. The response is a `Seen`.
     Outlook,
-    /// The answer is a `Seats`.
+    /// Requests all of the peer's validator keys, and whether it can vote with each. The response is a
+    /// `Seats`.
     Seats,
 }
 
-/// Asks a peer for the newest certificate that each member has signed. They are not checked.
+/// Requests the newest certificate that each member has signed. The caller must verify the certificates.
 pub(super) async fn ask_signed(network: &Network, peer: PeerName) -> Result<Vec<Certificate>, RequestError> {
     let mut certificates: Vec<Certificate> = ask(network, peer, Question::Signed).await?;
     certificates.truncate(MEMBERS);

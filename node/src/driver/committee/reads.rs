@@ -1,8 +1,9 @@
-//! Reads that see everything that was final before them. The node asks every member for its height, and waits
-//! until it has reached that height itself ([`synod_consensus_core::committee::reads`]).
+//! Implements linearisable reads, which see every block that was final before they started. The node queries
+//! the members for their heights, and waits until it has reached the resulting height itself
+//! ([`synod_consensus_core::committee::reads`]).
 //!
-//! One round of questions is in flight at a time. Reads that arrive meanwhile are too late for it, and share
-//! the next one. So however many readers there are, each member gets one question a round.
+//! Only one round of requests is in flight at a time. Reads that arrive during a round cannot use it, and
+//! share the next round. Each member therefore gets one request per round, however many readers there are.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,16 +22,16 @@ use crate::driver::chain::Chain;
 use crate::network::{Demerit, Network};
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// How many reads may wait.
+/// The maximum number of queued linearisable reads.
 const WAITING: usize = 4_096;
-/// How long a round may take, if members are gone or blocks are still on their way.
+/// The timeout for obtaining a quorum's heights and catching up with them.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// The pause after a round without a quorum.
+/// The delay before retrying after too few members responded.
 const PAUSE: Duration = Duration::from_millis(50);
 
 type Verdict = Result<Height, Refusal>;
 
-/// Where reads wait. Clones share it.
+/// The queue of linearisable reads that are waiting for a read index. Clones share their state.
 pub(in crate::driver) struct Reads(Arc<Inner>);
 
 struct Inner {
@@ -44,12 +45,12 @@ struct Inner {
 #[derive(Default)]
 struct Queue {
     waiting: VecDeque<oneshot::Sender<Verdict>>,
-    /// Whether a task serves the queue.
+    /// True while a task is processing the queued reads.
     is_served: bool,
 }
 
-/// A queue that a task serves. If the task panics, the waiting readers are refused, and the next reader starts
-/// another task.
+/// A guard held by the task that processes the read queue. If the task panics, the queued reads fail, and the
+/// next read starts a new task.
 struct Served<'a>(&'a Mutex<Queue>);
 
 impl Drop for Served<'_> {
@@ -66,11 +67,11 @@ impl Clone for Reads {
     }
 }
 
-/// This node's answer to [`Question::Stand`].
+/// Returns this node's epoch, voting status and height, in response to [`Question::Stand`].
 pub(super) fn stand(now: &Now, epochs: &impl Known) -> Stand {
     let current = now.current();
-    // Everything that this node signed is durable and executed. After the block log was cut, it is lower than
-    // the certificates.
+    // The tip normally covers everything that this node has signed, but it can be below the certificates
+    // after the block log was truncated.
     let certified = epochs.newest().map_or(Height(0), |newest| newest.statement.height);
     Stand {
         epoch: current.epoch(),
@@ -84,18 +85,18 @@ impl Reads {
         Self(Arc::new(Inner { now, epochs, chain, network, queue: Mutex::default() }))
     }
 
-    /// A certified height that this node has reached. Every block that was final anywhere when this was
-    /// called is at or below it.
+    /// Returns a read index: a certified height that this node has reached, and that covers every block that
+    /// was final on any node at the time of the call.
     ///
     /// # Errors
-    /// `busy` when too many reads wait. `not_ready` when no quorum answers, or when this node does not catch
-    /// up in time.
+    /// Fails with `busy` if too many reads are queued, and with `not_ready` if no quorum responds or this
+    /// node does not catch up in time.
     pub(in crate::driver) async fn index(&self) -> Verdict {
         let (reply, verdict) = oneshot::channel();
         let must_serve = {
             let mut queue = self.queue();
             if queue.waiting.len() >= WAITING {
-                return Err(Refusal::new(ErrorCode::Busy, "too many reads wait already")
+                return Err(Refusal::new(ErrorCode::Busy, "too many reads are already waiting")
                     .hint("try again in a few seconds"));
             }
             queue.waiting.push_back(reply);
@@ -112,7 +113,7 @@ impl Reads {
         self.0.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Serves one round after another, until no reader waits.
+    /// Obtains a read index for each batch of queued reads, until the queue is empty.
     async fn serve(&self) {
         let _served = Served(&self.0.queue);
         loop {
@@ -132,7 +133,8 @@ impl Reads {
         }
     }
 
-    /// Asks until a quorum has answered in one epoch and this node has reached its height.
+    /// Queries the members until a quorum responds within one epoch and this node has reached the reported
+    /// height, or until the deadline passes.
     async fn rounds(&self, until: Instant) -> Verdict {
         loop {
             let current = self.0.now.current();
@@ -149,14 +151,15 @@ impl Reads {
         }
     }
 
-    /// Whether this node's chain has passed the epoch of the question. The next committee may have certified
-    /// more than the asked members know.
+    /// Returns true if this node's chain has moved past the epoch whose members were queried. The next
+    /// committee may have certified blocks that those members do not know of.
     fn has_ended(&self, asked: &Current) -> bool {
         let reader = self.0.chain.reader();
         reader.record_after(&reader.head()).is_none_or(|record| record.epoch > asked.epoch())
     }
 
-    /// Sends one question to every member.
+    /// Requests every member's height once, and waits for this node to reach the height that a quorum's
+    /// responses imply.
     async fn round(&self, current: &Arc<Current>, round: &mut ReadRound, until: Instant) -> Option<Height> {
         let mut tips = self.0.chain.tips();
         let mut answers = JoinSet::new();
@@ -196,13 +199,13 @@ impl Reads {
                 format!("this node has not reached block {height} yet, and a quorum of members has")
             }
             None => format!(
-                "{} of {} members told their height, and {} must",
+                "{} of {} members reported their height, but {} are needed",
                 round.answers(),
                 committee.len(),
                 committee.quorum()
             ),
         };
-        Refusal::new(ErrorCode::NotReady, sentence).hint("try again, or ask another node")
+        Refusal::new(ErrorCode::NotReady, sentence).hint("try again, or query another node")
     }
 }
 

@@ -1,4 +1,4 @@
-//! Answers the RPC's questions about the committee.
+//! Handles RPC requests about the committee.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,7 +23,7 @@ use crate::rpc::types::{
     CertificateView, CommitteeView, EvidenceView, MemberView, NoVote, ReadinessView, Refusal,
 };
 
-/// The committee, as the RPC reads it.
+/// The committee-specific part of the RPC backend.
 pub(in crate::driver) struct CommitteeSide {
     pub(in crate::driver) now: Now,
     pub(in crate::driver) seat: OwnSeat,
@@ -38,13 +38,14 @@ pub(in crate::driver) struct CommitteeSide {
 }
 
 impl CommitteeSide {
-    /// This block's own certificate. Waits for it, since new blocks are certified within milliseconds.
+    /// Returns the certificate for exactly this height, waiting up to the given timeout. New blocks are
+    /// normally certified within milliseconds.
     pub(in crate::driver) fn of_block(&self, height: Height, patience: Duration) -> Option<Certificate> {
         let certificate = self.certificates.wait_for(height, Instant::now() + patience)?;
         Some(certificate).filter(|certificate| certificate.statement.height == height)
     }
 
-    /// The certificate that covers the block at `height`.
+    /// Returns the RPC view of the certificate that covers the block at `height`.
     pub(in crate::driver) fn certificate(&self, height: Height, tip: Height) -> Option<CertificateView> {
         let certificate = self.certificates.covering(height)?;
         let statement = certificate.statement;
@@ -62,47 +63,48 @@ impl CommitteeSide {
         })
     }
 
-    /// Asks the members whether they are ready for another ordering.
+    /// Queries the members about their readiness for a committee change.
     pub(in crate::driver) async fn readiness(&self) -> Result<ReadinessView, Refusal> {
         self.readiness.ask().await
     }
 
-    /// The ends of these epochs. `None` while a certificate is missing here.
+    /// Returns the proofs of the committee changes that ended these epochs, or `None` if this node lacks a
+    /// certificate.
     pub(in crate::driver) fn ends_of(&self, epochs: std::ops::Range<Epoch>) -> Option<Vec<Succession>> {
         self.epochs.ends_of(epochs)
     }
 
-    /// The lowest certificate at or above `height`.
+    /// Returns the lowest certificate at or above `height`.
     pub(in crate::driver) fn covering(&self, height: Height) -> Option<Certificate> {
         self.certificates.covering(height)
     }
 
-    /// The height of the newest snapshot here.
+    /// Returns the height of this node's newest snapshot.
     pub(in crate::driver) fn snapshot_height(&self) -> Option<Height> {
         self.snapshots.newest().map(|newest| newest.height())
     }
 
-    /// The members' proven faults.
+    /// Returns the stored evidence of members' faults.
     pub(in crate::driver) fn evidence(&self) -> std::io::Result<Vec<EvidenceView>> {
         self.kept.all()
     }
 
-    /// How many findings there are. None of them is read.
+    /// Returns the number of evidence files, without reading them.
     pub(in crate::driver) fn findings(&self) -> std::io::Result<usize> {
         self.kept.names().map(|names| names.len())
     }
 
-    /// Finds a height at which a read misses nothing that is final.
+    /// Returns the service that provides read indexes for linearisable reads.
     pub(in crate::driver) fn reads(&self) -> &Reads {
         &self.reads
     }
 
-    /// Why this node does not vote.
+    /// Returns the reason why this node does not vote, if any.
     pub(in crate::driver) fn no_vote(&self) -> Option<NoVote> {
         self.seat.no_vote()
     }
 
-    /// The members, and which of them are connected.
+    /// Returns the RPC view of the committee, including which members are connected.
     pub(in crate::driver) fn view(&self, peers: &PeerTable, head: &Executed) -> CommitteeView {
         let current = self.now.current();
         let height = head.height();
@@ -125,7 +127,8 @@ impl CommitteeSide {
                 votes: match (this_node, peer) {
                     (true, _) => Some(current.config.me().is_some()),
                     (false, Some(_)) => Some(true),
-                    // The member is connected but did not introduce itself as one.
+                    // The member's node may be connected without having proved its membership. Use its
+                    // contact record then.
                     (false, None) => contact
                         .as_ref()
                         .filter(|contact| self.network.is_connected(contact.peer()))

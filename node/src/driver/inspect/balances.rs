@@ -1,9 +1,10 @@
-//! Reads the last certified balances from a stopped node's folder. A new network can begin with them when the
-//! old one can no longer decide anything.
+//! Reads the last certified balances from a stopped node's data directory. They can seed a new network when
+//! the old network can no longer reach consensus.
 //!
-//! The blocks are executed and checked as at every start of a node, and the committees are followed from the
-//! genesis to the certificate. A block is in the log only once it was decided. Its certificate is written up to
-//! 100 ms later, when a payment in it may have been reported as final. So the blocks above the last certificate count.
+//! The blocks are executed and verified as at node startup, and the committee changes are verified from the
+//! genesis to the last certificate. Blocks above that certificate are included too: a block enters the log
+//! only after it is decided, and its certificate is written up to 100 ms later, by which time its payments
+//! may have been reported as final.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,31 +25,31 @@ use crate::driver::storage::block_log::{BLOCKS, open_log};
 use crate::driver::storage::stores::open_stores;
 use crate::home::{Home, HomeError};
 
-/// The last state that the committee decided.
+/// The account balances after the last block that the committee decided.
 #[derive(Debug)]
 pub struct CertifiedBalances {
-    /// The network.
+    /// The network's genesis.
     pub genesis: Genesis,
-    /// The ordering of the certified block's epoch.
+    /// The consensus protocol of the last certified block's epoch.
     pub ordering: String,
-    /// The balances are those after this block.
+    /// The height of the block after which the balances were read.
     pub height: Height,
-    /// Its hash.
+    /// The hash of the block after which the balances were read.
     pub block_hash: BlockHash,
-    /// How many members signed the last certificate.
+    /// The number of members that signed the last certificate.
     pub signers: usize,
-    /// How many of the last blocks were decided, and have no certificate here.
+    /// The number of trailing blocks that were decided but have no stored certificate.
     pub uncertified: u64,
     /// Each account's balance, by address.
     pub accounts: Vec<(Address, U256)>,
-    /// The balances of contracts. Only their code can move this money.
+    /// The balances of contracts, which only the contracts' code can spend.
     pub contracts: Vec<(Address, U256)>,
 }
 
-/// Why there are no certified balances.
+/// An error from reading the certified balances.
 #[derive(Debug, thiserror::Error)]
 pub enum BalancesError {
-    /// The node is running, or this is not a node's folder.
+    /// The node is running, or the path is not a data directory.
     #[error(transparent)]
     Home(#[from] HomeError),
     /// Proof of work has no certificates.
@@ -58,19 +59,20 @@ pub enum BalancesError {
     #[error("no block was certified here: this data directory holds only the state of its genesis.json")]
     OnlyGenesis,
     /// The block log must be repaired first.
-    #[error("blocks/: damaged in its middle; start the node once, which cuts it before the damage")]
+    #[error("blocks/: damaged in its middle; start the node once, which truncates the log before the damage")]
     Damaged,
-    /// The certificate or the state does not follow from the genesis.
+    /// The last certificate or its state cannot be verified from the genesis.
     #[error(
-        "the last certified block, {0}, is missing here or cannot be proven: use the folder of another member"
+        "the last certified block, {0}, is missing here or cannot be proven: use the data directory \
+         of another member"
     )]
     Unproven(Height),
-    /// Anything else that keeps a node from starting.
+    /// Any other error that would also prevent the node from starting.
     #[error(transparent)]
     Node(#[from] NodeError),
 }
 
-/// Reads the certified balances from a node's folder.
+/// Reads the certified balances from a stopped node's data directory.
 pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesError> {
     read_decided(folder, balances)
 }
@@ -99,7 +101,8 @@ fn balances(decided: Decided) -> Result<CertifiedBalances, BalancesError> {
     Ok(CertifiedBalances { genesis, ordering, height, block_hash, signers, uncertified, accounts, contracts })
 }
 
-/// A stopped node's chain, proven up to its last certificate. The other fields are as in [`CertifiedBalances`].
+/// A stopped node's chain, verified up to its last certificate. See [`CertifiedBalances`] for the meaning of
+/// the fields.
 pub(super) struct Decided {
     pub(super) genesis: Genesis,
     pub(super) chain: Arc<Chain>,
@@ -108,7 +111,7 @@ pub(super) struct Decided {
     pub(super) uncertified: u64,
 }
 
-/// Opens and checks a node's folder, and keeps it locked while `read` runs.
+/// Opens and verifies a data directory, and keeps it locked while `read` runs.
 pub(super) fn read_decided<T>(
     folder: &Path,
     read: impl FnOnce(Decided) -> Result<T, BalancesError>,

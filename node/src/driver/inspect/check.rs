@@ -1,4 +1,5 @@
-//! Checks all logs and snapshots in a node's folder. The node may run meanwhile.
+//! Checks the integrity of all logs and snapshots in a data directory. The node may be running during the
+//! check.
 
 use std::path::Path;
 
@@ -21,24 +22,24 @@ use crate::driver::storage::block_log::BLOCKS;
 use crate::driver::storage::stores::INDEX;
 use crate::home::read_genesis;
 
-/// The result of checking a node's folder.
+/// The result of checking a data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct FolderCheck {
-    /// The first block in the log.
+    /// The height of the first block in the log.
     pub first: Height,
-    /// The last one before any damage in the newest segments.
+    /// The height of the last block before any damage in the log's newest segments.
     pub last: Height,
-    /// How many snapshots were checked.
+    /// The number of snapshots that were checked.
     pub snapshots: usize,
-    /// Everything that is damaged.
+    /// The damaged files that were found.
     pub damaged: Vec<Damage>,
 }
 
-/// Reads everything in a node's folder that a start or an answer needs, and checks it. `reached` is told the folder
-/// that is being read, and how many of how many parts are done.
+/// Checks all files in a data directory that the node needs to start or to serve requests. The progress
+/// callback `reached` receives the current subdirectory, the number of parts done, and the total.
 ///
 /// # Errors
-/// This is not a node's folder, or it cannot be read.
+/// Fails if the path is not a data directory or cannot be read.
 pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Result<FolderCheck, NodeError> {
     let genesis = read_genesis(folder)?;
     let known = known_height(folder);
@@ -75,7 +76,8 @@ pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Resu
     let snapshots = check_snapshots(folder, &genesis, &mut damaged, reached)?;
     let base = Height(first.0 - 1);
     let lowest = [Height(0)].iter().chain(&snapshots).copied().find(|height| *height >= base);
-    // A start reads the 256 headers below its checkpoint. Those below the log must be in a snapshot.
+    // Startup reads the 256 headers below the index's checkpoint. Those that precede the log must come from a
+    // snapshot.
     let checkpoint =
         indexed_height(&folder.join(INDEX)).filter(|height| (base.0..base.0 + 255).contains(&height.0));
     if lowest.is_none_or(|lowest| checkpoint.is_some_and(|checkpoint| checkpoint < lowest)) {
@@ -89,7 +91,8 @@ pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Resu
     Ok(FolderCheck { first, last, snapshots: snapshots.len(), damaged })
 }
 
-/// The heights at which the epochs below a block ended, as far down as the log tells.
+/// Returns the heights at which the epochs before block `from` ended, newest first, as far back as the log
+/// goes.
 fn epoch_ends(blocks: &ReadOnlyBlocks<RealDisk>, from: Height) -> impl Iterator<Item = Height> {
     let end_below = |height: &Height| {
         let slot = Block::from_bytes(&blocks.block_at(*height).ok()?.bytes).ok()?.commitment.position.slot;
@@ -98,7 +101,8 @@ fn epoch_ends(blocks: &ReadOnlyBlocks<RealDisk>, from: Height) -> impl Iterator<
     std::iter::successors(Some(from), end_below).skip(1)
 }
 
-/// Returns the heights of the snapshots, lowest first.
+/// Checks all snapshots, adds any problems to `damaged`, and returns the snapshots' heights in ascending
+/// order.
 fn check_snapshots(
     folder: &Path,
     genesis: &Genesis,
@@ -113,7 +117,7 @@ fn check_snapshots(
     let state_base = crate::driver::storage::floor::read(folder).unwrap_or_default().state;
     for (done, manifest) in all.iter().enumerate() {
         reached("snapshots", done, all.len());
-        // A running node may have replaced it meanwhile.
+        // A running node may have replaced the snapshot during the check.
         let is_there = |_: &String| folder.join(format!("snapshots/{}.manifest", manifest.height())).exists();
         let problem = snapshots::damage(&found, manifest, genesis, true, state_base).filter(is_there);
         damaged.extend(problem.map(|problem| Damage::of("snapshots/", problem)));
@@ -159,7 +163,7 @@ fn check_log(
                 )
             }
         };
-        // A running node may have pruned it meanwhile.
+        // A running node may have pruned the segment during the check.
         let is_pruned = || disk(folder, name).is_ok_and(|disk| sealed.is_removed_on(&disk, segment));
         let block = at.filter(|_| name == BLOCKS).map(|at| Height(summary.low + u64::from(at)));
         damaged.extend((!is_pruned()).then(|| Damage {

@@ -1,4 +1,4 @@
-//! Opens a node's logs for reading only. The node may run meanwhile.
+//! Opens a node's logs read-only, so that they can be inspected while the node is running.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,12 +17,12 @@ use crate::driver::error::NodeError;
 use crate::driver::storage::block_log::BLOCKS;
 use crate::driver::storage::stores::INDEX;
 
-/// Nothing is written, so nothing needs salt.
+/// A placeholder for the log's salt, which is needed only for writing.
 pub(super) const SALT: Salt = Salt([0; 16]);
 
 pub(super) fn disk(folder: &Path, name: &str) -> Result<RealDisk, NodeError> {
     let path = folder.join(name);
-    let problem = "this folder is missing, so it is lost, or the node has never run here".to_owned();
+    let problem = "this directory is missing: either it was lost, or the node has never run here".to_owned();
     RealDisk::open_to_read(&path).map_err(|_| NodeError::Folder { path, problem })
 }
 
@@ -34,14 +34,16 @@ pub(in crate::driver) fn read_blocks(
     Ok((ReadOnlyBlocks::open(disk(folder, BLOCKS)?, options, Arc::clone(&sealed))?, sealed))
 }
 
-/// A height that the chain has reached, by the names of the index's tables and of the snapshots.
+/// Returns a lower bound on the height that the chain has reached, derived from the file names of the index
+/// tables and snapshots.
 pub(in crate::driver) fn known_height(folder: &Path) -> Height {
     let names = disk(folder, "snapshots").ok().and_then(|disk| disk.list().ok()).unwrap_or_default();
     let snapshots = names.iter().filter_map(|name| name.strip_suffix(".manifest")?.parse().ok().map(Height));
     snapshots.chain(indexed_height(&folder.join(INDEX))).max().unwrap_or_default()
 }
 
-/// The sealed segments, the certificates after them, and how many of their frames are damaged.
+/// Reads the certificate log. Returns its sealed segments, the certificates that follow them, and the number
+/// of damaged frames after the sealed segments.
 pub(in crate::driver) fn read_certificates(
     folder: &Path,
 ) -> Result<(SealedSegments<RealDisk>, Vec<Certificate>, u64), NodeError> {
@@ -64,11 +66,13 @@ pub(in crate::driver) fn read_certificates(
 /// A damaged file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Damage {
-    /// Its path in the node's folder; only a folder, if the damage is in the newest segments of a log.
+    /// The damaged file's path within the data directory. For damage in a log's newest segments, this is the
+    /// log's directory.
     pub file: String,
-    /// The problem.
+    /// A description of the damage.
     pub problem: String,
-    /// A block whose reading meets the damage, if it is in an old segment of the block log.
+    /// The height of a block that the damage makes unreadable, if the damage is in an old segment of the
+    /// block log.
     pub block: Option<Height>,
 }
 

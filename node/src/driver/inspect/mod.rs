@@ -1,10 +1,15 @@
-//! Reads a node's folder without starting the node.
+//! Inspects a data directory without starting the node.
 //!
-//! - [`stored`]: the blocks and certificates, for an audit. The node may run meanwhile.
-//! - [`logs`]: opens the logs. [`check`]: checks all of them. The node may run meanwhile.
-//! - [`others`]: the check of the index and of the small files.
-//! - [`balances`]: the last certified balances, to begin a new network with. The node must be stopped.
-//! - [`state`]: the same for the whole state, with its rules.
+//! These modules work while the node is running:
+//!
+//! - [`stored`] reads the blocks and certificates for an audit.
+//! - [`logs`] opens the logs read-only, and [`check`] checks them.
+//! - [`others`] checks the index and the small files.
+//!
+//! These modules need a stopped node:
+//!
+//! - [`balances`] reads the last certified balances, to seed a new network.
+//! - [`state`] reads the whole last state, including the chain rules.
 
 mod balances;
 mod check;

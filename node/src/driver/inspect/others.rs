@@ -1,4 +1,5 @@
-//! Checks the files beside the logs and the snapshots that a start or an answer needs. The node may run meanwhile.
+//! Checks the files other than the chain's logs and snapshots: settings, keys, the vote journal, pruned
+//! headers and the index. The node may be running during the check.
 
 use std::fs;
 use std::os::unix::fs::DirBuilderExt;
@@ -22,7 +23,8 @@ use crate::driver::storage::headers::{self, HEADERS};
 use crate::driver::storage::stores::INDEX;
 use crate::identity::{VALIDATOR_KEY_FILE, address_in};
 
-/// The faults of these files. `lowest` is the oldest state from which tables can be made.
+/// Returns the problems found in the settings, keys, vote journal and index. `lowest` is the height of the
+/// oldest state from which index tables can be rebuilt.
 pub(super) fn check(
     folder: &Path,
     genesis: &Genesis,
@@ -85,7 +87,8 @@ fn removed_headers(folder: &Path) -> Option<String> {
     (!is_whole).then(|| "the headers of some pruned blocks cannot be read".to_owned())
 }
 
-/// sled has no way to only read, so this reads a copy in the system's folder for temporary files.
+/// Checks the account database. sled has no read-only mode, so the check runs on a copy in the system's
+/// temporary directory.
 fn accounts(accounts: &Path, genesis: B256) -> Result<Option<String>, NodeError> {
     let Ok(files) = fs::read_dir(accounts) else { return Ok(None) };
     let copy = std::env::temp_dir().join(format!("synod-check-{}", u128::from_be_bytes(random()?)));
@@ -104,7 +107,8 @@ fn accounts(accounts: &Path, genesis: B256) -> Result<Option<String>, NodeError>
         NodeError::Folder {
             path: copy,
             problem: format!(
-                "the accounts cannot be copied here to be read ({error}): set TMPDIR to a folder with room"
+                "the accounts cannot be copied here for checking ({error}): set TMPDIR to a \
+                 directory with enough free space"
             ),
         }
     })

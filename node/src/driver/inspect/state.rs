@@ -1,5 +1,5 @@
-//! Reads the whole last state from a stopped node's folder, in the form of a genesis. It is checked as the
-//! [balances](super::balances) are.
+//! Exports the whole last state of a stopped node's data directory in the form of a genesis. The state is
+//! verified in the same way as the [balances](super::balances).
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,20 +13,21 @@ use synod_types::{Address, BlockHash, Genesis, Height, U256};
 
 use super::balances::{BalancesError, Decided, read_decided};
 
-/// The last state that the committee decided.
+/// The full state after the last block that the committee decided.
 #[derive(Debug)]
 pub struct CertifiedState {
-    /// The state is that after this block.
+    /// The height of the block after which the state was read.
     pub height: Height,
-    /// Its hash.
+    /// The hash of the block after which the state was read.
     pub block_hash: BlockHash,
-    /// How many of the last blocks were decided, and have no certificate here.
+    /// The number of trailing blocks that were decided but have no stored certificate.
     pub uncertified: u64,
-    /// The network's genesis, with that block's time, accounts, ordering, rules and lists.
+    /// The network's genesis, updated with the last block's time, accounts, consensus protocol, rules and
+    /// allowlists.
     pub state: Genesis,
 }
 
-/// Reads the certified state from a node's folder.
+/// Reads the certified state from a stopped node's data directory.
 pub fn certified_state(folder: &Path) -> Result<CertifiedState, BalancesError> {
     read_decided(folder, |Decided { genesis, chain, uncertified, .. }| {
         let reader = chain.reader();
@@ -65,7 +66,8 @@ pub fn certified_state(folder: &Path) -> Result<CertifiedState, BalancesError> {
     })
 }
 
-/// The balances, and the accounts with code, storage or a nonce. `None` if code is missing.
+/// Returns all non-zero balances, and all accounts that have code, storage or a nonce. Returns `None` if an
+/// account's code is missing.
 fn accounts(view: &View) -> Option<(BTreeMap<Address, U256>, BTreeMap<Address, Contract>)> {
     let entries = view.entries();
     let mut balances = BTreeMap::new();
@@ -84,7 +86,8 @@ fn accounts(view: &View) -> Option<(BTreeMap<Address, U256>, BTreeMap<Address, C
             contracts.entry(address).or_default().storage.insert(slot, value.into());
         }
     }
-    // Its storage is the old committee, and the lists.
+    // This system account stores the old committee and the allowlists, which must not be copied as raw
+    // storage.
     contracts.remove(&COMMITTEE_ADDRESS);
     Some((balances, contracts))
 }

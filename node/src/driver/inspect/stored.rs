@@ -1,5 +1,5 @@
-//! The blocks and certificates in a node's folder, for an audit. Reading changes nothing there and takes no lock,
-//! so the node may run meanwhile, or be too damaged to start. Damaged records are left out.
+//! Reads the blocks and certificates in a data directory for an audit. Reading changes nothing and takes no
+//! lock, so the node may be running, or too damaged to start. Damaged records are skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -15,43 +15,43 @@ use crate::driver::committee::proofs::sealed_certificates::decode;
 use crate::driver::storage::block_log::BLOCKS;
 use crate::home::{HomeError, read_genesis};
 
-/// Nothing is written, so nothing needs salt.
+/// A placeholder for the log's salt, which is needed only for writing.
 const SALT: Salt = Salt([0; 16]);
 
-/// Why a folder cannot be read.
+/// An error from reading the chain in a data directory.
 #[derive(Debug, thiserror::Error)]
 pub enum StoredChainError {
-    /// It is not a node's folder.
+    /// The path is not a node's data directory.
     #[error(transparent)]
     Home(#[from] HomeError),
-    /// A log's folder is missing.
+    /// A log's directory is missing.
     #[error("{0} is missing")]
     Missing(PathBuf),
     /// A log is unreadable.
     #[error("{path}: {source}")]
     Log {
-        /// The log's folder.
+        /// The log's directory.
         path: PathBuf,
-        /// The problem.
+        /// The underlying error.
         source: LogError,
     },
 }
 
-/// A node's chain and certificates, as they were when they were read.
+/// A point-in-time view of the blocks and certificates in a data directory.
 #[derive(Debug)]
 pub struct StoredChain {
     genesis: Genesis,
     blocks: BTreeMap<Height, BlockHash>,
-    /// The last blocks of the epochs.
+    /// The last block of each epoch, by height.
     ends: BTreeMap<Height, Block>,
     certificates: ReadOnlyLog<RealDisk>,
-    /// The certified heights, each with the frames that hold its certificates.
+    /// The certified heights, each with the log frames that hold its certificates.
     certified: BTreeSet<(Height, FrameNumber)>,
     damaged: u64,
 }
 
 impl StoredChain {
-    /// Reads a node's folder.
+    /// Reads the block log and the certificate log of a data directory.
     pub fn read(folder: &Path) -> Result<Self, StoredChainError> {
         let genesis = read_genesis(folder)?;
         let mut certified = BTreeSet::new();
@@ -77,7 +77,7 @@ impl StoredChain {
                         let end = bases.contains(&block.height).then(|| Block::from_bytes(bytes).ok());
                         ends.extend(end.flatten().map(|end| (block.height, end)));
                     }
-                    // A committee's chain never rewinds, except when the node cuts it before damage.
+                    // A committee's chain is rewound only when the node truncates a damaged log.
                     Record::Rewound(to) => drop(blocks.split_off(&Height(to.height.0.saturating_add(1)))),
                     Record::Restarted(from) => blocks = BTreeMap::from([(from.height, from.hash)]),
                 }
@@ -87,33 +87,34 @@ impl StoredChain {
         Ok(Self { genesis, blocks, ends, certificates, certified, damaged })
     }
 
-    /// The network.
+    /// Returns the network's genesis.
     pub fn genesis(&self) -> &Genesis {
         &self.genesis
     }
 
-    /// How many damaged records were left out. Each holds a group of blocks or certificates.
+    /// Returns the number of damaged log records that were skipped. Each record holds a group of blocks or
+    /// certificates.
     pub fn damaged(&self) -> u64 {
         self.damaged
     }
 
-    /// The tip's height.
+    /// Returns the height of the chain tip.
     pub fn tip(&self) -> Height {
         self.blocks.last_key_value().map_or(Height(0), |(height, _)| *height)
     }
 
-    /// The height of the newest certificate.
+    /// Returns the height of the newest certificate.
     pub fn certified(&self) -> Height {
         self.certified.last().map_or(Height(0), |(height, _)| *height)
     }
 
-    /// The lowest known block from `height` on.
+    /// Returns the height and hash of the lowest stored block at or above `height`.
     pub fn block_from(&self, height: Height) -> Option<(Height, BlockHash)> {
         self.blocks.range(height..).next().map(|(height, hash)| (*height, *hash))
     }
 
-    /// All certificates of the lowest certified height from `height` on. Two of them may name different blocks,
-    /// if the node received both.
+    /// Returns all certificates for the lowest certified height at or above `height`. They may certify
+    /// different blocks, if the node received conflicting certificates.
     pub fn certificates_from(&self, height: Height) -> Vec<Certificate> {
         let Some((first, _)) = self.certified.range((height, FrameNumber(0))..).next() else {
             return Vec::new();
@@ -124,7 +125,7 @@ impl StoredChain {
         all.filter(|certificate| certificate.statement.height == *first).collect()
     }
 
-    /// The ends of the epochs whose last blocks are here, oldest first.
+    /// Returns the proofs of the committee changes whose blocks are stored, oldest first.
     pub fn successions(&self) -> Vec<Succession> {
         let succession = |(height, block): (&Height, &Block)| {
             let bodies = block.transactions.iter().map(Transaction::body);

@@ -1,15 +1,15 @@
-//! Slows this node's clients down to the speed of the committee.
+//! Applies backpressure to this node's clients, limiting their submissions to the committee's throughput.
 //!
-//! Every member checks each transaction that enters a pool. If clients could submit at any rate, these checks would
-//! take the processors from ordering, and the more was offered, the less would become final.
+//! Every member verifies each transaction that enters a mempool. If clients could submit at any rate,
+//! verification would take CPU time away from consensus, and throughput would fall as the load rose.
 //!
-//! The *backlog* is the clients' transactions that wait in the pool only for their turn. It may be as long as what
-//! blocks took of it in the last [`HORIZON`]. Further submissions are held before their signatures are checked, and
-//! refused after [`HOLD`]. Senders that have been quiet go first and have some room of their own, so a flood does
-//! not keep a lone payment out.
+//! The *backlog* consists of the clients' executable transactions that are waiting in the mempool. Its limit
+//! is the number of them that blocks included during the last [`HORIZON`]. Further submissions are held
+//! before their signatures are verified, and are rejected after [`HOLD`]. Senders with no recent submissions
+//! (*quiet* senders) go first and have reserved capacity, so that a flood cannot lock out a single payment.
 //!
-//! If blocks take nothing for [`STALL`], the cause is not load: members are missing, or the leader censors. Then
-//! only the pool's own limits apply.
+//! If blocks include nothing for [`STALL`], the cause is not load: members are missing, or the leader is
+//! censoring. Only the mempool's own limits apply then.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -17,49 +17,56 @@ use std::time::{Duration, Instant};
 use foldhash::HashSet;
 use synod_types::{Address, TransactionId};
 
-/// About how long a transaction waits in a full backlog.
+/// The window over which throughput is measured to size the backlog, which is also roughly how long a
+/// transaction waits in a full backlog.
 const HORIZON: Duration = Duration::from_millis(600);
-/// The backlog may always be this long.
+/// The lower bound on the backlog's capacity, in transactions.
 const SHORTEST: usize = 384;
-/// The places that quiet senders have even in a full backlog.
+/// The number of backlog entries reserved for senders with no recent submissions, even when the backlog is
+/// full.
 const RESERVE: usize = 64;
-/// After this long without progress, the backlog has no limit.
+/// The time without any inclusion in a block after which the backlog's limit is lifted.
 const STALL: Duration = Duration::from_millis(1_500);
-/// How long a submission is held. It is longer than [`STALL`], so that a stall refuses nothing.
+/// How long a submission is held before it is rejected. This exceeds [`STALL`], so that a stalled committee
+/// causes no rejections.
 const HOLD: Duration = Duration::from_secs(2);
-/// How many submissions of each kind of client are held.
+/// The maximum number of held submissions in each of the two queues (quiet and busy senders).
 const HELD: usize = 8_192;
-/// After this long, a transaction waits for more than its turn, and no longer counts.
+/// The age at which a pending transaction is assumed to be blocked by something other than load, and stops
+/// counting towards the backlog.
 const STUCK: Duration = Duration::from_secs(5);
-/// A sender is quiet again after one or two of these periods.
+/// The length of a sender-tracking period. A sender regains priority after one to two periods without
+/// submissions.
 const PERIOD: Duration = Duration::from_secs(10);
-/// A period also ends after this many senders.
+/// The maximum number of senders tracked in one period. Reaching it ends the period early.
 const SENDERS: usize = 65_536;
-/// The most submissions that share one sync.
+/// The maximum number of submissions that share one disk sync.
 const GROUP: usize = 1_024;
-/// The longest pause between two groups.
+/// The longest time spent collecting submissions into one batch.
 const LINGER: Duration = Duration::from_millis(25);
 
-/// The kind of a client, by the sender of its transaction.
+/// The priority class of a submission, based on its sender's recent activity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Client {
-    /// The sender has added nothing to the backlog for a while.
+    /// The sender has not added a transaction to the backlog recently.
     Quiet,
-    /// It has.
+    /// The sender has recently added a transaction to the backlog.
     Busy,
 }
 
-/// The backlog, and the submissions of type `T` that are held before it. All queues have their oldest entry first.
+/// Tracks the clients' transactions that are waiting for a block, and holds further submissions of type `T`
+/// until there is capacity. All queues are ordered oldest first.
 pub(super) struct Backlog<T> {
     quiet: VecDeque<(Instant, T)>,
     busy: VecDeque<(Instant, T)>,
     entered: VecDeque<(Instant, Client, TransactionId)>,
-    /// How many transactions blocks took, within [`HORIZON`] of the last ones.
+    /// The number of backlog transactions that each recent block included, covering [`HORIZON`] up to the
+    /// latest inclusion.
     taken: VecDeque<(Instant, usize)>,
-    /// When blocks last took something, or the backlog began.
+    /// The last time at which a block included a backlog transaction, or the backlog became non-empty.
     progress: Instant,
     linger: Duration,
-    /// The senders of this period and of the one before.
+    /// The senders that submitted transactions in the current and the previous tracking period.
     senders: [HashSet<Address>; 2],
     period: Instant,
 }
@@ -70,15 +77,15 @@ impl<T> Backlog<T> {
         Self { quiet, busy, entered, taken, progress: now, linger, senders, period: now }
     }
 
-    /// Whether no transaction waits for a block.
+    /// Returns true if no tracked transaction is waiting for a block.
     pub(super) fn is_empty(&self) -> bool {
         self.entered.is_empty()
     }
 
-    /// Holds a submission that claims to be from `sender`.
+    /// Queues a submission that claims to be from `sender`.
     ///
     /// # Errors
-    /// Returns it if too many are held.
+    /// Returns the submission if its queue is full.
     pub(super) fn hold(&mut self, sender: Address, submission: T, now: Instant) -> Result<(), T> {
         let is_busy = self.senders.iter().any(|senders| senders.contains(&sender));
         let held = if is_busy { &mut self.busy } else { &mut self.quiet };
@@ -89,7 +96,7 @@ impl<T> Backlog<T> {
         Ok(())
     }
 
-    /// The next group of submissions for which there is room.
+    /// Removes and returns the next batch of held submissions for which the backlog has capacity.
     pub(super) fn release(&mut self, now: Instant) -> Vec<(Client, T)> {
         self.entered.drain(..self.entered.partition_point(|(at, ..)| *at + STUCK <= now));
         if self.period + PERIOD <= now || self.senders[0].len() >= SENDERS {
@@ -101,17 +108,19 @@ impl<T> Backlog<T> {
         quiet.chain(self.busy.drain(..busy).map(|(_, one)| (Client::Busy, one))).collect()
     }
 
-    /// Whether another group can be released.
+    /// Returns true if more held submissions can be released now.
     pub(super) fn has_more(&self, now: Instant) -> bool {
         self.next_group(now) != (0, 0)
     }
 
-    /// How many submissions of quiet and of busy senders the next group has.
+    /// Returns how many submissions the next batch takes from the queues of quiet (recently inactive) and
+    /// busy senders.
     fn next_group(&self, now: Instant) -> (usize, usize) {
         let limit = self.taken.iter().map(|(_, count)| count).sum::<usize>().max(SHORTEST);
         let is_stalled = !self.is_empty() && self.progress + STALL <= now;
         let room = if is_stalled { GROUP } else { limit.saturating_sub(self.entered.len()).min(GROUP) };
-        // Quiet senders leave half of the room to busy ones, or a flood of new accounts would starve those.
+        // Quiet senders leave half of the capacity to busy senders, which a flood of new accounts would
+        // otherwise starve.
         let mut quiet = self.quiet.len().min(room - self.busy.len().min(room / 2));
         let busy = self.busy.len().min(room - quiet);
         if quiet < self.quiet.len() {
@@ -121,7 +130,7 @@ impl<T> Backlog<T> {
         (quiet, busy)
     }
 
-    /// Gives up the submissions that were held for too long while there is no room.
+    /// Removes and returns the submissions that have timed out while waiting for capacity.
     pub(super) fn overdue(&mut self, now: Instant) -> Vec<T> {
         if self.is_empty() || self.progress + STALL <= now {
             return Vec::new();
@@ -131,7 +140,8 @@ impl<T> Backlog<T> {
         overdue.into_iter().flatten().map(|(_, one)| one).collect()
     }
 
-    /// Adds a checked transaction. Only this makes its sender busy, so a forger cannot.
+    /// Adds a verified transaction to the backlog and marks its sender as busy. Forged submissions never get
+    /// this far, so they cannot lower a sender's priority.
     pub(super) fn entered(&mut self, client: Client, sender: Address, id: TransactionId, now: Instant) {
         if self.is_empty() {
             self.progress = now;
@@ -140,7 +150,7 @@ impl<T> Backlog<T> {
         self.senders[0].insert(sender);
     }
 
-    /// Removes the transactions that left the pool with a new tip.
+    /// Removes the transactions that left the mempool with a new tip, and updates the throughput estimate.
     pub(super) fn moved(&mut self, waits: impl Fn(TransactionId) -> bool, now: Instant) {
         let Some((oldest, ..)) = self.entered.iter().find(|(.., id)| !waits(*id)).copied() else { return };
         let before = self.entered.len();
@@ -152,8 +162,9 @@ impl<T> Backlog<T> {
         self.linger = ((now - oldest) / 4).min(Duration::from_millis(count as u64 / 2)).min(LINGER);
     }
 
-    /// How long to collect submissions for the next group. Signatures in a group cost half as much, at every member.
-    /// The pause is a small part of what transactions wait anyway, and none while they come one by one.
+    /// Returns how long to collect submissions for the next batch. Batching halves the cost of signature
+    /// verification at every member. The delay is a small fraction of the current inclusion latency, and is
+    /// zero while transactions arrive one at a time.
     pub(super) fn linger(&self, now: Instant) -> Duration {
         if self.progress + HORIZON <= now { Duration::ZERO } else { self.linger }
     }

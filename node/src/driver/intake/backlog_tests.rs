@@ -1,4 +1,4 @@
-//! A backlog between clients and a committee, in virtual time.
+//! Tests the backpressure between clients and a simulated committee, in virtual time.
 
 use synod_types::B256;
 

@@ -1,4 +1,5 @@
-//! Sends the transactions of this node's clients on in batches: by gossip, or [to the proposer alone](super::direct).
+//! Forwards locally submitted transactions in batches, either by gossip or [directly to the
+//! proposer](super::direct).
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -14,14 +15,15 @@ use super::shared_pool::SharedPool;
 use crate::driver::stop::Stop;
 use crate::network::{Network, Topic};
 
-/// A batch is sent when it reaches this size.
+/// The size in bytes at which a batch of transactions is sent immediately.
 pub(super) const BATCH_BYTES: usize = 60 * 1024;
-/// The time between two batches that are not full.
+/// The minimum interval between two batches that are not full.
 const BATCH_AGE: Duration = Duration::from_millis(5);
-/// How often an idle thread looks whether the proposer has taken what only it has.
+/// How often the idle thread checks whether transactions sent only to the proposer have been included, or
+/// must be gossiped.
 const RECHECK: Duration = Duration::from_millis(50);
 
-/// The thread's state.
+/// The state of the thread that forwards locally submitted transactions to peers.
 pub(super) struct Batches {
     pub(super) network: Network,
     pub(super) encode: EncodeBatch,
@@ -30,10 +32,10 @@ pub(super) struct Batches {
 }
 
 impl Batches {
-    /// Starts the thread. It sends until the node stops.
+    /// Starts the `batches` thread, which runs until the node stops.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(super) fn spawn(
         self,
         outgoing: Receiver<Vec<Outgoing>>,
@@ -49,7 +51,8 @@ impl Batches {
             .spawn(move || collect(&outgoing, BATCH_AGE, &stop, send))
     }
 
-    /// Sends a batch, which may be empty, after the earlier ones that are due for gossip.
+    /// Gossips any earlier batches that the proposer has not included in time, and then sends `batch`, which
+    /// may be empty.
     fn send(&self, batch: Vec<Outgoing>, direct: &mut Direct) {
         let now = Instant::now();
         let proposer = self.route.proposer(now);
@@ -86,8 +89,9 @@ fn encodings(batch: &[Outgoing]) -> Vec<Bytes> {
     batch.iter().map(|(_, bytes)| bytes.clone()).collect()
 }
 
-/// Passes transactions to `send` in batches until the node stops. After a quiet time a batch leaves at once. The
-/// transactions behind it are collected for `age`. While `send` returns true, it is also called with none now and then.
+/// Groups transactions into batches and passes them to `send` until the node stops. After an idle period, the
+/// first transaction is sent immediately, and later transactions are collected for `age`. While `send`
+/// returns true, it is also called periodically with an empty batch.
 fn collect(
     outgoing: &Receiver<Vec<Outgoing>>,
     age: Duration,

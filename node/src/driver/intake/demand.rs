@@ -1,7 +1,9 @@
-//! Tells ordering how much waits in the pool, and selects the transactions that ordering then asks for.
+//! Reports the amount of pending transactions (the *demand*) to the ordering thread, and selects transactions
+//! when the protocol requests them.
 //!
-//! Ordering hears of the first waiting transaction at once, and then only after [`NEWS_BYTES`] more. A selection
-//! uses the last report up, so the next transaction is again reported at once.
+//! The first pending transaction is reported immediately, and later reports follow only after another
+//! [`NEWS_BYTES`] have arrived. Selecting transactions resets this, so the next transaction is again reported
+//! immediately.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -18,36 +20,41 @@ use crate::mempool::{BlockRoom, Origin, Waits};
 
 /// How often an idle node checks for a lower base fee.
 const FEE_CHECK: Duration = Duration::from_millis(200);
-/// Ordering gets a new report after this many bytes of new transactions.
+/// The number of bytes of new transactions that triggers another report to the ordering thread.
 const NEWS_BYTES: usize = 64 * 1024;
-/// Where every member proposes, demand is counted up to this many bytes: a payload holds no more.
+/// The limit on the pending bytes that are counted when every member proposes. One payload holds no more than
+/// this.
 const COUNTED_BYTES: usize = 2 * 1024 * 1024;
 
-/// Reports demand to ordering.
+/// Reports the size and age of the pending transactions to the ordering thread.
 pub(in crate::driver) struct DemandReport {
     pool: Arc<SharedPool>,
     board: DemandBoard,
-    /// Locked while a report is made, so that no older report arrives last.
+    /// The state of the last report. The lock is held while reporting, so that a stale report cannot
+    /// overwrite a newer report.
     last: Mutex<LastDemand>,
-    /// How long other nodes' transactions wait before this node proposes them.
+    /// The delay before this node proposes transactions that it received from peers.
     waits: Mutex<Waits>,
     clock: Clock,
 }
 
-/// The last report, and what has changed since.
+/// The state of the last report of pending transactions to the ordering thread, and the changes since then.
 #[derive(Debug, Default)]
 struct LastDemand {
-    /// Ordering heard that something waits outside the payloads in flight, and has selected nothing since.
+    /// True if the ordering thread has been told about unproposed transactions and has not selected any
+    /// since.
     waits: bool,
-    /// Bytes that arrived after the report.
+    /// The size of the transactions that have arrived since the last report.
     unreported_bytes: usize,
-    /// When this node may propose the next transaction of another node's client.
+    /// The time at which this node may propose the next transaction that it received from a peer.
     due_at: Option<UnixMillis>,
 }
 
 impl DemandReport {
+    /// Creates a reporter that publishes the mempool's pending load on `board`.
+    ///
     /// # Errors
-    /// The system has no randomness left.
+    /// Fails if the operating system cannot provide randomness.
     pub(in crate::driver) fn new(
         pool: Arc<SharedPool>,
         board: DemandBoard,
@@ -59,16 +66,16 @@ impl DemandReport {
         Ok(Self { pool, board, last: Mutex::default(), waits: Mutex::new(waits), clock })
     }
 
-    /// Reports what waits now.
+    /// Reports the current size and age of the pending transactions to the ordering thread.
     pub(in crate::driver) fn report(&self) {
         self.report_locked(&mut self.last());
     }
 
-    /// Counts bytes that have entered the pool, and reports them if a report is due.
+    /// Counts bytes that have entered the mempool, and notifies the ordering thread if a report is due.
     pub(super) fn added(&self, bytes: usize, origin: Origin) {
         let mut last = self.last();
         if origin == Origin::Network && last.due_at.is_some() {
-            // These must wait for their pickup, too, and earlier transactions are due first.
+            // These transactions are delayed too, and a report is already scheduled for earlier transactions.
             return;
         }
         last.unreported_bytes = last.unreported_bytes.saturating_add(bytes);
@@ -77,26 +84,28 @@ impl DemandReport {
         }
     }
 
-    /// The time until [`Self::tick`] must be called.
+    /// Returns the time until [`Self::tick`] must next be called.
     pub(super) fn until_tick(&self) -> Duration {
         let due_at = self.last().due_at;
         let wait_ms = due_at.map(|at| at.0.saturating_sub(self.clock.wall().0));
         wait_ms.map_or(FEE_CHECK, |wait_ms| FEE_CHECK.min(Duration::from_millis(wait_ms.max(1))))
     }
 
-    /// Reports what time alone has changed: a pickup is due, or the base fee has fallen.
+    /// Reports transactions that have become proposable over time, because their delay has elapsed or the
+    /// base fee has fallen.
     pub(in crate::driver) fn tick(&self) {
         let is_due = self.last().due_at.is_some_and(|at| at <= self.clock.wall());
         if is_due { self.report() } else { self.check_base_fee() }
     }
 
-    /// Changes when this node proposes other nodes' transactions.
+    /// Sets the policy for how soon this node proposes transactions that it received from peers.
     pub(in crate::driver) fn pick_up(&self, pickup: Pickup) {
         self.waits().pickup = pickup;
         self.report();
     }
 
-    /// Notes the longest round trip to a member, which lengthens the wait before such a proposal.
+    /// Records the longest round-trip time to a member, which scales the delay before this node proposes
+    /// peers' transactions.
     pub(in crate::driver) fn measured(&self, round_trip_ms: u64) {
         self.waits().round_trip_ms = round_trip_ms;
     }
@@ -107,8 +116,8 @@ impl DemandReport {
         self.pool.lock().select(room, base_fee)
     }
 
-    /// Selects transactions for the next payload, without those in payloads that are in flight, and those that
-    /// another member should propose.
+    /// Selects transactions for the next payload, excluding those already proposed and those that another
+    /// member should propose.
     pub(in crate::driver) fn select_beyond_offers(
         &self,
         room: BlockRoom,
@@ -121,12 +130,12 @@ impl DemandReport {
         pool.select_due(&self.pool.offers(), waits, now, room, base_fee)
     }
 
-    /// Whether one member proposes all transactions.
+    /// Returns true if a single leader currently proposes all transactions.
     pub(in crate::driver) fn has_one_proposer(&self) -> bool {
         self.waits().pickup == Pickup::AtOnce
     }
 
-    /// Another member has proposed these transactions.
+    /// Records that another member has proposed these transactions, so that this node delays proposing them.
     pub(in crate::driver) fn offered_elsewhere(&self, verdicts: &Verdicts) {
         if !self.has_one_proposer() {
             let ids = verdicts.iter().flatten().map(VerifiedTransaction::id);
@@ -134,8 +143,8 @@ impl DemandReport {
         }
     }
 
-    /// The base fee falls with time, even while no transaction arrives and no block is made. This reports the
-    /// transactions that can now pay it.
+    /// Reports transactions that have become executable because the base fee fell. The base fee falls over
+    /// time, even without new blocks or transactions.
     fn check_base_fee(&self) {
         let mut last = self.last();
         if !last.waits && self.pool.lock().base_fee() != self.pool.base_fee() {
@@ -162,6 +171,7 @@ impl DemandReport {
         let bytes = pool.bytes().saturating_sub(self.pool.offers().bytes()) as u64;
         let wall = self.clock.wall();
         let now = self.clock.now();
+        // The mempool uses wall-clock time, but the protocol's timers use the monotonic clock.
         let monotonic = |since: UnixMillis| {
             Time(now.0.saturating_sub(wall.0.saturating_sub(since.0).saturating_mul(1_000)))
         };

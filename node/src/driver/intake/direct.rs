@@ -1,11 +1,13 @@
-//! Under load, sends this node's clients' transactions to the proposer alone.
+//! Under load, sends locally submitted transactions only to the proposer instead of gossiping them.
 //!
-//! The other members then never pool them. They check each signature once, in the proposal, in full batches.
+//! The other members then never add these transactions to their mempools. They verify each signature once, in
+//! full batches, when the proposal arrives.
 //!
-//! The members' timers read their own pools, so a leader that censors must be seen by all. Hence each such transaction is
-//! gossiped after all if it still waits after [`HOLD`], whatever is proposed meanwhile, or when the proposer changes or falls
-//! silent. Until a block has it, it is in the pool log here. If most of a batch had to be gossiped for its age, the links are
-//! slow or the leader is, and everything is gossiped for a while.
+//! Members detect censorship by watching their own mempools, so a censored transaction must eventually reach
+//! all of them. A transaction is therefore gossiped if it is still pending after [`HOLD`], whatever has been
+//! proposed in the meantime, or if the proposer changes or falls silent. It stays in this node's `pool.log`
+//! until a block includes it. If most of a batch times out, the links or the leader are slow, and all
+//! transactions are gossiped for a while.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -16,33 +18,35 @@ use synod_types::TransactionId;
 
 use crate::network::PeerName;
 
-/// How long only the proposer may have a transaction. A full backlog is through in half of this.
+/// How long a transaction sent only to the proposer may stay pending before it is gossiped. A full backlog
+/// drains in half this time.
 const HOLD: Duration = Duration::from_millis(1_500);
-/// How long after its last block a member still counts as the proposer.
+/// How long a member is still treated as the proposer after its last block.
 const SILENCE: Duration = Duration::from_millis(400);
-/// How long everything is gossiped after the proposer was too slow.
+/// How long all transactions are gossiped after the proposer has failed to include a batch in time.
 const DISTRUST: Duration = Duration::from_secs(30);
-/// The node is under load while its clients submit so many transactions within this time.
+/// The load threshold for sending transactions directly to the proposer, as (transaction count, time window).
 const LOAD: (usize, Duration) = (128, Duration::from_millis(250));
-/// The most bytes that only the proposer has. More are gossiped.
+/// The maximum total size of the transactions sent only to the proposer. Further transactions are gossiped.
 const HELD_BYTES: usize = 16 << 20;
 
-/// A transaction with its encoding.
+/// A transaction's ID and its encoded bytes.
 pub(super) type Outgoing = (TransactionId, Bytes);
 
-/// The one member that proposes.
+/// The member that currently proposes all payloads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::driver) enum Proposer {
     ThisNode,
     Peer(PeerName),
 }
 
-/// The present proposer, as far as it is known. There is none under proof of work, and where every member proposes.
+/// The current proposer, if known. There is none under proof of work, or under protocols in which every
+/// member proposes.
 #[derive(Debug, Default)]
 pub(in crate::driver) struct Route(Mutex<Option<(Proposer, Instant)>>);
 
 impl Route {
-    /// Notes who made the block that was just executed, or that the proposer is unknown.
+    /// Records the proposer of the block that was just executed, or `None` if the proposer is unknown.
     pub(in crate::driver) fn set(&self, proposer: Option<Proposer>) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = proposer.zip(Some(Instant::now()));
     }
@@ -53,11 +57,11 @@ impl Route {
     }
 }
 
-/// The batches that only the proposer has, the oldest first.
+/// Tracks the transaction batches that were sent only to the proposer, oldest first.
 pub(super) struct Direct {
     held: VecDeque<(Instant, Proposer, Vec<Outgoing>)>,
     bytes: usize,
-    /// The times and lengths of the batches within [`LOAD`]'s time.
+    /// The time and transaction count of each batch within the [`LOAD`] window.
     recent: VecDeque<(Instant, usize)>,
     distrusts_until: Instant,
 }
@@ -71,7 +75,8 @@ impl Direct {
         self.held.is_empty()
     }
 
-    /// Counts a new batch, and returns whether it should go to the proposer alone.
+    /// Counts a new batch towards the load, and returns true if the batch should be sent only to the
+    /// proposer.
     pub(super) fn is_worthwhile(&mut self, transactions: usize, now: Instant) -> bool {
         let (enough, within) = LOAD;
         self.recent.drain(..self.recent.partition_point(|(at, _)| *at + within <= now));
@@ -80,13 +85,14 @@ impl Direct {
         before >= enough && self.distrusts_until <= now && self.bytes < HELD_BYTES
     }
 
-    /// Remembers a batch that only `proposer` has.
+    /// Records a batch that was sent only to `proposer`, so that it can be gossiped later if necessary.
     pub(super) fn hold(&mut self, batch: Vec<Outgoing>, proposer: Proposer, now: Instant) {
         self.bytes += size(&batch);
         self.held.push_back((now, proposer, batch));
     }
 
-    /// The next batch to gossip after all. `keep_waiting` removes the transactions that have left the pool.
+    /// Returns the next batch that must be gossiped, because it timed out or the proposer changed.
+    /// `keep_waiting` removes the transactions that have left the mempool.
     pub(super) fn next_due(
         &mut self,
         proposer: Option<Proposer>,
@@ -127,7 +133,7 @@ mod tests {
             .collect()
     }
 
-    /// Blocks have taken all transactions below this number.
+    /// Returns a filter that treats all transactions numbered below `below` as included in a block.
     fn executed(below: u8) -> impl Fn(&mut Vec<Outgoing>) {
         move |batch| batch.retain(|(_, bytes)| bytes[0] >= below)
     }

@@ -1,24 +1,25 @@
-//! Takes transactions from clients and peers into the pool, and tells ordering that they wait.
+//! Admits transactions from clients and peers to the mempool, and notifies the ordering thread.
 //!
 //! ```text
 //!   clients ──► submissions ──┬──► signatures ──► pool ──► demand ──► ordering
 //!   peers' gossip, pool_sync ─┘
 //! ```
 //!
-//! Three types do the work, and [`Intake`] hands them to the node's threads:
+//! [`Intake`] gives the node's threads access to three components:
 //!
-//! - [`SignatureCheck`] checks each signature once (CRY-1), and inserts the valid transactions.
-//! - [`SharedPool`] is the pool, the tip that it belongs to, and the payloads in flight.
-//! - [`DemandReport`] tells ordering how much waits.
+//! - [`SignatureCheck`] verifies each signature once (CRY-1), and inserts the valid transactions.
+//! - [`SharedPool`] holds the mempool, its chain tip, and the payloads in flight.
+//! - [`DemandReport`] tells the ordering thread how much is pending.
 //!
-//! Two threads and a task feed them:
+//! Two threads and a task use these components:
 //!
-//! - [`submissions`] takes clients' transactions and writes the pool log. [`backlog`] slows clients down under
-//!   overload.
-//! - [`batches`] gossips clients' transactions. Under load it sends them to the proposer alone ([`direct`]).
-//! - [`pool_sync`] fetches from peers' pools what gossip did not deliver.
+//! - [`submissions`] handles clients' transactions and writes `pool.log`. [`backlog`] applies backpressure
+//!   under overload.
+//! - [`batches`] gossips clients' transactions. Under load, it sends them only to the proposer ([`direct`]).
+//! - [`pool_sync`] fetches the transactions that gossip missed from peers' mempools.
 //!
-//! Locks are taken in this order: the last demand, the pool, then the tip or the offers.
+//! Locks are taken in this order: the last demand report, the mempool, and then the tip or the payloads in
+//! flight.
 
 mod backlog;
 mod batches;
@@ -60,54 +61,55 @@ use crate::mempool::journal::PoolLog;
 use crate::mempool::verify::Verifier;
 use crate::network::{GossipId, Network, PeerName};
 
-/// How many groups of transactions may wait to be gossiped. More are dropped, and peers fetch them from the pool
-/// ([`pool_sync`]).
+/// The capacity of the gossip queue, in groups of transactions. Excess groups are dropped, and peers later
+/// fetch them from the mempool ([`pool_sync`]).
 const OUTGOING: usize = 128;
 
-/// A handle to the intake. Clones share everything.
+/// A handle to the transaction admission pipeline. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Intake {
     pub(super) signatures: Arc<SignatureCheck>,
     pub(super) pool: Arc<SharedPool>,
     pub(super) demand: Arc<DemandReport>,
     pub(super) route: Arc<Route>,
-    /// The queue into the thread of [`submissions`].
+    /// The input queue of the [`submissions`] thread.
     submissions: Sender<Submission>,
-    /// Closes when that thread ends.
+    /// A channel that closes when the `submissions` thread exits.
     running: watch::Receiver<()>,
-    /// The queue into the thread of [`batches`].
+    /// The input queue of the [`batches`] thread, which forwards transactions to peers.
     outgoing: Sender<Vec<Outgoing>>,
 }
 
-/// Makes the direct message in which a committee's nodes send each other transactions.
+/// A function that encodes a batch of transactions as a direct message between a committee's nodes.
 pub(super) type EncodeBatch = fn(Vec<Bytes>) -> Bytes;
 
-/// Everything that [`Intake::start`] needs.
+/// The arguments of [`Intake::start`].
 pub(super) struct Parts<'a> {
     pub(super) genesis: &'a Genesis,
     pub(super) limits: PoolLimits,
     pub(super) log: PoolLog,
-    /// The chain's tip at the start.
+    /// The chain tip at startup.
     pub(super) head: &'a Executed,
     pub(super) network: &'a Network,
     pub(super) encode: EncodeBatch,
-    /// Where ordering reads how much waits.
+    /// The shared slot through which the amount of pending transactions is reported to the ordering thread.
     pub(super) board: DemandBoard,
     pub(super) clock: Clock,
     pub(super) stop: &'a Stop,
 }
 
-/// The intake's threads and its task. They run until the node stops.
+/// The threads and the task that admit and forward transactions. They run until the node stops.
 pub(super) struct IntakeWorkers {
     pub(super) threads: [JoinHandle<()>; 2],
     pub(super) pool_sync: AbortHandle,
 }
 
 impl Intake {
-    /// Makes an empty pool, and starts the threads and the task. Must be called inside a tokio runtime.
+    /// Creates an empty mempool and starts its worker threads and task. Must be called inside a tokio
+    /// runtime.
     ///
     /// # Errors
-    /// The system has no thread or randomness left.
+    /// Fails if the operating system cannot provide a thread or randomness.
     pub(super) fn start(parts: Parts<'_>) -> std::io::Result<(Self, IntakeWorkers)> {
         let Parts { genesis, limits, log, head, network, encode, board, clock, stop } = parts;
         let has_committee = genesis.ordering.has_committee();
@@ -156,21 +158,24 @@ impl Intake {
     }
 }
 
-/// Takes peers' messages about transactions; see [`crate::mempool`].
+/// Handles peers' messages about transactions; see [`crate::mempool`].
 pub(super) trait TransactionHandler: Send + 'static {
-    /// A batch came by gossip. The implementation reports a verdict for `id`.
+    /// Handles a gossiped batch of transactions. The implementation must report the gossip validation result
+    /// for `id`.
     fn gossiped(&self, id: GossipId, from: PeerName, data: Bytes);
 
-    /// The same, for a batch that its sender has given to all peers of this node. It need not be passed on.
+    /// Handles a gossiped batch that need not be relayed, because its sender has already sent it to all of
+    /// this node's peers.
     fn gossiped_to_all(&self, id: GossipId, from: PeerName, data: Bytes) {
         self.gossiped(id, from, data);
     }
-    /// A member of the committee asks this leader to serve a transaction first.
+    /// Handles a committee member's request that this leader prioritise a transaction.
     fn urged(&self, _from: PeerName, _member: u8, _transaction: &[u8]) {}
-    /// A peer asks about this pool. `None` when the question is malformed.
+    /// Responds to a peer's request for the contents of the mempool. Returns `None` if the request is
+    /// malformed.
     fn asked(&self, question: &[u8]) -> Option<Bytes>;
 
-    /// A peer sends transactions that wait in its pool, to this node alone.
+    /// Handles pending transactions that a peer sent directly to this node.
     fn pushed(&self, from: PeerName, batch: Vec<Bytes>);
 }
 

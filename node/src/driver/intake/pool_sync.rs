@@ -1,19 +1,20 @@
-//! Fetches transactions that wait at peers and that gossip did not deliver here.
+//! Synchronises the mempool with peers, fetching the pending transactions that gossip did not deliver.
 //!
-//! Gossip sends each transaction once. A peer that was away has missed it, and a full queue or a busy
-//! receiver drops it. So every node lists what waits at its peers, in the order in which it arrived there,
-//! and fetches what it lacks. The receiver sets the pace: it asks a peer for the next piece, of at most 1
-//! MiB, once the previous one is in its pool. Transactions that it could not take (its chain may lag) are
-//! offered again in the next round through that peer's pool.
+//! Gossip sends each transaction once, so an offline node misses it, and a full queue or a busy receiver
+//! drops it. Every node therefore lists its peers' pending transactions in their arrival order, and fetches
+//! those that it lacks. The receiver sets the pace: it requests the next *piece* of at most 1 MiB only after
+//! admitting the previous piece. Transactions that it could not admit (its chain may be lagging) are listed
+//! again in the next pass over that peer's mempool.
 //!
-//! On a narrow link, gossip may be seconds behind. So a node begins to fetch only if nothing that it lacks arrives by itself for a
-//! moment.
+//! On a slow link, gossip may be seconds behind. A node therefore starts fetching only if none of the missing
+//! transactions arrives by gossip within a short time.
 //!
-//! Peers of the first release do not answer these questions. They are sent what was submitted here, in pieces
-//! of the same size, and again after a while.
+//! Peers that run the first release do not support these requests. Locally submitted transactions are pushed
+//! to them instead, in pieces of the same size, and are resent after a while.
 //!
-//! A peer with a lower limit has dropped the end of a sender's long queue. The pool says when it can take more of it
-//! (`node/pool/src/window.rs`). These transactions are sent unasked, since a leader's timeout is shorter than a pause here.
+//! A peer with a lower per-sender limit drops the end of a sender's long queue. The mempool signals when such
+//! a peer can accept more (`node/pool/src/window.rs`). These transactions are pushed without a request,
+//! because the leader timeout is shorter than the polling interval.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -33,62 +34,64 @@ use crate::network::{
     Class, Demerit, Network, PeerInfo, PeerName, REQUEST_LIMIT, RequestError, Subject, Topic,
 };
 
-/// How many bytes of transactions may be in flight from or to one peer.
+/// The maximum size of the transactions in flight to or from one peer, in bytes.
 const PIECE_BYTES: usize = 1024 * 1024;
-/// How many transactions one answer may name, and how many one question may ask for.
+/// The maximum number of transaction IDs in one listing. `ASKED` limits the IDs in one request.
 const LISTED: usize = 4_096;
 const ASKED: usize = 1_024;
-/// Room for a piece, the frame around it, and one more transaction.
+/// The maximum size of a response: `PIECE_BYTES` of transactions, plus framing and one more transaction.
 const ANSWER_LIMIT: usize = 2 * PIECE_BYTES;
-/// How long gossip has to deliver a transaction before it is listed, in milliseconds.
+/// The minimum age of a transaction before it is listed to peers, in milliseconds. The delay gives gossip
+/// time to deliver it.
 const GRACE_MS: u64 = 1_000;
-/// How long a node watches whether gossip still brings what it lacks.
+/// How long a node waits for missing transactions to arrive by gossip before it fetches them.
 const WATCH: Duration = Duration::from_millis(400);
-/// How many peers are asked at a time.
+/// The maximum number of peers that are queried concurrently.
 const TURNS: usize = 3;
 /// How often the list of connected peers is read.
 const TICK: Duration = Duration::from_millis(250);
-/// The pause after a peer had nothing more, or nothing that could be taken.
+/// The delay before polling a peer again after it had no new transactions that could be admitted.
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long a transaction that one peer was asked for is asked of no other.
+/// How long a transaction requested from one peer is not requested from other peers.
 const CLAIM: Duration = Duration::from_secs(2);
-/// The pause before the next part of a long list of transactions that are known here.
+/// The delay before requesting the next page of a listing, when all transactions so far were already known.
 const STEP: Duration = Duration::from_millis(100);
-/// The pause after a peer did not answer.
+/// The delay before retrying a peer that did not respond.
 const REST: Duration = Duration::from_secs(5);
-/// How long a round through a peer's pool lasts before the next one starts: at first, and at most. It doubles
-/// while rounds bring nothing.
+/// The initial interval between full passes over a peer's mempool. It doubles after each pass that finds
+/// nothing, up to `LONGEST_ROUND`.
 const ROUND: Duration = Duration::from_secs(15);
 const LONGEST_ROUND: Duration = Duration::from_secs(480);
 
-/// A question to a peer.
+/// A mempool synchronisation request to a peer.
 #[derive(Debug, Serialize, Deserialize)]
 enum Question {
-    /// Which transactions stand after this place in the order of arrival? The answer is a [`Listing`].
+    /// Requests the IDs of the transactions whose arrival sequence number is greater than `after`. The
+    /// response is a [`Listing`].
     List { after: u64 },
-    /// Send these transactions, as many as fit. The answer is a [`Piece`].
+    /// Requests as many of these transactions as fit into one response. The response is a [`Piece`].
     Give(Vec<TransactionId>),
 }
 
-/// Waiting transactions, in the order of arrival.
+/// One page of a peer's pending transaction IDs, in arrival order.
 #[derive(Debug, Serialize, Deserialize)]
 struct Listing {
-    /// Each transaction and its place.
+    /// The arrival sequence number and ID of each transaction.
     entries: Vec<(u64, TransactionId)>,
-    /// Whether more follow.
+    /// True if more transactions follow this page.
     more: bool,
 }
 
-/// Transactions that were asked for.
+/// A response that contains requested transactions.
 #[derive(Debug, Serialize, Deserialize)]
 struct Piece {
-    /// Those that still wait.
+    /// The requested transactions that are still pending, in encoded form.
     transactions: Vec<Bytes>,
-    /// How many ids of the question this answer covers.
+    /// The number of requested IDs that this response covers, counted from the start of the request.
     done: u32,
 }
 
-/// Answers a question. `None` when the question is malformed.
+/// Responds to a peer's mempool synchronisation request. Returns `None` if the request is malformed.
 pub(super) fn answer(pool: &Pool, question: &[u8], now: UnixMillis) -> Option<Bytes> {
     match codec::decode::<Question, REQUEST_LIMIT>(question).ok()? {
         Question::List { after } => Some(codec::encode(&list(pool, after, now)).into()),
@@ -122,8 +125,8 @@ fn give(pool: &Pool, ids: &[TransactionId]) -> Piece {
     Piece { transactions, done }
 }
 
-/// Batches for peers of the first release: transactions that were submitted here and stand after a place, up
-/// to a piece's size. With each batch comes the place of its last transaction.
+/// Builds batches to push to a peer that runs the first release: up to `PIECE_BYTES` of locally submitted
+/// transactions with arrival numbers above `after`. Each batch is paired with its last arrival number.
 fn batches(pool: &Pool, after: u64, now: UnixMillis, batch_bytes: usize) -> Vec<(u64, Vec<Bytes>)> {
     let mut batches = Vec::<(u64, Vec<Bytes>)>::new();
     let mut total = 0;
@@ -150,22 +153,24 @@ fn batches(pool: &Pool, after: u64, now: UnixMillis, batch_bytes: usize) -> Vec<
     batches
 }
 
-/// Sends a batch to a peer of the first release.
+/// A function that pushes a batch of transactions to a peer, and returns whether the batch was queued.
 pub(super) type SendBatch = Box<dyn Fn(PeerName, Vec<Bytes>) -> bool + Send + Sync>;
 
-/// Which transactions were asked for, and when. A transaction that several peers have is fetched from one of
-/// them. If that peer does not answer, the delay is only [`CLAIM`].
+/// The transactions currently being fetched, with their request times. This avoids fetching a transaction
+/// from several peers, while an unresponsive peer delays it by at most [`CLAIM`].
 #[derive(Debug, Clone, Default)]
 struct UnderWay(Arc<Mutex<BTreeMap<TransactionId, Instant>>>);
 
-/// The transactions that one peer is asked for. Dropping it releases them.
+/// A reservation of the transactions being requested from one peer. Dropping it lets them be requested from
+/// other peers.
 struct Claim {
     under_way: UnderWay,
     ids: Vec<TransactionId>,
 }
 
 impl UnderWay {
-    /// Claims the first lacking transactions, and stops at one that another peer was asked for.
+    /// Reserves missing transactions in order, stopping at the first that is already being requested from
+    /// another peer.
     fn claim(&self, lacking: &[(u64, TransactionId)], now: Instant) -> Claim {
         let mut claimed = self.lock();
         let is_free = |id: &TransactionId| claimed.get(id).is_none_or(|since| *since + CLAIM <= now);
@@ -189,27 +194,29 @@ impl Drop for Claim {
     }
 }
 
-/// How far this node has read one connected peer's pool.
+/// The progress of mempool synchronisation with one connected peer.
 #[derive(Debug)]
 struct PeerSync {
-    /// How long the peer had been connected at the last look. A shorter time now means a new connection.
+    /// The age of the connection when it was last checked. A smaller age later on means that the peer has
+    /// reconnected.
     connected_for: Duration,
-    /// It does not answer questions about its pool.
+    /// True if the peer runs the first release, which does not support mempool requests.
     is_of_first_release: bool,
-    /// A question is in flight.
+    /// True while a request to the peer is in flight.
     is_asked: bool,
-    /// Every transaction up to this place is known here. With a peer of the first release: was sent to it.
+    /// The arrival number up to which the peer's mempool has been read. For a peer with the first release,
+    /// the local arrival number up to which transactions have been pushed.
     place: u64,
     next: Instant,
     round_ends: Instant,
     round: Duration,
-    /// Whether this round has brought anything.
+    /// True if the current pass over the peer's mempool has found any new transaction.
     has_brought: bool,
-    /// Whether the last piece was needed whole, so that gossip does not bring these transactions.
+    /// True if every transaction in the last response was new, so waiting for gossip is pointless.
     is_fruitful: bool,
 }
 
-/// The result of one question.
+/// The result of one list-and-fetch exchange with a peer.
 #[derive(Debug, PartialEq, Eq)]
 struct Turn {
     place: u64,
@@ -219,13 +226,14 @@ struct Turn {
 }
 
 impl Turn {
-    /// All listed transactions are known here.
+    /// Returns the result of an exchange in which all listed transactions were already known.
     fn of_known(listing: &Listing, after: u64) -> Self {
         let place = listing.entries.last().map_or(after, |(place, _)| after.max(*place));
         Self { place, fetched: 0, taken: 0, is_through: !listing.more }
     }
 
-    /// A piece answered the first `asked` of the lacking ids. `None` when it does not match the question.
+    /// Returns the result of requesting the first `asked` missing transactions, or `None` if the response
+    /// `piece` does not match the request.
     fn of_piece(
         listing: &Listing,
         lacking: &[(u64, TransactionId)],
@@ -259,8 +267,8 @@ impl PeerSync {
         !self.is_asked && self.next <= now
     }
 
-    /// Records how far the peer's pool was read. The next question follows at once only if something could be
-    /// taken.
+    /// Records how far the peer's mempool was read, and schedules the next request. That request is immediate
+    /// only if new transactions were admitted.
     fn note(&mut self, turn: &Turn, now: Instant) {
         self.place = turn.place;
         self.has_brought |= turn.taken > 0;
@@ -281,7 +289,7 @@ impl PeerSync {
     }
 }
 
-/// Reads through the pools of this node's peers.
+/// The task that fetches missing transactions from peers' mempools.
 pub(super) struct PoolSync {
     pub(super) intake: Intake,
     pub(super) network: Network,
@@ -291,7 +299,7 @@ pub(super) struct PoolSync {
 }
 
 impl PoolSync {
-    /// Starts the task. Must be called inside a tokio runtime.
+    /// Starts the mempool synchronisation task. Must be called inside a tokio runtime.
     pub(super) fn spawn(self) -> AbortHandle {
         tokio::spawn(self.run()).abort_handle()
     }
@@ -319,7 +327,7 @@ impl PoolSync {
         }
     }
 
-    /// Asks the peers that are due, the longest-waiting first.
+    /// Starts an exchange with the peers that are due to be polled, most overdue first.
     fn go_on(
         &self,
         syncs: &mut BTreeMap<PeerName, PeerSync>,
@@ -353,12 +361,12 @@ impl PoolSync {
         }
     }
 
-    /// Sends every peer the transactions that it may have dropped, and can hold now.
+    /// Pushes to every peer the transactions that it may have dropped as too far ahead, and can now accept.
     fn resend(&self) {
         let pool = &self.intake.pool;
         let due = pool.lock().take_resends(pool.clock.wall(), PIECE_BYTES);
         let mut due = due.iter().map(|one| Bytes::from(one.transaction().to_bytes())).peekable();
-        // Miners have no timeout, and fetch them soon enough.
+        // Proof of work has no leader timeout, so normal polling is fast enough there.
         while self.has_committee
             && let Some(first) = due.next()
         {
@@ -374,7 +382,7 @@ impl PoolSync {
         }
     }
 
-    /// Sends a peer of the first release the next piece of what was submitted here.
+    /// Pushes the next locally submitted transactions to a peer that runs the first release.
     fn send_piece(&self, peer: PeerName, after: u64) -> Turn {
         let pool = &self.intake.pool;
         let batches = batches(&pool.lock(), after, pool.clock.wall(), BATCH_BYTES);
@@ -387,13 +395,14 @@ impl PoolSync {
             place = *last;
             sent = sent + batch.len();
         }
-        // The peer does not say whether it took them. So what still waits is sent again, at growing
+        // The peer sends no acknowledgement, so transactions that stay pending are resent at growing
         // intervals.
         Turn { place, fetched: sent, taken: 0, is_through: batches.is_empty() }
     }
 }
 
-/// Forgets peers that left. For a peer that reconnected, reading starts again from the first place.
+/// Updates the per-peer state to match the connected peers. A reconnected peer's mempool is read again from
+/// the start.
 fn follow(syncs: &mut BTreeMap<PeerName, PeerSync>, peers: &[PeerInfo]) {
     let now = Instant::now();
     syncs.retain(|name, _| peers.iter().any(|info| info.name == *name));
@@ -418,8 +427,8 @@ fn note(sync: &mut PeerSync, turn: Result<Turn, RequestError>) {
     }
 }
 
-/// Asks a peer which transactions stand after a place, and fetches the next piece of those that are lacking
-/// here. With `is_eager`, it does not wait for gossip first.
+/// Lists a peer's transactions with arrival numbers above `after`, and fetches the next batch of those that
+/// are missing locally. Unless `is_eager` is set, first waits briefly for gossip to deliver them.
 async fn turn(
     intake: &Intake,
     network: &Network,
@@ -441,7 +450,7 @@ async fn turn(
     }
     let claim = under_way.claim(&lacking, Instant::now());
     if claim.ids.is_empty() {
-        // Another peer was asked for it.
+        // The first missing transaction is already being fetched from another peer.
         return Ok(Turn { place: after, fetched: 0, taken: 0, is_through: false });
     }
     let piece: Piece = ask(network, peer, &Question::Give(claim.ids.clone())).await?;
@@ -463,19 +472,21 @@ async fn ask<T: Serialize + DeserializeOwned>(
     codec::decode::<T, ANSWER_LIMIT>(&answer).map_err(|_| broken(network, peer))
 }
 
-/// The peer breaks the protocol, or sends transactions with invalid signatures.
+/// Penalises a peer that violated the protocol or sent invalid signatures, and returns the corresponding
+/// error.
 fn broken(network: &Network, peer: PeerName) -> RequestError {
-    tracing::warn!(%peer, "a peer gave a wrong answer about its pool");
+    tracing::warn!(%peer, "a peer sent an invalid response to a mempool request");
     network.demote(peer, Demerit::Invalid);
-    RequestError::Broken("the answer does not describe a pool".to_owned())
+    RequestError::Broken("invalid response to a mempool request".to_owned())
 }
 
-/// Sends by gossip, which is how peers of the first release receive transactions under proof of work.
+/// Returns a function that pushes transactions by gossip, which is how peers with the first release receive
+/// them under proof of work.
 pub(super) fn by_gossip(network: Network) -> SendBatch {
     Box::new(move |_, batch| network.gossip(Topic::Transactions, codec::encode(&batch).into()).is_ok())
 }
 
-/// Sends directly, as committee members do.
+/// Returns a function that pushes transactions in direct messages, as used on networks with a committee.
 pub(super) fn directly(network: Network, encode: super::EncodeBatch) -> SendBatch {
     Box::new(move |peer, batch| network.send(peer, Class::Transaction, encode(batch)))
 }
@@ -490,7 +501,7 @@ mod tests {
 
     const LATER: UnixMillis = UnixMillis(NOW.0 + GRACE_MS);
 
-    /// A pool of `count` transactions of `data` bytes each, from 30 senders.
+    /// Returns a mempool with `count` transactions of `data` bytes each, from 30 senders.
     fn full(count: u64, data: usize) -> Pool {
         let mut pool = pool(PoolLimits::default());
         for number in 0..count {
@@ -505,7 +516,7 @@ mod tests {
         codec::decode::<T, ANSWER_LIMIT>(&answer).unwrap()
     }
 
-    /// One turn, like [`turn`] but without a network.
+    /// Runs one list-and-fetch exchange like [`turn`], but without a network.
     fn fetch(here: &mut Pool, there: &Pool, after: u64) -> Turn {
         let listing: Listing = asked(there, &Question::List { after });
         let lacking: Vec<_> =
@@ -591,7 +602,8 @@ mod tests {
         }
     }
 
-    /// Transactions submitted here go to a peer of the first release in batches, in order, a piece at a time.
+    /// Locally submitted transactions are pushed to a peer with the first release in order, and at most
+    /// `PIECE_BYTES` at a time.
     #[test]
     fn peers_of_the_first_release_are_told_in_pieces() {
         let here = full(60, 50_000);

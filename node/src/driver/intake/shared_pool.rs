@@ -1,4 +1,5 @@
-//! The pool as the node's threads share it, with the tip that it belongs to and the payloads in flight.
+//! Shares the mempool between the node's threads, together with its chain tip and this node's payloads in
+//! flight.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,32 +21,33 @@ use crate::mempool::{
     Rejection, ResetReport, Selection, Tip,
 };
 
-/// How many ids of new transactions are kept for listeners. A listener that is further behind misses the oldest.
+/// The number of new transaction IDs buffered for subscribers. A subscriber that falls further behind misses
+/// the oldest IDs.
 const ARRIVALS: usize = 4_096;
 
-/// The pool behind its lock.
+/// The thread-safe wrapper around the mempool.
 pub(in crate::driver) struct SharedPool {
     pool: Mutex<Pool>,
-    /// Replaced only under the pool's lock.
+    /// The chain tip that the mempool is based on. It is replaced only while the mempool's lock is held.
     head: Mutex<Head>,
-    /// The transactions in this node's payloads that are in flight.
+    /// The transactions that this node has proposed and that have not been executed yet.
     offers: Mutex<Offers>,
-    /// The rules of the genesis.
+    /// The chain rules defined by the genesis.
     rules: Rules,
-    /// Tells the thread of submissions that the tip has moved.
+    /// Notifies the `submissions` thread of each new tip.
     moved: Sender<()>,
     arrivals: broadcast::Sender<TransactionId>,
-    /// Signals that the pool has transactions to send again.
+    /// Signals that the mempool has transactions to resend to peers.
     resends: Notify,
     pub(super) clock: Clock,
 }
 
-/// The chain's tip, as the pool last heard of it.
+/// The chain tip on which the mempool's contents are based.
 #[derive(Clone)]
 struct Head {
     view: View,
     height: Height,
-    /// The rules of the next block.
+    /// The chain rules that apply to the next block.
     rules: Arc<Rules>,
     epoch: Option<Epoch>,
 }
@@ -67,31 +69,31 @@ fn epoch_after(rules: &Rules, view: &View) -> Option<Epoch> {
     record_in_force(rules, view).map(|record| record.epoch)
 }
 
-/// Why a submission is refused.
+/// The reason why a submitted transaction was rejected.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::driver) enum Refused {
-    /// Its form or its signature is invalid.
+    /// The transaction is malformed, or its signature is invalid.
     #[error(transparent)]
     Invalid(#[from] TransactionError),
-    /// The pool's rules refuse it. The chain may have it already.
+    /// The mempool rejected the transaction, possibly because it is already in a block.
     #[error("{rejection}")]
     Pool { id: TransactionId, rejection: Box<Rejection> },
-    /// Too many submissions wait.
+    /// The submission queue is full.
     #[error(transparent)]
     Busy(#[from] Busy),
-    /// Clients submit more than the committee orders.
-    #[error("the network gets more transactions than it can order, so this one was not taken")]
+    /// Clients are submitting transactions faster than the committee can order them.
+    #[error("the transaction was rejected because the network receives more transactions than it can order")]
     Overloaded,
-    /// The pool log failed, and the node is stopping.
-    #[error("the node cannot keep submissions and is stopping")]
+    /// The node is stopping, for example because writing `pool.log` failed.
+    #[error("the node cannot store submitted transactions and is stopping")]
     Stopping,
 }
 
-/// The pool's answer to one transaction.
+/// The result of inserting one transaction into the mempool.
 pub(super) type Inserted = Result<(VerifiedTransaction, Insertion), Refused>;
 
 impl SharedPool {
-    /// An empty pool on this tip. `moved` gets a signal after each new tip.
+    /// Creates an empty mempool on top of `head`. `moved` is signalled after each tip change.
     pub(in crate::driver) fn new(
         genesis: &Genesis,
         limits: PoolLimits,
@@ -114,17 +116,18 @@ impl SharedPool {
         }
     }
 
-    /// Locks the pool.
+    /// Locks the mempool.
     pub(in crate::driver) fn lock(&self) -> MutexGuard<'_, Pool> {
         self.pool.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Inserts the valid transactions under one lock. If any is new, also returns by how many bytes the pool grew.
+    /// Inserts the valid transactions under a single lock. If any of them is new, also returns the number of
+    /// bytes by which the mempool grew.
     pub(super) fn insert_all(&self, verdicts: Verdicts, origin: Origin) -> (Vec<Inserted>, Option<usize>) {
         let read = self.read_ahead(verdicts.iter().flatten().map(VerifiedTransaction::sender));
         let now = self.clock.wall();
         let mut pool = self.lock();
-        // Read under the pool's lock, so that pool and view belong to the same tip.
+        // Read the tip under the mempool's lock, so that the two are consistent.
         let head = self.head().clone();
         let before = pool.bytes();
         let mut is_news = false;
@@ -144,7 +147,8 @@ impl SharedPool {
         (inserted, is_news.then(|| pool.bytes().saturating_sub(before)))
     }
 
-    /// Takes a transaction that a member urges this leader with. Returns whether its sender is now served first.
+    /// Inserts a transaction that a member has asked this leader to prioritise. Returns true if its sender
+    /// now has priority.
     pub(super) fn urged(&self, member: u8, transaction: &VerifiedTransaction) -> bool {
         let read = self.read_ahead([transaction.sender()].into_iter());
         let now = self.clock.wall();
@@ -153,15 +157,16 @@ impl SharedPool {
         pool.urged(member, transaction, now, &TipAccounts(&head, &read)).is_ok()
     }
 
-    /// Reads accounts at the tip. That may need the disk, so the pool must not be locked.
+    /// Prefetches accounts at the chain tip. This may read from disk, so the mempool must not be locked.
     fn read_ahead(&self, accounts: impl Iterator<Item = Address>) -> ReadAhead {
         let Head { view, rules, .. } = self.head().clone();
-        // Reading an entry of the list brings it into memory.
+        // Also prefetch each sender's allowlist entry.
         let accounts = accounts.inspect(|account| _ = rules.permissions.may_send(&view, account));
         ReadAhead::of(view.clone(), accounts)
     }
 
-    /// Brings the pool to a new tip. If transactions have returned to it, the caller reports the new demand.
+    /// Updates the mempool for a new chain tip. If reverted transactions were reinserted, the caller must
+    /// notify the ordering thread.
     pub(in crate::driver) fn reset(
         &self,
         view: &View,
@@ -170,7 +175,8 @@ impl SharedPool {
         reverted: Vec<VerifiedTransaction>,
         changed: Changed<'_>,
     ) -> ResetReport {
-        // The accounts that the new blocks wrote are in memory. After a rewind, any sender's may be needed.
+        // The accounts that new blocks modified are already in memory. After a reorganisation, every sender's
+        // account may be needed, so prefetch them.
         let waiting = |_| self.lock().all().map(|listed| listed.transaction.sender()).collect::<Vec<_>>();
         let senders = matches!(changed, Changed::Unknown).then_some(()).map(waiting).unwrap_or_default();
         let read = ReadAhead::of(
@@ -178,6 +184,7 @@ impl SharedPool {
             senders.into_iter().chain(reverted.iter().map(VerifiedTransaction::sender)),
         );
         let before = self.head().clone();
+        // The chain rules change only with the epoch, so they are reloaded only then.
         let is_new_epoch = before.epoch != epoch_after(&self.rules, view);
         let head = if is_new_epoch {
             Head::new(&self.rules, view, height)
@@ -198,7 +205,7 @@ impl SharedPool {
             let rules = head.chain_rules();
             let left = pool.amend(rules, &TipAccounts(&head, &read));
             if let Some((id, reason)) = left.first() {
-                tracing::info!(transactions = left.len(), first = %id, %reason, "new rules removed waiting transactions");
+                tracing::info!(transactions = left.len(), first = %id, %reason, "removed pending transactions that violate the new chain rules");
             }
         }
         let mut offers = self.offers();
@@ -208,39 +215,40 @@ impl SharedPool {
             self.resends.notify_one();
         }
         drop(pool);
-        // A signal that is still unread says the same.
+        // If the channel is full, a notification is already pending.
         let _ = self.moved.try_send(());
         if !report.returned.is_empty() {
             tracing::info!(
                 transactions = report.returned.len(),
-                "transactions of reverted blocks are back in the pool"
+                "transactions of reverted blocks are back in the mempool"
             );
         }
         report
     }
 
-    /// The tip's height, and the base fee of a block made on it now.
+    /// Returns the tip's height, and the base fee that the next block would have if it were built now.
     pub(in crate::driver) fn height_and_base_fee(&self) -> (Height, u128) {
         let head = self.head();
         (head.height, base_fee(&head.rules, &head.view, &self.clock))
     }
 
-    /// The rules of the next block.
+    /// Returns the chain rules that apply to the next block.
     pub(in crate::driver) fn rules(&self) -> Arc<Rules> {
         Arc::clone(&self.head().rules)
     }
 
-    /// The base fee of a block made now, in wei for each unit of gas.
+    /// Returns the base fee that the next block would have if it were built now, in wei per gas.
     pub(in crate::driver) fn base_fee(&self) -> u128 {
         self.height_and_base_fee().1
     }
 
-    /// Marks the transactions of a proposed payload as in flight.
+    /// Marks a payload's transactions as proposed, so that they are not selected again.
     pub(in crate::driver) fn offered(&self, digest: B256, selection: &Selection) {
         self.offers().propose(digest, selection);
     }
 
-    /// Handles the transactions that a block left out of a payload. `view` is the state after that block.
+    /// Handles the transactions of a payload that execution skipped. `view` is the state after the payload's
+    /// block.
     pub(in crate::driver) fn left_out(
         &self,
         digest: B256,
@@ -255,17 +263,19 @@ impl SharedPool {
         pool.left_out(&self.offers(), digest, left_out, |sender| read.accounts[sender].nonce);
     }
 
-    /// A payload is in a block, or never will be. Its remaining transactions can be proposed again.
+    /// Records that a proposed payload was executed or abandoned. Its remaining transactions can be proposed
+    /// again.
     pub(in crate::driver) fn offer_ended(&self, digest: B256) {
         self.offers().end(digest);
     }
 
-    /// Proposals end with their epoch, so all transactions can be proposed again.
+    /// Discards all of this node's outstanding proposals at the end of an epoch, so that their transactions
+    /// can be proposed again.
     pub(in crate::driver) fn give_up_offers(&self) {
         *self.offers() = Offers::default();
     }
 
-    /// Returns when [`Pool::take_resends`] has something.
+    /// Waits until [`Pool::take_resends`] has transactions to resend.
     pub(super) async fn resends_due(&self) {
         loop {
             let due_at = self.lock().next_resend();
@@ -277,24 +287,24 @@ impl SharedPool {
         }
     }
 
-    /// Whether the pool has room for this many bytes without evicting anything.
+    /// Returns true if the mempool can accept this many more bytes without evicting anything.
     pub(super) fn has_room(&self, bytes: usize) -> bool {
         let pool = self.lock();
         pool.bytes().saturating_add(bytes) <= pool.limits().bytes
     }
 
-    /// Which of these are not in this pool.
+    /// Returns the entries whose transactions are not in the mempool.
     pub(super) fn lacking(&self, entries: &[(u64, TransactionId)]) -> Vec<(u64, TransactionId)> {
         let pool = self.lock();
         entries.iter().filter(|(_, id)| !pool.has(*id)).copied().collect()
     }
 
-    /// The ids of transactions as they enter the pool.
+    /// Subscribes to the IDs of transactions that enter the mempool.
     pub(in crate::driver) fn arrivals(&self) -> broadcast::Receiver<TransactionId> {
         self.arrivals.subscribe()
     }
 
-    /// Sends the ids of the new transactions to the listeners.
+    /// Sends the IDs of the newly added transactions to subscribers.
     pub(super) fn announce(&self, inserted: &[Inserted]) {
         if self.arrivals.receiver_count() == 0 {
             return;
@@ -315,7 +325,7 @@ impl SharedPool {
     }
 }
 
-/// Accounts that were read before the pool was locked, and the tip at that time.
+/// Accounts that were prefetched before locking the mempool, with the state from which they were read.
 struct ReadAhead {
     view: View,
     accounts: HashMap<Address, Account>,
@@ -331,7 +341,8 @@ impl ReadAhead {
     }
 }
 
-/// The tip's accounts, as the pool asks for them.
+/// The mempool's view of the accounts at the chain tip, which uses prefetched accounts where they are still
+/// valid.
 struct TipAccounts<'a>(&'a Head, &'a ReadAhead);
 
 impl AccountView for TipAccounts<'_> {
@@ -360,7 +371,7 @@ impl AccountView for TipAccounts<'_> {
     }
 }
 
-/// The base fee of a block made on this state now.
+/// Returns the base fee of a block built on this state at the current time.
 fn base_fee(rules: &Rules, view: &View, clock: &Clock) -> u128 {
     fees::base_fee_at(rules, clock.wall(), &view.system())
 }

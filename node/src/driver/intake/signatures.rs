@@ -1,7 +1,7 @@
-//! Checks signatures, and inserts the valid transactions into the pool.
+//! Verifies transaction signatures, and inserts the valid transactions into the mempool.
 //!
-//! Each signature is checked once, here (CRY-1): the checks of payloads and blocks find the remembered verdict. A
-//! peer that sends an invalid signature is demoted.
+//! Each signature is verified only once (CRY-1): the validation of payloads and blocks reuses the cached
+//! result. A peer that sends an invalid signature is penalised.
 
 use std::sync::Arc;
 
@@ -14,15 +14,15 @@ use crate::mempool::verify::{Busy, Verdicts, Verifier};
 use crate::mempool::{Insertion, Origin};
 use crate::network::{Demerit, GossipId, Network, PeerName, Verdict};
 
-/// The largest gossiped batch, in bytes.
+/// The maximum size of a gossiped batch of transactions, in bytes.
 const BATCH_LIMIT: usize = 256 * 1024;
 
-/// The check that every new transaction passes on its way into the pool.
+/// Verifies the signature of every new transaction before it enters the mempool.
 pub(in crate::driver) struct SignatureCheck {
     verifier: Verifier,
     pool: Arc<SharedPool>,
     demand: Arc<DemandReport>,
-    /// For verdicts on gossip, and demerits.
+    /// The network handle, used to report gossip validation results and to penalise peers.
     network: Network,
 }
 
@@ -36,30 +36,32 @@ impl SignatureCheck {
         Self { verifier, pool, demand, network }
     }
 
-    /// Checks the transactions of a payload or a block, and waits for the verdicts. They do not enter the pool.
+    /// Verifies the transactions of a payload or block and waits for the results, without adding them to the
+    /// mempool.
     pub(in crate::driver) fn verify(&self, transactions: Vec<Transaction>) -> Verdicts {
         self.verifier.verify(transactions)
     }
 
-    /// Whether all threads that check signatures still run.
+    /// Returns true if all signature verification threads are still running.
     pub(in crate::driver) fn is_whole(&self) -> bool {
         self.verifier.is_whole()
     }
 
-    /// Takes the transactions of this node's clients, and waits for the check.
+    /// Verifies locally submitted transactions and inserts them into the mempool. Blocks until verification
+    /// is complete.
     pub(super) fn take_local(&self, transactions: Vec<Transaction>) -> Vec<Inserted> {
         self.admit(self.verify(transactions), Origin::Local)
     }
 
-    /// Takes the pool log's transactions after a restart, without those that were replaced.
+    /// Reinserts the transactions from `pool.log` after a restart, omitting those that were replaced.
     pub(super) fn take_logged(&self, transactions: Vec<Transaction>) -> Vec<Inserted> {
         let logged = self.verify(transactions).into_iter().flatten().collect();
         let kept = self.pool.lock().without_replaced(logged);
         self.admit(kept.into_iter().map(Ok).collect(), Origin::Local)
     }
 
-    /// Takes a transaction that a member urges this leader with, without waiting. If the checking threads are busy, it
-    /// is dropped, and the member sends it again.
+    /// Queues a transaction that a member has asked this leader to prioritise, without blocking. If the
+    /// verifier is busy, the transaction is dropped, and the member sends it again.
     pub(super) fn take_urged(self: &Arc<Self>, from: PeerName, member: u8, bytes: &[u8]) {
         let Ok(transaction) = Transaction::from_bytes(bytes) else {
             return self.network.demote(from, Demerit::Invalid);
@@ -73,7 +75,8 @@ impl SignatureCheck {
         let _ = self.verifier.offer(vec![transaction], take);
     }
 
-    /// Takes a gossiped batch without waiting, and reports a verdict for `id`. With `is_everywhere`, it is not passed on.
+    /// Queues a gossiped batch without blocking, and reports the gossip validation result for `id`. If
+    /// `is_everywhere` is true, the batch is not relayed.
     pub(super) fn take_gossiped(
         self: &Arc<Self>,
         id: GossipId,
@@ -86,15 +89,16 @@ impl SignatureCheck {
         }
     }
 
-    /// Takes transactions that a peer sent to this node alone. They are not passed on: that peer sees to it.
+    /// Queues transactions that a peer sent directly to this node. They are not relayed, because that peer is
+    /// responsible for spreading them.
     pub(super) fn take_pushed(self: &Arc<Self>, from: PeerName, batch: &[Bytes]) {
         if self.queue_pushed(from, batch) == Err(Verdict::Reject) {
             self.network.demote(from, Demerit::Invalid);
         }
     }
 
-    /// Takes transactions that were fetched from a peer's pool, once the checking threads have time. Returns
-    /// how many were new, or `None` when one is malformed or has an invalid signature.
+    /// Verifies and inserts transactions fetched from a peer's mempool, blocking if necessary. Returns the
+    /// number of new transactions, or `None` if any is malformed or has an invalid signature.
     pub(super) fn take_fetched(&self, transactions: &[Bytes]) -> Option<usize> {
         let verdicts = self.verifier.verify(read_batch(transactions).ok()?);
         let is_valid = verdicts.iter().all(Result::is_ok);
@@ -136,7 +140,8 @@ impl SignatureCheck {
         self.verifier.offer(transactions, judge).map_err(|Busy| Verdict::Ignore)
     }
 
-    /// A batch is passed on when all its signatures are valid and at least one transaction is new.
+    /// Inserts a peer's verified batch and returns the gossip validation result. A batch is relayed if all
+    /// its signatures are valid and at least one transaction is new.
     fn take_verdicts(&self, verdicts: Verdicts) -> Verdict {
         let invalid = verdicts.iter().any(Result::is_err);
         let inserted = self.admit(verdicts, Origin::Network);
@@ -148,7 +153,8 @@ impl SignatureCheck {
         }
     }
 
-    /// Inserts the valid transactions. Ordering and the listeners hear of new ones once the pool is unlocked.
+    /// Inserts the valid transactions. After unlocking the mempool, notifies the ordering thread and
+    /// subscribers of any new transactions.
     fn admit(&self, verdicts: Verdicts, origin: Origin) -> Vec<Inserted> {
         let (inserted, added_bytes) = self.pool.insert_all(verdicts, origin);
         if let Some(bytes) = added_bytes {

@@ -1,8 +1,9 @@
-//! The thread that takes clients' transactions: checks them, puts them into the pool, and writes the pool log.
+//! Runs the `submissions` thread, which verifies clients' transactions, inserts them into the mempool and
+//! writes them to `pool.log`.
 //!
-//! A client hears that its transaction is pending only after the log is synced. One thread does all of this, so
-//! that also holds for a client that submits the same transaction meanwhile. Submissions that arrive together
-//! share one check and one sync.
+//! A client is told that its transaction is pending only after the log is synced. Because a single thread
+//! does all of this, the guarantee also holds for a client that submits the same transaction concurrently.
+//! Submissions that arrive together share one verification batch and one sync.
 
 use std::thread::JoinHandle;
 use std::time::Instant;
@@ -21,36 +22,38 @@ use crate::mempool::journal::{JournalError, PoolLog};
 use crate::mempool::verify::Busy;
 use crate::mempool::{BlockRoom, Insertion, Waiting};
 
-/// How many submissions may wait for this thread. More are refused as busy.
+/// The capacity of the submission queue. Further submissions are rejected as `busy`.
 pub(in crate::driver) const QUEUE: usize = 8_192;
-/// The most transactions in one entry of the queue for gossip.
+/// The maximum number of transactions in one entry of the gossip queue.
 const OUTGOING_GROUP: usize = 128;
-/// A transaction is heavy if a block has gas for fewer than this many of it.
+/// A transaction is queued separately as heavy if its gas limit exceeds the block gas limit divided by this
+/// number.
 const HEAVY_PER_BLOCK: u64 = 64;
-/// Up to this much gas is never heavy, however small the blocks are.
+/// The gas limit up to which a transaction always uses the ordinary queue, however low the block gas limit
+/// is.
 const ORDINARY_GAS: u64 = 100_000;
 
-/// A client's transaction, and where the answer goes.
+/// A client's transaction, with the channel for the response.
 pub(super) struct Submission {
     pub(super) transaction: Transaction,
     pub(in crate::driver) reply: oneshot::Sender<Result<Submitted, Refused>>,
 }
 
-/// The result of a submission.
+/// The result of successfully submitting a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::driver) struct Submitted {
     pub(in crate::driver) id: TransactionId,
-    /// Whether the pool did not have it before.
+    /// True if the transaction was not already in the mempool.
     pub(in crate::driver) is_new: bool,
-    /// The transaction that it replaced.
+    /// The pending transaction that the submission replaced, if any.
     pub(in crate::driver) replaced: Option<TransactionId>,
-    /// What it waits for.
+    /// The reason why the transaction is still pending.
     pub(in crate::driver) waiting: Option<Waiting>,
 }
 
 impl Intake {
-    /// Takes a client's transaction: checks it, puts it into the pool and writes it to the pool log.
-    /// Submitting it again while it waits changes nothing (RPC-4).
+    /// Verifies a client's transaction, inserts it into the mempool and writes it to `pool.log`. Resubmitting
+    /// a pending transaction has no effect (RPC-4).
     pub(in crate::driver) async fn submit(&self, transaction: Transaction) -> Result<Submitted, Refused> {
         let (reply, answer) = oneshot::channel();
         self.submissions.try_send(Submission { transaction, reply }).map_err(|error| match error {
@@ -60,8 +63,8 @@ impl Intake {
         answered(answer, self.running.clone()).await
     }
 
-    /// Restores transactions from the pool log after a restart. The nonce check refuses those that the chain
-    /// has by now.
+    /// Restores the transactions from `pool.log` after a restart, and returns their number. The nonce check
+    /// rejects those that have since been included.
     pub(in crate::driver) fn restore(&self, transactions: Vec<Transaction>) -> usize {
         let inserted = self.signatures.take_logged(transactions);
         let restored = inserted.into_iter().flatten();
@@ -80,7 +83,8 @@ impl Intake {
     }
 }
 
-/// Waits for an answer while the thread runs. What is still in its queue when it ends is neither answered nor dropped.
+/// Waits for a submission's result, or for the `submissions` thread to exit. Submissions that are still
+/// queued at that point are neither processed nor dropped, so waiting for the result alone would hang.
 async fn answered(
     answer: oneshot::Receiver<Result<Submitted, Refused>>,
     mut running: watch::Receiver<()>,
@@ -92,25 +96,27 @@ async fn answered(
     }
 }
 
-/// The thread's state.
+/// The state of the thread that handles clients' transactions.
 pub(super) struct Submissions {
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) log: PoolLog,
-    /// One for ordinary transactions, and one for heavy ones. Blocks take few of those, and the others pass them in
-    /// the pool, so they must not wait behind them here.
+    /// Separate backpressure queues for ordinary and high-gas transactions. Blocks include few high-gas
+    /// transactions, and ordinary transactions overtake them in the mempool, so they must not queue behind
+    /// them here.
     pub(super) backlogs: [Backlog<Submission>; 2],
-    /// Whether the backlog is limited. On a mined chain long waits are normal, and fees decide what stays in the pool.
+    /// True if submissions are limited to the committee's throughput. Under proof of work, long waits are
+    /// normal, and fees decide what stays in the mempool.
     pub(super) is_paced: bool,
     pub(in crate::driver) stop: Stop,
-    /// Never sends. It is dropped when the thread ends.
+    /// A sender that is never used. Dropping it signals that the thread has exited.
     pub(super) _running: watch::Sender<()>,
 }
 
 impl Submissions {
-    /// Starts the thread. It takes submissions until the node stops. `moves` signals each new tip.
+    /// Starts the `submissions` thread, which runs until the node stops. `moves` signals each new chain tip.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(in crate::driver) fn spawn(
         self,
         submitted: Receiver<Submission>,
@@ -133,6 +139,7 @@ impl Submissions {
                 recv(self.stop.signal()) -> _ => return,
                 default(pause) => None,
             };
+            // Wait briefly for more submissions, because larger batches are cheaper to verify and sync.
             if first.is_some() {
                 std::thread::sleep(next_group.saturating_duration_since(Instant::now()).min(pause));
             }
@@ -183,10 +190,11 @@ impl Submissions {
         let is_new = |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
         let fresh = inserted.iter().flatten().filter(|(_, insertion)| is_new(insertion));
         let fresh: Vec<Outgoing> = fresh.map(|(verified, _)| encoded(verified)).collect();
-        // Gossip promises nothing, so it need not wait for the sync.
+        // Gossip makes no durability guarantee, so it need not wait for the sync.
         self.intake.gossip(&fresh);
         let answers = self.answers(lane, replies.iter().map(|(client, _)| *client).zip(inserted));
         let fresh: Vec<Bytes> = fresh.into_iter().map(|(_, bytes)| bytes).collect();
+        // Respond only after the sync, so that every acknowledged transaction survives a crash.
         let kept = self.journal(&fresh).inspect_err(|error| self.stop.fail(error.to_string()));
         for ((_, reply), answer) in replies.into_iter().zip(answers) {
             // The client may have disconnected.
@@ -194,7 +202,8 @@ impl Submissions {
         }
     }
 
-    /// The answers for clients. New transactions that wait only for their turn join the backlog.
+    /// Builds the responses for a batch of submissions, and adds the new executable transactions to the
+    /// backlog.
     fn answers(
         &mut self,
         lane: usize,

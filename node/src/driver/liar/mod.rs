@@ -1,17 +1,17 @@
-//! A member of a test network that lies ([`crate::attack`]).
+//! Implements deliberately Byzantine members for test networks ([`crate::attack`]).
 //!
-//! Its ordering is the honest code, and believes that it takes part as usual. The lies are told where its messages
-//! leave:
+//! Such a member runs the unmodified consensus code. The faults are injected into its outgoing messages:
 //!
 //! ```text
 //!   ordering ──► LyingOutlet ──► Liar: changes, drops, delays, repeats and adds messages ──► members
 //! ```
 //!
-//! - `words`: the false form of each ordering's messages, signed with the member's own key.
-//! - `outlet`: sends them. `selection`: leaves out payments. [`falsified`]: wrong answers to nodes that
-//!   catch up.
+//! - `words` falsifies each protocol's messages, and signs them with the member's own key.
+//! - `outlet` sends the falsified messages.
+//! - `selection` censors transactions.
+//! - [`falsified`] corrupts the responses to nodes that are catching up.
 //!
-//! A node that does not lie runs none of this.
+//! An honest node runs none of this code.
 
 mod outlet;
 mod selection;
@@ -37,37 +37,37 @@ use super::committee::wire::outlet::CommitteeOutlet;
 use super::ordering::OrderingThread;
 use crate::attack::Attack;
 
-/// After how many other messages an old one is sent again.
+/// The number of messages after which the replay attack resends an old message.
 const REPEATED_AFTER: usize = 60;
-/// How often each member is asked for another leader.
+/// The interval between the spurious view change requests sent to each member, in milliseconds.
 const DEMAND_MS: u64 = 50;
 
-/// Starts the ordering thread of a member that lies.
+/// Starts the ordering thread of a deliberately Byzantine member.
 ///
 /// # Errors
-/// The system has no thread left.
+/// Fails if the thread cannot be spawned.
 pub(super) fn spawn(
     ordering: OrderingThread<Agreement, VoteJournal, CommitteeOutlet>,
     attack: Attack,
 ) -> std::io::Result<JoinHandle<()>> {
-    tracing::warn!(%attack, "THIS MEMBER LIES: it {}", attack.does());
+    tracing::warn!(%attack, "THIS MEMBER IS BYZANTINE: it {}", attack.does());
     let OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor } = ordering;
     let outlet = LyingOutlet::new(outlet, Liar::new(attack));
     OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor }.spawn()
 }
 
-/// How the transactions that this member proposes are changed.
+/// Returns the filter that `attack` applies to this member's proposed transactions, if any.
 pub(super) fn selection_filter(attack: Attack) -> Option<SelectionFilter> {
     let mut lie = FalseSelection::of(attack)?;
     Some(Box::new(move |selected| lie.change(selected)))
 }
 
-/// How this node's answers to nodes that catch up are changed.
+/// Returns the function that `attack` applies to this node's responses to syncing peers.
 pub(super) fn falsified(attack: Option<Attack>) -> fn(Answer) -> Answer {
     if attack == Some(Attack::LyingSync) { spoiled } else { std::convert::identity }
 }
 
-/// Flips a bit in the middle of headers, blocks, and snapshots.
+/// Corrupts a response that contains headers, blocks or snapshot data, by flipping a bit in its middle.
 fn spoiled(answer: Answer) -> Answer {
     match answer {
         Answer::Here(bytes) => {
@@ -80,14 +80,14 @@ fn spoiled(answer: Answer) -> Answer {
     }
 }
 
-/// Decides what each member gets instead of the honest messages.
+/// Decides which messages a Byzantine member sends to each recipient in place of the honest messages.
 struct Liar {
     attack: Attack,
-    /// The view or ballot that began last.
+    /// The current view or ballot number.
     view: u64,
-    /// The last view that each member was asked for.
+    /// The view in the last spurious view change request sent to each member.
     demanded: BTreeMap<MemberIndex, u64>,
-    /// Messages that will be sent again.
+    /// Earlier messages that are queued for replay.
     old: VecDeque<Message>,
 }
 
@@ -96,13 +96,13 @@ impl Liar {
         Self { attack, view: 0, demanded: BTreeMap::new(), old: VecDeque::new() }
     }
 
-    /// The messages that `to` gets instead of this one, in their order.
+    /// Returns the messages to send to member `to` in place of the honest `message`, in order.
     fn say(&mut self, forger: &Forger<'_>, to: MemberIndex, message: &Message, now_ms: u64) -> Vec<Message> {
         let honest = || message.clone();
         match self.attack {
             Attack::Silent => Vec::new(),
             Attack::Selective if is_deceived(forger, to) => Vec::new(),
-            // Each half of the members hears another statement first.
+            // The two halves of the committee receive conflicting statements first.
             Attack::Equivocate => match falsify!(message, own => own.contradicted(forger)) {
                 None => vec![honest()],
                 Some(other) if !forger.is_provable() => {
@@ -128,13 +128,15 @@ impl Liar {
         }
     }
 
-    /// How long a message is held back. The others replace a leader after the timeout.
+    /// Returns how long the `Slow` attack delays a message. The delay stays below the timeout after which the
+    /// members would replace the leader.
     fn delay(&self, message: &Message) -> Duration {
         let is_late = self.attack == Attack::Slow && message.has_body();
         Duration::from_millis(if is_late { Limits::default().base_timeout_ms * 3 / 4 } else { 0 })
     }
 
-    /// Keeps a message, and returns one that was kept long ago. Payloads are too long to keep.
+    /// Queues a message for replay, and returns an old message that is due. Messages with payloads are too
+    /// large to queue.
     fn repeated(&mut self, message: &Message) -> Option<Message> {
         if !message.has_body() {
             self.old.push_back(message.clone());
@@ -142,7 +144,8 @@ impl Liar {
         if self.old.len() > REPEATED_AFTER { self.old.pop_front() } else { None }
     }
 
-    /// Asks a member for a later view than before.
+    /// Returns a spurious view change request for member `to`, if a higher view than in the last request is
+    /// due.
     fn demand(
         &mut self,
         forger: &Forger<'_>,
@@ -159,7 +162,8 @@ impl Liar {
     }
 }
 
-/// Whether a member belongs to the deceived half: every second one of the others.
+/// Returns true if member `to` is in the half of the committee that the attack targets, which is every second
+/// other member.
 fn is_deceived(forger: &Forger<'_>, to: MemberIndex) -> bool {
     let rank = if to > forger.signer.index() { to.0 - 1 } else { to.0 };
     rank % 2 == 1

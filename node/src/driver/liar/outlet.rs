@@ -1,4 +1,5 @@
-//! Where the messages of a lying member leave. All other effects are carried out as at an honest one.
+//! Intercepts the outgoing messages of a deliberately Byzantine member. All other effects are performed as in
+//! an honest member.
 
 use std::time::Instant;
 
@@ -13,19 +14,19 @@ use crate::driver::committee::wire::Writer;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
 use crate::driver::ordering::Outlet;
 
-/// How many messages may be held back. Beyond that, they are lost.
+/// The maximum number of delayed messages. Further messages are dropped.
 const HELD_BACK: usize = 64;
 
-/// The outlet of a member that lies.
+/// The effect handler of a deliberately Byzantine member, which falsifies its outgoing messages.
 pub(super) struct LyingOutlet {
     honest: CommitteeOutlet,
     liar: Liar,
     began: Instant,
-    /// Messages that leave later, in the order of their times.
+    /// The queue of delayed messages, ordered by send time.
     later: mpsc::Sender<Late>,
 }
 
-/// A message that is held back until this time.
+/// A delayed message, with its send time and recipient.
 struct Late {
     at: Instant,
     to: Peer,
@@ -33,14 +34,14 @@ struct Late {
 }
 
 impl LyingOutlet {
-    /// Must be called within the node's runtime.
+    /// Wraps the honest effect handler. Must be called inside the node's tokio runtime.
     pub(in crate::driver) fn new(honest: CommitteeOutlet, liar: Liar) -> Self {
         let (later, held_back) = mpsc::channel(HELD_BACK);
         tokio::spawn(send_late(honest.writer.clone(), held_back));
         Self { honest, liar, began: Instant::now(), later }
     }
 
-    /// Sends to one member, or to all others, what the liar says instead of a message.
+    /// Sends the falsified versions of `message` to member `to`, or to all other members if `to` is `None`.
     fn say(&mut self, to: Option<Peer>, message: &Message) {
         let current = self.honest.writer.now.current();
         let Some(signer) = current.config.signer() else { return };
@@ -80,7 +81,7 @@ impl Outlet<Agreement> for LyingOutlet {
     }
 }
 
-/// Sends each message when its time has come, until the outlet is gone.
+/// Sends each delayed message at its scheduled time, until the channel closes.
 async fn send_late(writer: Writer, mut held_back: mpsc::Receiver<Late>) {
     while let Some(Late { at, to, message }) = held_back.recv().await {
         tokio::time::sleep_until(at.into()).await;

@@ -1,4 +1,5 @@
-//! A leader that lies by what it selects from its pool: it leaves out one sender's payments, or all of them.
+//! Implements a Byzantine leader that manipulates transaction selection, by censoring either one sender or
+//! all senders.
 
 use std::time::Duration;
 
@@ -6,18 +7,19 @@ use synod_types::{Address, VerifiedTransaction};
 
 use crate::attack::Attack;
 
-/// How long a liar pauses before a useless payload: so long that the chain seems to move, and no longer.
+/// The delay before each useless payload in the stuffing attack. It is just short enough for the chain to
+/// appear to make progress.
 const STUFFING_PAUSE: Duration = Duration::from_millis(200);
-/// Every so many useless payloads, one has this many bytes.
+/// In the stuffing attack, one in this many payloads is padded to `LARGE_BYTES`.
 const LARGE_EVERY: usize = 5;
 const LARGE_BYTES: usize = 300 * 1024;
 
-/// The lie, and what it remembers.
+/// An attack on transaction selection, with its state.
 #[derive(Debug)]
 pub(super) enum FalseSelection {
-    /// Leaves out the first sender that it sees.
+    /// Censors the first sender that the leader sees.
     Censor(Option<Address>),
-    /// Proposes the first transaction that it sees again and again, and counts how often.
+    /// Repeatedly proposes the first transaction that the leader sees, and counts the repetitions.
     Stuffing(Option<VerifiedTransaction>, usize),
 }
 
@@ -30,13 +32,13 @@ impl FalseSelection {
         }
     }
 
-    /// Changes the transactions that this member would propose.
+    /// Applies the attack to the transactions that this member would propose.
     pub(super) fn change(&mut self, selected: &mut Vec<VerifiedTransaction>) {
         let Some(first) = selected.first() else { return };
         match self {
             Self::Censor(left_out) => {
                 let sender = *left_out.get_or_insert_with(|| {
-                    tracing::warn!(sender = %first.sender(), "this member leaves out a sender");
+                    tracing::warn!(sender = %first.sender(), "this member censors a sender");
                     first.sender()
                 });
                 selected.retain(|one| one.sender() != sender);

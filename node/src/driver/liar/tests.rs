@@ -1,4 +1,5 @@
-//! Four members in virtual time, of which some lie. A liar leads the first view.
+//! Tests committees of four members, some of them Byzantine, in virtual time. A Byzantine member leads the
+//! first view.
 
 #![allow(clippy::unwrap_used)]
 

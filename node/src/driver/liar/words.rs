@@ -1,6 +1,7 @@
-//! The false forms of each ordering's messages.
+//! Falsifies the messages of each consensus protocol.
 //!
-//! All of them are signed with the liar's own key, so the others must find the lie in what they say.
+//! The messages are signed with the Byzantine member's own key, so the other members must detect the fault
+//! from their content.
 
 use alloy_primitives::B256;
 use synod_consensus_core::committee::{
@@ -10,7 +11,8 @@ use synod_consensus_core::views::messages::{Choice, Phase, View, ViewChange, Vot
 use synod_consensus_core::{bpcon, epaxos, fast_paxos, paxos, pbft, zab};
 use synod_types::Signature;
 
-/// Evaluates an expression for the message of any ordering, and makes a shared message of the result.
+/// Evaluates an expression on the protocol-specific content of a `Message`, and wraps the result in the same
+/// variant.
 macro_rules! falsify {
     ($message:expr, $own:ident => $answer:expr) => {
         match $message {
@@ -26,14 +28,14 @@ macro_rules! falsify {
 
 pub(super) use falsify;
 
-/// The liar's key, and the committee that checks its signatures.
+/// The Byzantine member's signing key, and the committee that verifies its signatures.
 pub(super) struct Forger<'a> {
     pub(super) committee: &'a Committee,
     pub(super) signer: &'a Signer,
 }
 
 impl Forger<'_> {
-    /// Whether the members sign their votes, so that two contradicting ones are proof.
+    /// Returns true if the protocol signs its votes, so that two conflicting votes prove misbehaviour.
     pub(super) fn is_provable(&self) -> bool {
         self.committee.record().model == FaultModel::Byzantine
     }
@@ -49,12 +51,12 @@ impl Forger<'_> {
         Vote::new(self.committee, self.signer, known.phase, choice)
     }
 
-    /// The same vote for something else.
+    /// Returns a vote that conflicts with `known` by naming a different digest.
     fn vote_otherwise<P: Phase>(&self, known: &Vote<P>) -> Vote<P> {
         self.vote_for(known, another_digest(known.choice.digest))
     }
 
-    /// Another proposal for the same slot, with a valid payload if the known one has any.
+    /// Returns a conflicting proposal for the same slot, with a valid payload if the original has a payload.
     fn propose_otherwise<P: Phase>(
         &self,
         known: &Vote<P>,
@@ -67,19 +69,20 @@ impl Forger<'_> {
     }
 }
 
-/// How the messages of one ordering are falsified. The defaults need only what all orderings share.
+/// Falsifies the messages of one consensus protocol. The default methods use only the message types that all
+/// protocols share.
 pub(super) trait Lies: CommitteeMessage + Clone {
-    /// A contradiction to the message; `None` if it states nothing.
+    /// Returns a message that conflicts with this message, or `None` if there is no statement to contradict.
     fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
         self.as_attestation().map(|known| Self::attestation(forger.attest_another(known)))
     }
 
-    /// The message without its payload; `None` if nothing else is in it.
+    /// Returns the message without its payload, or `None` if it contains nothing else.
     fn without_payload(&self) -> Option<Self> {
         self.payload().is_none().then(|| self.clone())
     }
 
-    /// The message with a signature that is not valid.
+    /// Returns a copy of the message with an invalid signature.
     fn forged(&self) -> Self {
         if let Some(known) = self.as_attestation() {
             return Self::attestation(Attestation { signature: wrong(known.signature), ..*known });
@@ -93,7 +96,7 @@ pub(super) trait Lies: CommitteeMessage + Clone {
         }
     }
 
-    /// A demand for another leader, where any member can make one.
+    /// Returns a request to change to `view`, if the protocol lets any member make such a request.
     fn demand(&self, _forger: &Forger<'_>, _view: u64) -> Option<Self> {
         None
     }
@@ -188,7 +191,7 @@ impl Lies for bpcon::Message {
     }
 }
 
-/// Under Multi-Paxos nothing but attestations is signed, so one false proposal is enough to break the chain.
+/// Multi-Paxos signs only attestations, so a single false proposal is enough to break the chain.
 impl Lies for paxos::Message {
     fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
         match self {
@@ -206,7 +209,7 @@ impl Lies for zab::Message {}
 impl Lies for fast_paxos::Message {}
 impl Lies for epaxos::Message {}
 
-/// A payload with the same transactions and another time, which is as valid.
+/// Returns an equally valid payload with the same transactions and a different timestamp.
 fn another_payload(payload: &Payload) -> Option<Payload> {
     let mut bytes = payload.bytes().to_vec();
     bytes.first_chunk_mut::<8>()?.copy_from_slice(&(payload.time().0 ^ 1).to_be_bytes());

@@ -1,5 +1,5 @@
-//! Gives the certificate of each epoch's last block a second copy in `epochs/`. A lost one comes from the other copy, from the
-//! proof of a snapshot, or from peers.
+//! Keeps a second copy of the certificate of each epoch's last block in `epochs/`. A lost certificate is
+//! restored from the other copy, from a snapshot's proof, or from peers.
 
 use std::path::PathBuf;
 
@@ -17,7 +17,7 @@ use crate::driver::storage::archive_file::{Entry, whole_archive};
 use crate::driver::storage::jobs::Failed;
 
 impl FinalityProofs {
-    /// The newest epoch whose predecessor is known to have ended.
+    /// Returns the newest epoch whose predecessor's last block is certified.
     pub(in crate::driver) fn settled_epoch(&self) -> Epoch {
         let reader = self.chain.reader();
         let Some(record) = reader.record_after(&reader.head()) else { return Epoch(0) };
@@ -25,7 +25,7 @@ impl FinalityProofs {
         if has_begun { record.epoch } else { Epoch(record.epoch.0.saturating_sub(1)) }
     }
 
-    /// Gets back whatever is lost of the ends before an epoch.
+    /// Restores any lost proofs of the committee changes that led to `epoch`.
     pub(in crate::driver) fn restore_ends(&self, epoch: Epoch, peers: &Peers) -> Result<(), Failed> {
         let genesis = self.chain.reader().genesis();
         let is_whole = || self.epochs.successions(epoch).is_some();
@@ -54,7 +54,8 @@ impl FinalityProofs {
             .ok_or("the end of an epoch is lost, and no connected peer has sent it")?)
     }
 
-    /// Makes sure that the log and `epochs/` have the certificate with which a committee ended.
+    /// Ensures that both the certificate log and `epochs/` hold the certificate of the committee's last
+    /// block.
     fn restore_end(&self, height: Height, committee: &Committee, peers: &Peers) -> Result<(), Failed> {
         let block = self.chain.reader().block_at(height)?.ok_or("the last block of an epoch is missing")?;
         let epoch = committee.epoch();
@@ -86,7 +87,8 @@ impl FinalityProofs {
         Ok(())
     }
 
-    /// Makes sure that the ends up to a height outlive their blocks.
+    /// Ensures that the proofs of committee changes up to height `floor` survive when their blocks are
+    /// pruned.
     pub(in crate::driver) fn keep_ends(&self, floor: Height) -> Result<(), Failed> {
         let is_stored = |end: &Succession| {
             end.next.base <= self.chain.reader().base() || self.file_of(end.next.base).exists()

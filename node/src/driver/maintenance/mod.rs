@@ -1,7 +1,9 @@
-//! Background work on what a running node has stored.
+//! Runs background maintenance on a node's stored data.
 //!
-//! - [`snapshots`]: makes snapshots. [`prune`]: removes the past below them. [`proofs`]: a committee's part in both.
-//! - [`scrubber`]: seals and checks old segments and tables. It has a damaged [`segment`], or lost [`epoch_ends`], fetched from
+//! - [`snapshots`] creates snapshots, and [`prune`] removes the data below them. [`proofs`] provides the
+//!   finality proofs that both need under a committee.
+//! - [`scrubber`] seals and checks old log segments and index tables.
+//! - [`segment`] repairs a damaged segment, and [`epoch_ends`] restores lost certificates, with data from
 //!   [`peers`].
 
 mod epoch_ends;

@@ -1,5 +1,6 @@
-//! Asks peers for what a repair needs, with the messages of any release. The hashes are known, so no peer can send anything
-//! wrong. A peer may lack it, so none is blamed.
+//! Fetches the data needed for a repair from peers, using messages that every release supports. The expected
+//! hashes are known, so a peer cannot supply false data. Peers may legitimately lack the data, so they are
+//! not penalised.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,11 +19,11 @@ use crate::driver::stop::Stop;
 use crate::driver::storage::headers;
 use crate::network::{Class, Network, PeerName};
 
-/// How long a peer may take to answer a direct message.
+/// The timeout for a peer's response to a direct message.
 const PATIENCE: Duration = Duration::from_secs(5);
 const HEADERS_AT_ONCE: u64 = 2_000;
 
-/// The connected peers, for one thread that may block.
+/// A blocking client for requests to the connected peers, for use by a single thread.
 #[derive(Clone)]
 pub(in crate::driver) struct Peers {
     network: Network,
@@ -41,12 +42,12 @@ impl Peers {
         }
     }
 
-    /// Their names, until the node stops.
+    /// Iterates over the connected peers' IDs, ending early if the node is stopping.
     pub(in crate::driver) fn each(&self) -> impl Iterator<Item = PeerName> {
         self.network.peers().into_iter().map(|peer| peer.name).take_while(|_| !self.stop.is_stopping())
     }
 
-    /// Asks a node under a committee.
+    /// Requests chain data from a peer, on a network with a committee.
     pub(in crate::driver) fn request(&self, peer: PeerName, question: Question) -> Option<Bytes> {
         match ask(&self.network, &self.runtime, peer, question)? {
             Answer::Here(answer) => Some(answer),
@@ -54,7 +55,7 @@ impl Peers {
         }
     }
 
-    /// Sends a direct message, and waits for one that `read` takes as the answer.
+    /// Sends a direct message, and waits for a message from that peer that `read` accepts as the response.
     pub(in crate::driver) fn exchange<T: Send + 'static>(
         &self,
         peer: PeerName,
@@ -73,7 +74,7 @@ impl Peers {
         }
     }
 
-    /// Under proof of work: at least one header above a block.
+    /// Requests one or more headers that follow block `parent`, under proof of work.
     fn headers_after(&self, peer: PeerName, parent: BlockHash) -> Option<Vec<Header>> {
         let question = Message::AskHeaders { locator: vec![parent] }.to_bytes();
         self.exchange(peer, question, move |data| match Message::from_bytes(data) {
@@ -84,13 +85,13 @@ impl Peers {
         })
     }
 
-    /// Under proof of work: all headers from the one above the genesis block up to `base`.
+    /// Fetches all headers from height 1 up to `base`, under proof of work.
     pub(in crate::driver) fn headers(&self, genesis: BlockHash, base: Tip) -> Option<Vec<Header>> {
         self.chain(genesis, base, |peer, parent, _| self.headers_after(peer, parent))
     }
 
-    /// The headers from the one above `below` up to `top`, whose height counts from there. `ask` gets the last known hash, and
-    /// how many are known.
+    /// Fetches the headers after block `below` up to `top`, whose height is relative to `below`. `ask` sends
+    /// each request, given the last fetched hash and the number of headers so far.
     fn chain(
         &self,
         below: BlockHash,
@@ -110,13 +111,13 @@ impl Peers {
     }
 }
 
-/// Fetches blocks in the order of their heights.
+/// Downloads replacements for damaged blocks from peers, in ascending order of height.
 pub(super) struct Refetch<'a> {
     peers: &'a Peers,
     is_mined: bool,
-    /// Those that have not failed yet.
+    /// The peers that have not failed a request yet.
     left: Vec<PeerName>,
-    /// The last answer.
+    /// The unused blocks from the last response, by height.
     received: BTreeMap<Height, Bytes>,
 }
 
@@ -126,7 +127,8 @@ impl<'a> Refetch<'a> {
         Self { peers, is_mined, left: peers.each().collect(), received: BTreeMap::new() }
     }
 
-    /// The headers in a segment whose table is lost, too. Its summary names the last one.
+    /// Fetches the headers of a log segment whose index table is also lost. They are verified against the
+    /// last block hash in the segment's summary.
     pub(super) fn headers_in(&self, summary: &Summary) -> Option<BTreeMap<Height, Header>> {
         let top = Tip { height: Height(summary.next - summary.low), hash: BlockHash(summary.top) };
         let found = self.peers.chain(BlockHash(summary.below), top, |peer, parent, known| {
@@ -141,7 +143,7 @@ impl<'a> Refetch<'a> {
         Some((summary.low..).map(Height).zip(found).collect())
     }
 
-    /// The block with this header; `None` if no peer sends it.
+    /// Fetches the block with this header, or returns `None` if no peer supplies it.
     pub(in crate::driver) fn block(&mut self, height: Height, header: &Header) -> Option<Block> {
         let mut has_asked = false;
         loop {
@@ -158,7 +160,7 @@ impl<'a> Refetch<'a> {
         }
     }
 
-    /// The block, and perhaps some above it.
+    /// Requests the block at height `first` from a peer. The response may also contain later blocks.
     fn ask(&self, peer: PeerName, first: Height, hash: BlockHash) -> Option<Vec<Bytes>> {
         if !self.is_mined {
             return codec::decode::<_, ANSWER_LIMIT>(&self.peers.request(peer, Question::Blocks { first })?)

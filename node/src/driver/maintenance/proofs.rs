@@ -1,4 +1,5 @@
-//! A committee's part in snapshots and pruning: the proof of a snapshot, and old certificates.
+//! Handles the certificate-related parts of maintenance: builds finality proofs for snapshots, and seals,
+//! checks and prunes old certificates.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::driver::storage::disk::NodeDisk;
 
 #[derive(Clone)]
 pub(in crate::driver) struct FinalityProofs {
-    /// The node's folder.
+    /// The node's data directory.
     pub(in crate::driver) folder: PathBuf,
     pub(in crate::driver) chain: Arc<Chain>,
     pub(in crate::driver) certificates: Certificates<NodeDisk>,
@@ -23,8 +24,8 @@ pub(in crate::driver) struct FinalityProofs {
 }
 
 impl FinalityProofs {
-    /// The proof that a block is final. An epoch's last block gets none, and so no snapshot: a node that began there would
-    /// need a certificate by the previous committee.
+    /// Builds the encoded finality proof for a snapshot of `block`. An epoch's last block gets no proof and
+    /// hence no snapshot, because a node starting there would need a certificate from the previous committee.
     pub(in crate::driver) fn proof(&self, block: &Commitment) -> Option<Vec<u8>> {
         let certificate =
             self.certificates.covering(block.height).filter(|_| block.next_committee == B256::ZERO)?;
@@ -44,7 +45,8 @@ impl FinalityProofs {
         )
     }
 
-    /// Whether the snapshot that is due at a height must wait for more blocks: up to its certificate, or into the next epoch.
+    /// Returns true if the snapshot due at `height` must wait until the chain reaches the covering
+    /// certificate or enters the next epoch.
     pub(in crate::driver) fn is_too_early_for(&self, height: Height) -> bool {
         let head = self.chain.reader().head();
         let ends_an_epoch = height == head.height() && head.commitment.next_committee != B256::ZERO;
@@ -52,17 +54,18 @@ impl FinalityProofs {
             || self.certificates.covering(height).is_some_and(|one| one.statement.height > head.height())
     }
 
-    /// Removes the segments whose certificates are all below a height.
+    /// Removes the segments of the certificate log that lie entirely below `height`.
     pub(in crate::driver) fn remove_below(&self, height: Height) -> Result<(), NodeError> {
         self.certificates.remove_below(height).map_err(NodeError::Certificates)
     }
 
-    /// Seals a segment of certificates. Returns whether one was due.
+    /// Seals the next full segment of the certificate log. Returns false if no segment is due.
     pub(in crate::driver) fn seal_next(&self) -> Result<bool, LogError> {
         self.certificates.seal_next()
     }
 
-    /// Checks one of `shares` parts of the sealed certificates.
+    /// Checks the sealed certificate segments whose number equals `share` modulo `shares`, and repairs their
+    /// index tables.
     pub(in crate::driver) fn check(&self, share: u32, shares: u32) -> Result<(), LogError> {
         let sealed = self.certificates.sealed();
         let own = sealed.summaries(|all| {

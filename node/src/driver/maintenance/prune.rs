@@ -1,9 +1,10 @@
-//! Removes the past that `storage.keep` and `storage.keep_state` do not ask for.
+//! Prunes the blocks and historical state that `storage.keep` and `storage.keep_state` do not require.
 //!
-//! Blocks go only below two snapshots that were read back from the disk and checked (GEN-13). The floor rises first, and the
-//! index follows it. From then on the node says that these blocks are pruned. The logs follow by whole segments. They keep
-//! the 256 headers that contracts in the first kept block could read, and the blocks since the *base snapshot*: the newest one
-//! that is not above the floor. From there the whole index can be made again.
+//! Blocks are removed only below two snapshots that have been read back from disk and verified (GEN-13).
+//! First the *floor* (the pruning height) is raised, and the index follows. From then on, the node reports
+//! those blocks as pruned. The logs are then trimmed in whole segments. They keep the 256 headers that
+//! contracts in the first retained block could read, and all blocks since the *base snapshot*, which is the
+//! newest snapshot at or below the floor. The whole index can be rebuilt from that snapshot.
 
 use synod_ledger::Floor;
 use synod_types::Height;
@@ -21,16 +22,19 @@ impl SnapshotMaker {
         let reader = self.chain.reader().clone();
         let usable = self.usable();
         let limit = self.chain.settled_height().min(Height(reader.checkpoint().0.saturating_sub(1)));
+        // Never prune beyond the second-newest verified snapshot, so that one damaged snapshot is survivable.
         let second_snapshot = usable.iter().nth_back(1).copied().unwrap_or_default();
         let unwanted = allowed.blocks.min(limit).min(second_snapshot);
-        // Each step renames files, so a step is at least a fiftieth of what is kept.
+        // Raising the floor renames files, so raise it only in steps of at least a fiftieth of the retained
+        // blocks.
         let step = |from: Height, to: Height| {
             if to.0.saturating_sub(from.0) * 50 > self.above(to) { to } else { from }
         };
         let blocks = step(self.floor.blocks, unwanted);
         let next = Floor { blocks, state: step(self.floor.state, allowed.state.min(limit)).max(blocks) };
         if self.base_snapshot(blocks).is_none() && self.tried_base.replace(blocks) != Some(blocks) {
-            // Pruning goes on without it, because it may be the only way to get room.
+            // Create a base snapshot at the new floor. If that fails, prune anyway, because pruning may be
+            // the only way to free up space.
             match self.make(blocks) {
                 Ok(()) => return Ok(()),
                 Err(error) => {
@@ -49,7 +53,7 @@ impl SnapshotMaker {
         self.thin_out()
     }
 
-    /// How many blocks are above a height.
+    /// Returns the number of blocks above `height`.
     fn above(&self, height: Height) -> u64 {
         self.chain.reader().head().height().0.saturating_sub(height.0)
     }
@@ -58,7 +62,7 @@ impl SnapshotMaker {
         self.chain.blocks().base_height().unwrap_or_default()
     }
 
-    /// The snapshots that are checked and on the log's chain, lowest first.
+    /// Returns the heights of the verified snapshots that are on the block log's chain, in ascending order.
     fn usable(&self) -> Vec<Height> {
         let is_best = |height: &Height| {
             self.snapshots
@@ -68,7 +72,8 @@ impl SnapshotMaker {
         self.verified.range(self.log_base()..).copied().filter(is_best).collect()
     }
 
-    /// The height of the base snapshot for a floor, or of the genesis, unless it would keep too many blocks.
+    /// Returns the height of the newest snapshot (or the genesis) at or below the pruning height `floor`.
+    /// Returns `None` if it is so far below that too many blocks would have to be kept.
     fn base_snapshot(&self, floor: Height) -> Option<Height> {
         let near = self.config.sync.snapshot_every.saturating_mul(2);
         let genesis = (self.log_base() == Height(0) && floor.0 <= near).then_some(Height(0));
@@ -83,6 +88,7 @@ impl SnapshotMaker {
             sealed.summaries(|all| all.iter().map(|one| one.low).filter(|low| *low <= kept.0).max())
         });
         if let Some(first) = lows.flatten().filter(|first| *first > before.0 + 1) {
+            // Proof of work needs every header, so save the headers before their blocks are removed.
             if self.committee.is_none() {
                 let removed: Option<Vec<_>> =
                     (before.0 + 1..first).map(|at| self.chain.header_at(Height(at))).collect();
@@ -98,8 +104,9 @@ impl SnapshotMaker {
         Ok(self.committee.iter().try_for_each(|committee| committee.remove_below(kept))?)
     }
 
-    /// Removes all snapshots but the two newest, the base snapshot, and the one at which the log begins. A node that prunes
-    /// also keeps one in each quarter of its blocks, as its next base snapshots.
+    /// Removes all snapshots except the two newest, the snapshot from which the index would be rebuilt, and
+    /// the snapshot at which the log begins. A pruning node also keeps one snapshot in each quarter of its
+    /// retained blocks, for later pruning steps.
     pub(super) fn thin_out(&self) -> Result<(), Failed> {
         let heights: Vec<Height> =
             self.snapshots.manifests().iter().map(|manifest| manifest.height()).collect();

@@ -1,7 +1,9 @@
-//! The threads that look after the stored past. One seals full segments, scrubs the sealed ones, and has what is damaged
-//! fetched from peers. The other scrubs the index's tables, and rebuilds damaged ones.
+//! Runs the threads that check and repair stored history. The `scrubber` thread seals full log segments,
+//! checks sealed segments, and repairs damage with data from peers. The `tables` thread checks the index
+//! tables, and rebuilds those that are damaged.
 //!
-//! Each start begins a round of scrubbing at a random place, so a node that restarts often still reads everything.
+//! After each start, scrubbing begins at a random position, so that a node that restarts often still checks
+//! everything eventually.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,14 +29,15 @@ use crate::driver::storage::jobs::{Failed, Job, ROUND_PAUSE};
 use crate::driver::storage::space;
 
 const PAUSE: Duration = Duration::from_millis(500);
-/// Segments are scrubbed at this pace: a terabyte in four days.
+/// The rate at which log segments are scrubbed, which amounts to a terabyte in four days.
 const BYTES_PER_MS: u32 = 3_000;
-/// The pause after some thousand entries of a table.
+/// The pause after checking each few thousand entries of an index table.
 const TABLE_PAUSE: Duration = Duration::from_millis(100);
-/// How often the ends of the epochs are checked, besides at each start and in each new epoch.
+/// The interval between checks of the certificates that end each epoch. They are also checked at startup and
+/// in each new epoch.
 const ENDS_PAUSE: Duration = Duration::from_secs(600);
 
-/// Starts these threads, and the one that makes snapshots and prunes.
+/// Starts the maintenance threads: `snapshots` (which also prunes), `scrubber` and `tables`.
 pub(in crate::driver) fn spawn(
     config: &Config,
     shared: &Shared,
@@ -96,12 +99,13 @@ struct Scrubber {
     sealed: Arc<SealedSegments<NodeDisk>>,
     committee: Option<FinalityProofs>,
     peers: Peers,
-    /// Counts through the segments. `checked` of them were checked in this round.
+    /// The counter that selects the next log segment to scrub. `checked` counts the segments done in the
+    /// current pass.
     next: u32,
     checked: u32,
     check_at: Instant,
     damaged: BTreeSet<u32>,
-    /// Up to which epoch the ends were found whole, and when.
+    /// The epoch up to which all epoch-ending certificates were found intact, and the time of that check.
     ends_checked: Option<(Epoch, Instant)>,
     stop: Stop,
 }
@@ -124,7 +128,7 @@ impl Scrubber {
             match self.sealed.seal_next() {
                 Ok(true) if !self.stop.is_stopping() => {}
                 Err(error @ LogError::Damaged { .. }) => {
-                    tracing::error!(%error, "the end of the block log is damaged: the node starts again to cut it");
+                    tracing::error!(%error, "the end of the block log is damaged: the node restarts to truncate it");
                     self.stop.again();
                     return Ok(());
                 }
@@ -139,7 +143,7 @@ impl Scrubber {
         Ok(())
     }
 
-    /// Reads the next segment and a share of the certificates, if that is due.
+    /// Checks the next segment of the block log and a part of the certificate log, if a check is due.
     fn scrub(&mut self) -> Result<(), Failed> {
         let now = Instant::now();
         let floor = self.sealed.floor().segment;

@@ -1,7 +1,8 @@
-//! Mends a sealed segment with blocks from peers. No good block is cut for it.
+//! Repairs a sealed segment of the block log with blocks from peers, without discarding any intact block.
 //!
-//! The segment is written again byte for byte. That is impossible if a lost frame held a block that has left the chain, or a
-//! rewind, or if its table is lost, too. Then the chain from that segment on is copied into a second log.
+//! Normally the segment is rewritten byte for byte. That is impossible if a lost frame held a reverted block
+//! or a rewind record, or if the segment's table is also lost. In those cases, the chain from that segment on
+//! is copied into a second log.
 
 use std::collections::BTreeMap;
 
@@ -22,11 +23,11 @@ use crate::driver::storage::space;
 
 pub(in crate::driver) enum Mended {
     InPlace,
-    /// The log must be opened again.
+    /// The repair produced a copy of the block log, so the log must be reopened.
     InCopy,
 }
 
-/// Checks a sealed segment and its table, and mends what is damaged.
+/// Checks a sealed segment and its index table, and repairs any damage.
 pub(in crate::driver) fn mend(
     config: &Config,
     genesis: &Genesis,
@@ -38,6 +39,7 @@ pub(in crate::driver) fn mend(
     let Some(summary) = sealed.summary(segment).filter(|_| segment >= sealed.floor().segment) else {
         return Ok(Mended::InPlace);
     };
+    // If the segment itself is intact, at most its derived table needs to be replaced.
     if let Ok(table) = sealed.check(&summary) {
         table.iter().try_for_each(|table| sealed.replace_table(&summary, table))?;
         return Ok(Mended::InPlace);
@@ -65,7 +67,7 @@ pub(in crate::driver) fn mend(
         }
         Err(error) => return Err(error.into()),
     };
-    // The copy goes on from the segment before, which must be whole.
+    // The copy continues from the previous segment, which must therefore be intact.
     if segment > 0 && matches!(mend(config, genesis, blocks, segment - 1, peers)?, Mended::InCopy) {
         return Ok(Mended::InCopy);
     }
@@ -85,7 +87,7 @@ pub(in crate::driver) fn mend(
     rename_durably(&config.folder.join(copy), &config.folder.join(MENDED))?;
     tracing::warn!(
         segment,
-        "an old segment was damaged: the chain was copied, without the blocks that had left it"
+        "an old segment was damaged: the chain was copied to a new log, without reverted blocks"
     );
     Ok(Mended::InCopy)
 }

@@ -1,7 +1,9 @@
-//! The thread that makes snapshots of the state at settled blocks, scrubs them, and has the past below them pruned.
+//! Runs the `snapshots` thread, which creates state snapshots at settled blocks, checks them, and prunes the
+//! data below them.
 //!
-//! It reads a frozen state while the ledger continues. A node that executes faster than snapshots are made skips some.
-//! Under proof of work they are only for this node: they give its accounts again if these are lost.
+//! The thread reads a frozen state while the ledger keeps running. If blocks are executed faster than
+//! snapshots can be written, some snapshots are skipped. Under proof of work, snapshots are used only
+//! locally, to rebuild the accounts if they are lost.
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -24,24 +26,25 @@ use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::jobs::{Failed, Job, ROUND_PAUSE};
 use crate::driver::storage::{floor, space};
 
-/// How many headers go with a snapshot: contracts above it may ask for their hashes.
+/// The number of headers stored with a snapshot, because contracts in later blocks may read their hashes.
 pub(super) const HEADERS: u64 = 256;
-/// How often the settled height is checked.
+/// How often the thread checks whether a new snapshot is due.
 const PAUSE: Duration = Duration::from_millis(200);
-/// A snapshot is also due after this many bytes of blocks, if that is four times the size of the last one. So making the
-/// accounts again takes a bounded time, however full the blocks are.
+/// A snapshot is also due after this many bytes of new blocks, provided that they amount to four times the
+/// last snapshot's size. This bounds the time to rebuild the accounts, however full the blocks are.
 const BLOCK_BYTES: u64 = 1 << 30;
 
-/// The thread's state.
+/// The state of the thread that creates and verifies snapshots and prunes old blocks.
 pub(in crate::driver) struct SnapshotMaker {
     pub(super) config: Config,
     pub(in crate::driver) floor: Floor,
-    /// The last floor at which a base snapshot was tried.
+    /// The last pruning height at which creating a snapshot was attempted, so that a failed attempt is not
+    /// repeated.
     pub(super) tried_base: Option<Height>,
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
-    /// The snapshots that were read back and checked in this round.
+    /// The heights of the snapshots that were read back and verified in the current scrubbing pass.
     pub(super) verified: BTreeSet<Height>,
-    /// Those that are damaged, and could not be made again at the last attempt.
+    /// The heights of the damaged snapshots that the last attempt failed to recreate.
     unmended: BTreeSet<Height>,
     pub(in crate::driver) chain: Arc<Chain>,
     pub(super) committee: Option<FinalityProofs>,
@@ -95,12 +98,14 @@ impl SnapshotMaker {
         if self.committee.as_ref().is_some_and(|committee| committee.is_too_early_for(due)) {
             return Ok(());
         }
-        // That block may end an epoch, or its state may be pruned by now.
+        // Fall back to the last settled block, because the due block may end an epoch, or its state may
+        // already be pruned.
         self.make(due).or_else(|error| if settled > due { self.make(settled) } else { Err(error) })?;
         self.thin_out()
     }
 
-    /// Reads the snapshots back that are not checked yet. A damaged one is made again from the old state, or removed.
+    /// Verifies the snapshots that have not been checked yet. A damaged snapshot is recreated from historical
+    /// state, or else removed.
     fn scrub(&mut self) -> Result<(), Failed> {
         self.verified.retain(|height| self.snapshots.manifest(*height).is_some());
         let mut outcome = Ok(());
@@ -122,7 +127,8 @@ impl SnapshotMaker {
             };
             tracing::warn!(%problem, "a snapshot is damaged");
             let Err(error) = self.make(height) else { continue };
-            // Its state may still be good, and the one at which the log begins has the headers below it.
+            // Keep the snapshot if its state may be intact, or if the log begins at it, since it then holds
+            // the headers below the log.
             let is_base = self.chain.blocks().base_height() == Some(height);
             if matches!(self.snapshots.verify(height), Ok(()) | Err(SnapshotError::Disk(_)))
                 || (is_base && height >= self.chain.reader().state_base())
@@ -136,7 +142,7 @@ impl SnapshotMaker {
         outcome
     }
 
-    /// The height of the next snapshot, if it is settled.
+    /// Returns the height of the settled block at which the next snapshot is due, if any.
     fn due(&self, done: Height) -> Option<Height> {
         let every = self.config.sync.snapshot_every;
         let settled = self.chain.settled_height();
@@ -150,7 +156,7 @@ impl SnapshotMaker {
         [regular].into_iter().chain(is_far.then_some(settled)).find(|due| *due > done)
     }
 
-    /// Makes the snapshot of a block whose state is kept.
+    /// Creates a snapshot of the state at `height`, which must not have been pruned.
     pub(in crate::driver) fn make(&self, height: Height) -> Result<(), Failed> {
         let reader = self.chain.reader();
         let begun = Instant::now();
@@ -162,7 +168,7 @@ impl SnapshotMaker {
         let heights = height.0.saturating_sub(HEADERS - 1).max(1)..=height.0;
         let headers: Option<_> = heights.map(|height| self.chain.header_at(Height(height))).collect();
         let headers = headers.ok_or(MakeError::Headers)?;
-        // A read of a damaged table unwinds.
+        // Reading a damaged table panics.
         let state =
             catch_unwind(AssertUnwindSafe(|| block.view.freeze())).map_err(|_| "its state cannot be read")?;
         let commitment = block.commitment.clone();
@@ -176,7 +182,8 @@ impl SnapshotMaker {
                 tracing::info!(%height, chunks, bytes, took = ?begun.elapsed(), "snapshot made");
             }
             Err(MakeError::Stopped) => {}
-            // Under proof of work, a reorganisation may have come in between.
+            // A wrong state root is fatal under a committee. Under proof of work, a concurrent reorganisation
+            // can cause it.
             Err(error @ MakeError::Root(_)) if self.committee.is_some() => {
                 self.stop.fail(format!("snapshots/: {error}"));
             }
@@ -189,8 +196,10 @@ impl SnapshotMaker {
     }
 }
 
-/// Reads a snapshot and its proof. Returns what is wrong with them. The state root takes much longer than the hashes.
-/// Below `state_base` it cannot be made again, and serves to rebuild the index, for which it needs no proof.
+/// Checks a snapshot and its finality proof, and describes any damage.
+///
+/// If `with_root` is true, the state root is verified too, which takes much longer than the chunk hashes. A
+/// snapshot below `state_base` needs no proof: it cannot be recreated, and serves only to rebuild the index.
 pub(in crate::driver) fn damage<D: Disk>(
     snapshots: &Snapshots<D>,
     manifest: &Manifest,

@@ -1,4 +1,4 @@
-//! The ledger under proof of work: appends, rewinds and loads blocks, and builds mining templates.
+//! Runs the ledger under proof of work: appends, reverts and loads blocks, and builds mining templates.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -21,36 +21,36 @@ use crate::mempool::BlockRoom;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::TemplateView;
 
-/// A task that ordering gives to the ledger under proof of work.
+/// A task for the ledger's thread under proof of work.
 pub(in crate::driver) enum Task {
-    /// Execute, append and commit a block. The answer is `Executed` or `Refused`.
+    /// Executes, appends and commits a block, and responds with `Executed` or `Refused`.
     Append {
         position: Position,
         /// The block's canonical bytes.
         body: Bytes,
     },
-    /// Take back all blocks above this one.
+    /// Reverts all blocks above block `to`.
     Rewind { to: BlockHash },
-    /// Read a block that was once appended. The answer is `Loaded`.
+    /// Reads a previously appended block, and responds with `Loaded`.
     Load { block_hash: BlockHash },
-    /// Build a template for the node's own miner. The answer is `Assembled`.
+    /// Builds a template for the built-in miner, and responds with `Assembled`.
     Job(Job),
-    /// Build a template for an outside miner.
+    /// Builds a template for an external miner.
     Template {
         reward_to: Address,
-        /// Where the template goes; `None` while the node synchronises.
+        /// The channel that receives the template, or `None` if the node is still syncing.
         reply: oneshot::Sender<Option<TemplateView>>,
     },
 }
 
-/// The worker under proof of work.
+/// Executes blocks and builds mining templates on the ledger's thread, under proof of work.
 pub(in crate::driver) struct Mining {
-    /// The block that templates build on. Updated when it changes.
+    /// Publishes the parent block and target for new mining templates.
     pub(in crate::driver) base: watch::Sender<Option<TemplateBase>>,
-    /// The templates that outside miners have.
+    /// The templates issued to external miners.
     pub(in crate::driver) templates: Arc<Mutex<Templates>>,
     pub(in crate::driver) reorganisations: Arc<Reorganisations>,
-    /// The address for the own miner's rewards. `None` when this node does not mine.
+    /// The address that receives the built-in miner's rewards, or `None` if this node does not mine.
     pub(in crate::driver) reward_to: Option<Address>,
 }
 
@@ -91,14 +91,16 @@ fn append(position: Position, body: &[u8], context: &mut MiningContext) -> Resul
             context.appended(&executed, Some(position));
             Ok(())
         }
-        // The block was in flight behind a refused one. Ordering drops it with that block's descendants.
+        // The block was queued behind a rejected block. The protocol discards it along with that block's
+        // other descendants.
         Err(AppendError::Refused(Refused::NotOnHead { .. })) => Ok(()),
         Err(AppendError::Refused(refusal)) => {
-            // Ordering must hear that the blocks before this one are executed before it hears of the refusal.
+            // The protocol must learn that the earlier blocks were executed before it learns of this
+            // rejection.
             context.commit()?;
             let block_hash = block.hash();
             let reason = refusal.to_string();
-            tracing::warn!(block = %block_hash, %reason, "block refused");
+            tracing::warn!(block = %block_hash, %reason, "block rejected");
             context.answer(Input::Refused { block_hash, reason });
             Ok(())
         }
@@ -117,6 +119,7 @@ fn rewind(
     let height = context.ledger.head().height();
     tracing::info!(%to, %height, blocks = rewound.blocks.len(), replayed = rewound.replayed, "rewound");
     context.chain.recent.lost(rewound.blocks.iter().map(views::summary), context.clock.wall());
+    // Collect the reverted transactions, oldest block first, so that they can return to the mempool.
     let mut reverted = Vec::new();
     for block in rewound.blocks.into_iter().rev() {
         let verdicts = context.intake.signatures.verify(block.transactions);
@@ -127,7 +130,7 @@ fn rewind(
 }
 
 fn load(block_hash: BlockHash, context: &MiningContext) -> Result<(), ExecutionError> {
-    // A block in a damaged old segment is fetched again, and is missing until then.
+    // A block in a damaged segment counts as missing until the scrubber has fetched it again.
     let block = match context.chain.block(block_hash) {
         Err(HistoryError::Log(BlockLogError::Log(
             LogError::Damaged { .. } | LogError::Unreadable { .. },
@@ -163,7 +166,8 @@ impl Mining {
     }
 }
 
-/// An unsolved block on `base`, or `None` if that is no longer the tip, or the clock is too early.
+/// Builds an unsolved block on `base`. Returns `None` if `base` is no longer the tip, or if the local clock
+/// is too far behind the chain.
 fn build(
     base: &TemplateBase,
     reward_to: Address,

@@ -1,7 +1,8 @@
-//! The node's own miner: searches a template, and turns a solution into a block.
+//! Runs the node's built-in miner, which searches for a template's proof of work and turns solutions into
+//! blocks.
 //!
-//! No call here blocks. A mining thread puts a solution straight into ordering's queue. If that queue is
-//! full, the solution is lost: the node is overloaded then anyway.
+//! No call in this module blocks. A mining thread sends its solution straight to the ordering thread's queue.
+//! If that queue is full, the node is overloaded, and the solution is dropped.
 
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,34 +16,34 @@ use synod_types::{Block, Header, codec};
 
 use crate::miner::{Job, JobId, Kernel, Miner, MinerError, Report, Settings, Share, Snapshot, Solution};
 
-/// An unsolved block whose header can be made for any extra nonce.
+/// An unsolved block whose header can be computed for any extra nonce.
 #[derive(Debug)]
 pub(super) struct OpenTemplate {
     block: Block,
-    /// The commitment's bytes without the extra nonce, which is its last field.
+    /// The encoded block commitment without its last field, the extra nonce.
     prefix: Vec<u8>,
 }
 
 impl OpenTemplate {
-    /// The template of an unsolved block.
+    /// Creates a mining template from an unsolved block.
     pub(in crate::driver) fn new(block: Block) -> Self {
         let mut prefix = codec::encode(&block.commitment);
         prefix.truncate(prefix.len() - 8);
         Self { block, prefix }
     }
 
-    /// The unsolved block.
+    /// Returns the unsolved block.
     pub(in crate::driver) fn block(&self) -> &Block {
         &self.block
     }
 
-    /// The header with this extra nonce, and with the template's time and nonce.
+    /// Returns the block header for `extra_nonce`, with the template's time and nonce.
     pub(in crate::driver) fn header(&self, extra_nonce: u64) -> Header {
         let commitment = sha256(&[&self.prefix, &extra_nonce.to_be_bytes()]);
         Header { commitment, ..self.block.header }
     }
 
-    /// The block with a solution filled in.
+    /// Returns the block with a proof-of-work solution filled in.
     pub(super) fn solved(&self, extra_nonce: u64, time: u32, nonce: u32) -> Block {
         let mut block = self.block.clone();
         block.commitment.extra_nonce = extra_nonce;
@@ -51,21 +52,21 @@ impl OpenTemplate {
     }
 }
 
-/// The current job, shared with the threads that report solutions.
+/// The current mining job, shared with the threads that report solutions.
 type Current = Arc<Mutex<Option<(JobId, Arc<OpenTemplate>)>>>;
 
-/// The miner's figures, for status and metrics.
+/// The built-in miner's statistics, for the status and metrics.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct MinerFigures {
-    /// Hashes a second over the last few seconds, for each thread.
+    /// Each mining thread's recent hash rate, in hashes per second.
     pub(super) hash_rates: Vec<u64>,
-    /// Blocks found since the node started.
+    /// The number of blocks found since the node started.
     pub(super) found: u64,
-    /// Whether a job is being searched.
+    /// True if the miner is currently working on a template.
     pub(super) searching: bool,
 }
 
-/// The miner and its current job.
+/// The node's built-in miner and its current job.
 pub(in crate::driver) struct OwnMiner {
     miner: Miner,
     current: Current,
@@ -78,7 +79,7 @@ pub(in crate::driver) struct OwnMiner {
 }
 
 impl OwnMiner {
-    /// Starts `threads` threads at the lowest priority. They wait for a template.
+    /// Starts `threads` mining threads at the lowest priority. They stay idle until they get a template.
     pub(in crate::driver) fn start(
         threads: usize,
         salt: u32,
@@ -107,7 +108,7 @@ impl OwnMiner {
         Ok(Self { miner, current, found, next_job: AtomicU64::new(1), first_extra_nonce, rates })
     }
 
-    /// Searches this template from now on, and drops the last one.
+    /// Starts mining on `template`, replacing the previous job.
     pub(super) fn search(&self, template: Block) {
         let Ok(target) = Target::from_compact(template.header.bits) else { return };
         let id = JobId(self.next_job.fetch_add(1, Atomic::Relaxed));
@@ -125,13 +126,14 @@ impl OwnMiner {
         });
     }
 
-    /// Stops searching until the next template.
+    /// Stops mining until the next template arrives.
     pub(super) fn cancel(&self) {
         *self.current.lock().unwrap_or_else(PoisonError::into_inner) = None;
         self.miner.clear();
     }
 
-    /// The miner's figures. The rates cover the time since the last call, but at least a second.
+    /// Returns the miner's statistics. Hash rates are averaged over the time since the last call, but over at
+    /// least one second.
     pub(super) fn figures(&self) -> MinerFigures {
         let mut rates = self.rates.lock().unwrap_or_else(PoisonError::into_inner);
         if rates.0.at.elapsed().as_millis() >= 1000 {
@@ -145,18 +147,18 @@ impl OwnMiner {
         MinerFigures { hash_rates, found: self.found.load(Atomic::Relaxed), searching }
     }
 
-    /// Whether every mining thread still runs.
+    /// Returns true if all mining threads are still running.
     pub(super) fn is_whole(&self) -> bool {
         self.miner.live_threads() == self.miner.settings().threads
     }
 
-    /// How many threads mine, and with which kernel.
+    /// Returns the miner's settings, including its thread count and hashing kernel.
     pub(super) fn settings(&self) -> Settings {
         self.miner.settings()
     }
 }
 
-/// The average number of hashes that a block with this target takes.
+/// Returns the expected number of hashes needed to find a block with this compact target.
 pub(super) fn difficulty(bits: u32) -> U256 {
     Target::from_compact(bits).map_or(U256::ZERO, |target| target.work().0)
 }
@@ -170,7 +172,7 @@ fn hand_in(current: &Current, solution: &Solution, ordering: &Sender<Input<Proof
     let block = template.solved(solution.extra_nonce, solution.time_s(), solution.nonce());
     let solved = Input::Done(Outcome::Solved(Body::from_block(&block)));
     if ordering.try_send(solved).is_err() {
-        tracing::warn!(block = %block.hash(), "a mined block was lost: ordering is overloaded or stopping");
+        tracing::warn!(block = %block.hash(), "a mined block was lost: the ordering thread is overloaded or stopping");
     }
 }
 

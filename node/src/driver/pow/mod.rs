@@ -1,15 +1,16 @@
-//! A node under proof of work: what runs [`synod_consensus_core::pow`].
+//! Runs [`synod_consensus_core::pow`] on a proof-of-work node.
 //!
 //! ```text
-//!   network ──► wire ──► ordering ◄──► execution ──► templates ──► outside miners
+//!   network ──► wire ──► ordering ◄──► execution ──► templates ──► external miners
 //!      ▲                  │    ▲
 //!      └───── outlet ◄────┘    └── solutions ◄── miner
 //! ```
 //!
-//! - `wire`: turns bytes into checked messages, and back. `outlet`: carries out ordering's effects.
-//! - `execution`: appends and rewinds blocks, and builds templates.
-//! - `miner`: the node's own miner. `templates`: work for outside miners. `time`: clocks that jump.
-//! - `side`: answers the RPC's questions about mining.
+//! - `wire` encodes, decodes and checks messages, and `outlet` performs the protocol's effects.
+//! - `execution` appends and reverts blocks, and builds templates.
+//! - `miner` is the built-in miner, and `templates` tracks the work given to external miners.
+//! - `time` handles jumps of the wall clock.
+//! - `side` handles RPC requests about mining.
 
 pub(super) mod execution;
 pub(super) mod miner;

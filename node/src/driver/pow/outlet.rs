@@ -1,4 +1,5 @@
-//! Carries out ordering's effects: passes them to the network, the ledger's thread or the miner.
+//! Performs the proof-of-work protocol's effects, by passing them to the network, the ledger's thread or the
+//! miner.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
@@ -16,24 +17,26 @@ use crate::driver::execution::Command;
 use crate::driver::ordering::Outlet;
 use crate::driver::storage::lost_blocks::LostWork;
 
-/// The outlet of a node under proof of work.
+/// Performs the effects that the proof-of-work protocol requests.
 pub(in crate::driver) struct PowOutlet {
-    /// Sends to peers.
+    /// Sends protocol messages to peers.
     pub(in crate::driver) writer: Writer,
-    /// Commands for the ledger's thread.
+    /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<Command<Task>>,
-    /// The node's own miner.
+    /// The built-in miner, if mining is enabled.
     pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
-    /// The tip's difficulty, for the code that judges gossip.
+    /// The current difficulty target, shared with the code that validates gossip.
     pub(in crate::driver) tip_bits: TipBits,
-    /// How often settled blocks were reversed.
+    /// The number of reorganisations that have reverted settled blocks.
     pub(in crate::driver) reversals: Arc<AtomicU64>,
-    /// Nothing is mined while this lasts.
+    /// Set while the node is waiting to recover blocks that it lost from its disk. Mining is paused in the
+    /// meantime.
     pub(in crate::driver) lost_work: Option<LostWork>,
 }
 
 impl PowOutlet {
-    /// Queues a task. If the queue is full, the effect is returned.
+    /// Queues a task for the ledger's thread. If the queue is full, returns the effect so that it can be
+    /// retried.
     fn ask(
         &self,
         task: Task,
@@ -69,7 +72,7 @@ impl Outlet<ProofOfWork> for PowOutlet {
                     self.tip_bits.set(*bits);
                     self.lost_work.take_if(|lost| lost.is_over(*height, Instant::now()));
                     if self.lost_work.is_some() {
-                        // Ordering asks again every few seconds.
+                        // Drop the job. The protocol requests a template again every few seconds.
                         return Ok(());
                     }
                 }
@@ -107,8 +110,7 @@ impl PowOutlet {
                 tracing::error!(depth, "SETTLED BLOCKS WERE REVERSED: a branch with more work replaced them");
             }
             Event::Condemned { block_hash, height, reason } => {
-                tracing::error!(block = %block_hash, %height, reason, "a block has valid proof of work, but \
-                                                                       the ledger refuses it");
+                tracing::error!(block = %block_hash, %height, reason, "a block has valid proof of work, but the ledger rejects it");
             }
         }
     }

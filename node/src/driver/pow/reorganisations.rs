@@ -18,10 +18,10 @@ const FILE: &str = "reorganisations.json";
 const FILE_LIMIT: usize = 1024 * 1024;
 const RECORD_LIMIT: usize = 16;
 const MINER_LIMIT: usize = 64;
-/// How long a reorganisation is reported.
+/// How long a reorganisation is shown in the node's status, in milliseconds.
 const REPORTED_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// The recent reorganisations. Only the ledger's thread writes the file.
+/// A persistent record of recent reorganisations. Only the ledger's thread writes its file.
 pub(in crate::driver) struct Reorganisations {
     path: PathBuf,
     state: Mutex<State>,
@@ -31,14 +31,14 @@ pub(in crate::driver) struct Reorganisations {
 struct State {
     /// The accounts that mine through this node, the most recent first.
     miners: Vec<Address>,
-    /// Newest first.
+    /// The recorded reorganisations, newest first.
     records: Vec<ReorganisationView>,
     #[serde(skip)]
     is_unsaved: bool,
 }
 
 impl Reorganisations {
-    /// Reads the file in a data directory. A missing or damaged file counts as empty.
+    /// Loads `reorganisations.json` from a data directory. A missing or damaged file is treated as empty.
     pub(in crate::driver) fn open(folder: &Path) -> Self {
         let path = folder.join(FILE);
         let state = files::read_json(&path, FILE_LIMIT).unwrap_or_default();
@@ -54,7 +54,7 @@ impl Reorganisations {
         state.miners.truncate(MINER_LIMIT);
     }
 
-    /// Records dropped blocks, which are given newest first.
+    /// Records a reorganisation that reverted `blocks`, which must be ordered newest first.
     pub(super) fn note_dropped(
         &self,
         blocks: &[Block],
@@ -87,8 +87,8 @@ impl Reorganisations {
         }
     }
 
-    /// Writes the file if anything has changed. It is called once for each block, so requests for templates cannot
-    /// make the node sync its disk.
+    /// Saves the records to disk if they have changed. This is called only once per block, so that template
+    /// requests cannot force disk syncs.
     pub(super) fn save(&self) {
         let mut state = self.state();
         if !std::mem::take(&mut state.is_unsaved) {
@@ -97,11 +97,11 @@ impl Reorganisations {
         let bytes = serde_json::to_vec(&*state).expect("the records always serialize");
         drop(state);
         if let Err(error) = synod_files::write::replace(&self.path, &bytes) {
-            tracing::warn!(%error, "{FILE} was not written");
+            tracing::warn!(%error, "cannot write {FILE}");
         }
     }
 
-    /// The records of the last day, newest first.
+    /// Returns the reorganisations of the last 24 hours, newest first.
     pub(super) fn recent(&self, now: UnixMillis) -> Vec<ReorganisationView> {
         self.state().records.iter().filter(|record| is_recent(record, now)).cloned().collect()
     }

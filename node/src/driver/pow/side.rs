@@ -1,4 +1,4 @@
-//! Answers the RPC's questions about mining.
+//! Handles RPC requests about mining.
 
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,20 +26,22 @@ use crate::rpc::types::{
 
 /// How long a miner's request for a new template is held open.
 const LONG_POLL: Duration = Duration::from_secs(30);
-/// How long a request waits for the first template on a new tip. After many fast blocks, it comes in the next second.
+/// How long a request waits for the first template on a new tip. After many fast blocks, the next valid
+/// timestamp may be up to a second away.
 const NEW_TIP: Duration = Duration::from_millis(1_500);
-/// How long a solution waits for the chain to take its block. `synod mine` gives a call 10 s.
+/// How long a submitted solution waits for its block to be appended. This must be below the 10 s request
+/// timeout of `synod mine`.
 const TAKING: Duration = Duration::from_secs(8);
 
-/// Mining, as the RPC reads it.
+/// The mining-specific part of the RPC backend.
 pub(in crate::driver) struct MiningSide {
-    /// Solutions, for ordering.
+    /// Sends solved blocks to the ordering thread.
     pub(in crate::driver) answers: Sender<Input<ProofOfWork>>,
-    /// Commands for the ledger's thread.
+    /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<Command<Task>>,
-    /// The block that templates build on.
+    /// The parent block and target for new mining templates.
     pub(in crate::driver) base: watch::Receiver<Option<TemplateBase>>,
-    /// The templates that outside miners have.
+    /// The templates issued to external miners.
     pub(in crate::driver) templates: Arc<Mutex<Templates>>,
     pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
     pub(in crate::driver) reversals: Arc<AtomicU64>,
@@ -47,7 +49,8 @@ pub(in crate::driver) struct MiningSide {
 }
 
 impl MiningSide {
-    /// A template for an outside miner. With `wait_for_change_of`, waits until that template is outdated.
+    /// Returns a template for an external miner. If `wait_for_change_of` names a template, first long-polls
+    /// until that template is outdated.
     pub(in crate::driver) async fn template(
         &self,
         chain: &Chain,
@@ -91,8 +94,8 @@ impl MiningSide {
         Ok(answer.await.ok().flatten())
     }
 
-    /// Checks an outside miner's solution (extra nonce, time and nonce), and hands its block to ordering. It is accepted
-    /// once that block is on the chain.
+    /// Checks an external miner's solution (extra nonce, time and nonce), and passes its block to the
+    /// ordering thread. The solution is reported as accepted only once the block is on the best chain.
     pub(in crate::driver) async fn solve(
         &self,
         chain: &Chain,
@@ -113,18 +116,18 @@ impl MiningSide {
             self.templates().take_back(template_id, numbers);
             return Err(Refusal::new(
                 ErrorCode::Busy,
-                "the node is too busy to take a block: send the solution again",
+                "the node is too busy to accept a block: send the solution again",
             ));
         }
         let mut tips = chain.tips();
         if tokio::time::timeout(TAKING, tips.wait_for(|tips| tips.head.height >= height)).await.is_err() {
-            return Err(Refusal::new(ErrorCode::Busy, "the chain has not taken the block yet")
-                .hint("`synod doctor` says why"));
+            return Err(Refusal::new(ErrorCode::Busy, "the block has not been added to the chain yet")
+                .hint("run `synod doctor` to find out why"));
         }
         if chain.is_best(height, hash) { Ok(view) } else { stale("another block on this tip came first") }
     }
 
-    /// The figures of the node's own miner. `None` if the node does not mine.
+    /// Returns the built-in miner's statistics, or `None` if the node does not mine.
     pub(in crate::driver) fn view(&self, reward_to: Address) -> Option<MiningView> {
         let miner = self.miner.as_ref()?;
         let figures = miner.figures();
@@ -142,17 +145,17 @@ impl MiningSide {
         })
     }
 
-    /// Follows the block that templates build on.
+    /// Subscribes to changes of the block on which mining templates are built.
     pub(in crate::driver) fn template_base(&self) -> watch::Receiver<Option<TemplateBase>> {
         self.base.clone()
     }
 
-    /// How often a block that counted as settled was taken back.
+    /// Returns the number of reorganisations that have reverted settled blocks.
     pub(in crate::driver) fn reversals(&self) -> u64 {
         self.reversals.load(Atomic::Relaxed)
     }
 
-    /// The recent reorganisations, without those whose blocks have returned to the chain since.
+    /// Returns the recent reorganisations, omitting those whose blocks have since returned to the best chain.
     pub(in crate::driver) fn recent_reorganisations(
         &self,
         chain: &Chain,
@@ -165,7 +168,7 @@ impl MiningSide {
         records
     }
 
-    /// Makes the guard stop the node when a thread of its own miner dies.
+    /// Registers the built-in miner with the supervisor, so that the node stops if a mining thread dies.
     pub(in crate::driver) fn guard(&self, guard: &mut Guard) {
         if let Some(miner) = self.miner.clone() {
             guard.other("the miner", move || miner.is_whole());

@@ -1,8 +1,9 @@
-//! Templates for outside miners, and their solutions.
+//! Tracks the templates issued to external miners, and checks their solutions.
 //!
-//! Templates are remembered until the tip moves, in a bounded number. A solution is checked in a fixed order:
-//! known template, current tip, no duplicate, first on its tip, the template's own time, enough work. (A
-//! miner cannot change a block's time, because the time decides the base fee, and with it the state root.)
+//! A bounded number of templates is kept, and each is valid until the tip changes. A solution is checked in a
+//! fixed order: the template is known, it builds on the current tip, the solution is not a duplicate, no
+//! other solution on that tip came first, the time is the template's, and the work is sufficient. A miner
+//! cannot change a block's time, because the time determines the base fee and therefore the state root.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -13,13 +14,14 @@ use super::miner::OpenTemplate;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::{SolveOutcome, SolveView, TemplateView};
 
-/// How many templates are remembered.
+/// The maximum number of issued mining templates that are remembered.
 const REMEMBERED: usize = 512;
-/// How long an accepted block may take to become the tip. Until then, other solutions on the same tip are
-/// refused as stale: with equal work they would only make a branch. After that time the block must have
-/// failed, and another solution may try.
+/// How long an accepted block may take to become the tip, in milliseconds. Until then, other solutions on the
+/// same parent are rejected as stale, since they would only create a fork. Afterwards, the block is assumed
+/// to have failed, and another solution is accepted.
 const SETTLING_MS: u64 = 10_000;
-/// How long a miner should search one template, in milliseconds. Its time and transactions get old.
+/// How long a miner should work on one template before its timestamp and transactions are outdated, in
+/// milliseconds.
 const LIFE_MS: u64 = 15_000;
 
 struct Issued {
@@ -28,17 +30,18 @@ struct Issued {
     solved: BTreeSet<(u64, u32, u32)>,
 }
 
-/// The templates that were handed out.
+/// The mining templates issued to external miners.
 #[derive(Default)]
 pub(in crate::driver) struct Templates {
     issued: VecDeque<Issued>,
     next: u64,
-    /// The tip on which a solution was last accepted, and until when that blocks others.
+    /// The parent of the last accepted solution, and the time until which other solutions on that parent are
+    /// rejected.
     taken: Option<(BlockHash, UnixMillis)>,
 }
 
 impl Templates {
-    /// Remembers `block`, an unsolved block on `base`, and describes it for its miner.
+    /// Registers an unsolved `block` on `base` as a new template, and returns its RPC view.
     pub(super) fn issue(
         &mut self,
         base: &TemplateBase,
@@ -57,14 +60,15 @@ impl Templates {
         view
     }
 
-    /// Whether a miner with this template may wait for a change. It may if a new template would build on the
-    /// same tip, or if there is none.
+    /// Returns true if a miner that holds template `id` should long-poll: either the template still builds on
+    /// `parent`, or no new template is available.
     pub(super) fn may_wait(&self, id: &str, parent: Option<BlockHash>) -> bool {
         let issued = self.issued.iter().find(|issued| issued.id == id);
         parent.is_none() || issued.map(|issued| issued.template.block().header.parent) == parent
     }
 
-    /// Checks a solution. A valid one comes with its block, and with the answer for when the chain has taken that.
+    /// Checks a miner's solution, and returns the response. For a valid solution, also returns the block; the
+    /// response then applies once the block has been appended.
     pub(super) fn solve(
         &mut self,
         id: &str,
@@ -104,7 +108,8 @@ impl Templates {
 }
 
 impl Templates {
-    /// An accepted solution did not reach ordering, so it may be sent again.
+    /// Undoes the acceptance of a solution that did not reach the ordering thread, so that it can be
+    /// resubmitted.
     pub(super) fn take_back(&mut self, id: &str, numbers: (u64, u32, u32)) {
         self.taken = None;
         if let Some(issued) = self.issued.iter_mut().find(|issued| issued.id == id) {
@@ -141,7 +146,7 @@ fn describe(id: &str, base: &TemplateBase, block: &Block, pays: U256, now: UnixM
     }
 }
 
-/// The amount that a block pays its fee recipient: the reward and the tips.
+/// Returns the amount that a block pays its fee recipient: the reward plus the tips.
 pub(super) fn pays(reward: U256, base_fee: u128, receipts: &[synod_types::Receipt]) -> U256 {
     receipts.iter().fold(reward, |sum, receipt| {
         let tip = U256::from(receipt.effective_fee.saturating_sub(base_fee));

@@ -1,4 +1,5 @@
-//! Mining with a clock that jumps. If it is set back behind the chain, no block is valid until it has caught up.
+//! Handles wall-clock jumps during mining. If the clock is set back behind the chain, no new block is valid
+//! until the clock has caught up.
 
 use std::time::Duration;
 
@@ -12,14 +13,14 @@ use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
 use crate::rpc::types::Concern;
 
-/// A block's time must be above the median of so many ancestors (POW-3).
+/// The number of ancestors whose median timestamp a block's timestamp must exceed (POW-3).
 const MEDIAN_SPAN: usize = 11;
 /// How often the clock is checked for a jump.
 const PAUSE: Duration = Duration::from_millis(250);
-/// The shortest jump that renews the template.
+/// The smallest clock jump that triggers a new mining template, in milliseconds.
 const JUMP_MS: u64 = 2_000;
 
-/// The problem of a node whose clock is too early for a block on its tip.
+/// Returns a warning if the local clock is too far behind the chain to mine a valid block on the tip.
 pub(in crate::driver) fn chain_ahead(chain: &Chain, now: UnixMillis) -> Option<Concern> {
     let head = chain.reader().head();
     let genesis = chain.reader().genesis();
@@ -36,8 +37,8 @@ pub(in crate::driver) fn chain_ahead(chain: &Chain, now: UnixMillis) -> Option<C
     diagnosis::of_early_clock(now.seconds(), due, genesis.testnet)
 }
 
-/// Asks for a new template whenever the clock jumps. Ordering's timers do not follow the wall clock, so it would go on
-/// waiting for a time that has come.
+/// Requests a new template whenever the wall clock jumps. The protocol's timers are monotonic, so it would
+/// otherwise keep waiting for a time that has already passed.
 pub(in crate::driver) async fn follow_jumps(clock: Clock, ordering: Sender<Input<ProofOfWork>>) {
     let offset_ms = || clock.wall().0.saturating_sub(clock.now().0 / 1_000);
     let mut known = offset_ms();

@@ -1,8 +1,10 @@
-//! Between the network and ordering: turns bytes into checked messages, and effects into bytes.
+//! Connects the network to the proof-of-work protocol: decodes and checks incoming messages, and encodes
+//! outgoing messages.
 //!
-//! Reading has a thread of its own, so that decoding and checking (hashes, work, the body's digests) never
-//! delay ordering. Each sender's messages keep their order. They are handed on with a blocking send: while
-//! ordering is busy, the network's own bounded queues fill, and these decide what to drop.
+//! Messages are read on the `wire` thread, so that decoding and checking (hashes, work and body digests)
+//! never delay the ordering thread. Each sender's messages keep their order. They are forwarded with a
+//! blocking send, so while the ordering thread is busy, the network's own bounded queues fill up and decide
+//! what to drop.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering as Atomic};
@@ -19,23 +21,24 @@ use crate::network::{
     Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
 };
 
-/// A gossiped block whose target is this many times easier than the tip's is not passed on, because anybody
-/// can make such a block with little work.
+/// A gossiped block is not relayed if its target is more than this many times easier than the tip's, because
+/// such blocks are cheap to produce.
 const EASIER_LIMIT: u64 = 64;
-/// A question for a body costs as much as an answer of this size: a quarter of another question. A new node asks one for each block.
+/// The rate-limit cost of a request for a block body, expressed in response bytes. It is a quarter of the
+/// cost of other requests, because a syncing node sends one request per block.
 const BODY_QUESTION_BYTES: usize = 8 * 1024;
 
-/// The compact target of the tip, shared with the code that judges gossip.
+/// The tip's compact difficulty target, shared with the code that validates gossip.
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver) struct TipBits(Arc<AtomicU32>);
 
 impl TipBits {
-    /// Updates the tip's target.
+    /// Updates the tip's difficulty target.
     pub(super) fn set(&self, bits: u32) {
         self.0.store(bits, Atomic::Relaxed);
     }
 
-    /// Whether a header with this target took enough work to be passed on.
+    /// Returns true if a header with this target has enough work to be relayed.
     fn allows(&self, bits: u32) -> bool {
         let (Ok(tip), Ok(theirs)) =
             (Target::from_compact(self.0.load(Atomic::Relaxed)), Target::from_compact(bits))
@@ -46,27 +49,27 @@ impl TipBits {
     }
 }
 
-/// The reading side.
+/// The state of the `wire` thread, which decodes, checks and dispatches messages from peers.
 pub(in crate::driver) struct Reader<D> {
     pub(in crate::driver) events: NetworkEvents,
-    /// For verdicts and demerits.
+    /// The network handle, used to report gossip validation results and to penalise peers.
     pub(in crate::driver) network: Network,
-    /// Names and numbers of peers.
+    /// The mapping between peer IDs and connection numbers.
     pub(in crate::driver) peers: PeerTable,
-    /// The settings for checks.
+    /// The proof-of-work rules and limits against which messages are checked.
     pub(in crate::driver) config: pow::Config,
-    /// The tip's difficulty.
+    /// The tip's difficulty target, which decides whether gossiped blocks are relayed.
     pub(in crate::driver) tip_bits: TipBits,
     pub(in crate::driver) ordering: Sender<Input<ProofOfWork>>,
-    /// Where messages about transactions go.
+    /// The handler for transaction gossip and mempool requests.
     pub(in crate::driver) transactions: D,
 }
 
 impl<D: TransactionHandler> Reader<D> {
-    /// Starts the thread. It ends when the network does.
+    /// Starts the `wire` thread, which runs until the network shuts down.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("wire".to_owned()).spawn(move || {
             while let Some(event) = self.events.blocking_recv() {
@@ -109,7 +112,8 @@ impl<D: TransactionHandler> Reader<D> {
                     }
                 }
             }
-            // Under proof of work peers ask by direct messages. The only requests are about the pool.
+            // Under proof of work, blocks are requested by direct messages. Only the mempool uses the request
+            // protocol.
             NetworkEvent::Request { reply, .. } => reply.refuse(),
         }
     }
@@ -118,7 +122,7 @@ impl<D: TransactionHandler> Reader<D> {
         let Some(number) = self.peers.number(from) else { return };
         match Message::from_bytes(data) {
             Ok(message) => {
-                // Short messages that ask for long answers (P2P-5).
+                // Rate-limit short requests that cause large responses (P2P-5).
                 match message {
                     Message::AskTip | Message::AskHeaders { .. } => self.network.charge_question(from),
                     Message::AskBody { .. } => self.network.charge_answer(from, BODY_QUESTION_BYTES),
@@ -143,7 +147,7 @@ impl<D: TransactionHandler> Reader<D> {
         let bits = match &message {
             Message::NewBlock(body) => body.header().header().bits,
             Message::NewHeader(header) => header.header().bits,
-            // Every other message goes to one peer, never to all.
+            // All other message types must be sent directly, never by gossip.
             _ => return Verdict::Reject,
         };
         let Some(number) = self.peers.number(from) else { return Verdict::Ignore };
@@ -160,21 +164,21 @@ impl<D: TransactionHandler> Reader<D> {
     }
 
     fn hand_on(&self, input: Input<ProofOfWork>) {
-        // Ordering is gone when the node stops. The message does not matter then.
+        // The send fails only if the node is stopping, in which case the message is irrelevant.
         let _ = self.ordering.send(input);
     }
 }
 
-/// The writing side: sends what ordering asks for.
+/// Encodes the proof-of-work protocol's outgoing messages and sends them to peers.
 #[derive(Clone)]
 pub(in crate::driver) struct Writer {
     pub(in crate::driver) network: Network,
-    /// Names and numbers of peers.
+    /// The mapping between peer IDs and connection numbers.
     pub(in crate::driver) peers: PeerTable,
 }
 
 impl Writer {
-    /// Sends to one peer. The message is lost if the peer is gone or its queue is full.
+    /// Sends a message to one peer. The message is dropped if the peer has disconnected or its queue is full.
     pub(super) fn send(&self, to: Peer, message: &Message) {
         if let Some(name) = self.peers.name(to) {
             let bytes = Bytes::from(message.to_bytes());
@@ -185,7 +189,7 @@ impl Writer {
         }
     }
 
-    /// Sends to all peers: new blocks by gossip, anything else peer by peer.
+    /// Sends a message to all peers, using gossip for new blocks and direct messages for everything else.
     pub(super) fn broadcast(&self, message: &Message) {
         let bytes = Bytes::from(message.to_bytes());
         if matches!(message, Message::NewBlock(_) | Message::NewHeader(_)) {

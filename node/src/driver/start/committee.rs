@@ -1,4 +1,4 @@
-//! Starts the ordering of a node under a committee.
+//! Starts consensus on a node whose network has a committee.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ use crate::driver::storage::block_log::SharedBlocks;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::{NetworkEvents, PeerName, Reply};
 
-/// Starts ordering, the ledger's thread, and everything around them.
+/// Starts the ordering thread, the ledger's thread, and the committee's supporting threads and tasks.
 pub(in crate::driver) fn start(
     parts: Parts<'_>,
     keys: OwnKeys,
@@ -94,6 +94,7 @@ pub(in crate::driver) fn start(
                 "the task that asks peers for this member's signatures",
                 tokio::spawn(inquiry).abort_handle(),
             ));
+            // A voting member must not sign until peers have had a chance to reveal a restored backup.
             ordering.spawn_after(move || {
                 if votes {
                     inquired.wait();
@@ -250,12 +251,12 @@ impl<'a> Wiring<'a> {
         }
     }
 
-    /// Opens the members' contacts, and gathers what the RPC reads.
+    /// Loads the members' contact records, and builds the committee-specific part of the RPC backend.
     fn side(&self, now: Now, kept: EvidenceFolder) -> CommitteeSide {
         let Shared { chain, network, .. } = self.shared;
         let Config { folder, p2p, .. } = self.config;
         let own = Some(Own::new(self.keys.clone(), p2p, network, &self.shared.nat));
-        // A lying member connects only to the peers in its settings, which are on this machine.
+        // A Byzantine test member connects only to its configured peers, which are on this machine.
         let learns = p2p.learn && p2p.attack.is_none();
         let contacts =
             Contacts::open(folder, self.genesis.hash(), own, learns, now.current().committee().record());
@@ -318,7 +319,7 @@ impl<'a> Wiring<'a> {
         let saying = tokio::spawn(writer.keep_saying(Arc::clone(chain), stop.clone())).abort_handle();
         vec![
             ("the task that exchanges the members' addresses", exchange),
-            ("the task that tells peers how far this node is", saying),
+            ("the task that announces this node's height to peers", saying),
             ("the task that asks peers for evidence", evidence_sync),
             (
                 "the task that looks for a next key",

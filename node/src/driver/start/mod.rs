@@ -1,9 +1,9 @@
-//! Starts a node's parts in the order in which they need each other. [`node`] stops them in reverse.
+//! Starts a node's components in dependency order. [`node`] stops them in reverse order.
 //!
 //! | thread | when | work |
 //! |---|---|---|
-//! | `verify-N` | one for each core | checks transactions' signatures |
-//! | `submissions` | always | takes clients' transactions, and writes the pool log |
+//! | `verify-N` | one per core | verifies transaction signatures |
+//! | `submissions` | always | admits clients' transactions, and writes `pool.log` |
 //! | `batches` | always | gossips clients' transactions |
 //! | `wire` | always | decodes and checks peers' messages |
 //! | `ordering` | always | steps the protocol, and writes its journal |
@@ -13,21 +13,22 @@
 //! | `mine-N` | when mining | searches for a nonce |
 //! | `certificates` | committee | writes certificates |
 //! | `fetch`, `serving` | committee | fetch blocks and snapshots from peers, and serve them |
-//! | `snapshots` | always | makes snapshots, and prunes the past below them |
-//! | `scrubber` | always | seals, checks and mends old segments |
+//! | `snapshots` | always | creates snapshots, and prunes older data |
+//! | `scrubber` | always | seals, checks and repairs old segments |
 //! | `tables` | always | checks the index's tables, and rebuilds damaged ones |
-//! | `twin` | a lying member of a test network | runs a second node with the member's key |
+//! | `twin` | a Byzantine test member | runs a second node with the member's key |
 //!
-//! The network, the RPC, the web server and the server for miners are tokio tasks. So are the pool sync, the probes
-//! of links, the port mapper, the record of the first peer, and the reader of a test network's fault switches.
-//! A committee adds five tasks: they exchange the
-//! members' addresses, ask peers for evidence, tell peers this node's height, measure links and disks, and look for a
-//! next key. [`crate::run`] has the threads of the process itself.
+//! The network and the RPC, web and `getwork` servers run as tokio tasks. Further tasks synchronise the
+//! mempool, probe links, map ports, record the first peer, and read a test network's fault switches. A
+//! committee adds tasks that exchange the members' addresses, poll peers for evidence, announce this node's
+//! height, measure latencies, watch for a replacement key, and check for a restored backup. [`crate::run`]
+//! starts the process-level threads.
 //!
-//! - [`opening`]: opens the block log. [`progress`]: how far the start is.
-//! - [`recovery`]: fetches what the ledger needs and the folder has lost. [`waiting`]: the node meanwhile.
-//! - [`committee`], [`pow`]: start an ordering from its [`parts`]. [`twin`]: a liar's second node.
-//! - [`servers`]: the RPC and the server for miners.
+//! - [`opening`] opens the block log, and [`progress`] reports the progress of startup.
+//! - [`recovery`] fetches lost data that the ledger needs, while [`waiting`] keeps the servers responding.
+//! - [`committee`] and [`pow`] start consensus from its [`parts`].
+//! - [`twin`] runs the second node of a Byzantine test member.
+//! - [`servers`] starts the RPC and `getwork` servers.
 
 mod committee;
 mod node;
@@ -81,21 +82,21 @@ use crate::serving::descriptors::Shares;
 use crate::web::WebServer;
 use crate::{faults, lean_genesis};
 
-/// A node that starts.
+/// A future that resolves to the running node once startup is complete.
 pub type Starting = std::pin::Pin<Box<dyn Future<Output = Result<Node, NodeError>> + Send>>;
 
 impl Node {
-    /// Checks a configuration and the node's folder without starting anything: `synod node --check`.
+    /// Checks a configuration and its data directory without starting anything, as `synod node --check` does.
     ///
     /// # Errors
-    /// The first thing that would keep the node from starting.
+    /// Returns the first problem found that would prevent the node from starting.
     pub fn check(config: &Config) -> Result<(), NodeError> {
         let genesis = lean_genesis::read(&config.folder)?;
         config.check_with(&genesis)?;
         if !faults::are_possible(config, &genesis) && faults::has_switches(&config.folder) {
             let problem =
-                "only a test network that listens on loopback alone can have faults on purpose: remove \
-                           this file"
+                "fault injection is allowed only on a test network that listens on loopback alone: \
+                 remove this file"
                     .to_owned();
             return Err(NodeError::Folder { path: config.folder.join(faults::FILE), problem });
         }
@@ -116,11 +117,12 @@ impl Node {
         Ok(())
     }
 
-    /// Starts a node in the current tokio runtime. The password decrypts its key, if that is encrypted.
+    /// Starts a node in the current tokio runtime. `password` decrypts the node's keys if they are encrypted.
     ///
     /// # Errors
-    /// [`NodeError`].
-    // The body of an `async fn` is compiled in each crate that awaits it, and this one reaches the whole node.
+    /// The future returns a [`NodeError`] if any component fails to start.
+    // This is not an `async fn`, whose body would be compiled in every crate that awaits it and would pull in
+    // the whole node.
     #[inline(never)]
     pub fn start(config: Config, password: Option<Password>) -> Starting {
         Box::pin(Self::start_parts(config, password))
@@ -159,7 +161,7 @@ impl Node {
     }
 }
 
-/// A node while it starts. Its methods are the phases, in their order.
+/// The state of a node during startup. Its methods are the startup phases, in order.
 struct Startup<'a> {
     config: &'a Config,
     genesis: Genesis,
@@ -167,15 +169,16 @@ struct Startup<'a> {
     clock: Clock,
     stop: Stop,
     progress: Progress,
-    /// How many connections each server may have.
+    /// The connection limit of each server.
     shares: Shares,
     web: WebServer,
-    /// The last field, so that a failed start unlocks the folder last.
+    /// The locked data directory. This must be the last field, so that a failed start releases the lock last.
     home: Home,
 }
 
 impl<'a> Startup<'a> {
-    /// Locks the folder, starts the web server so that monitors see the progress, and opens the node's key.
+    /// Locks the data directory, starts the web server so that monitors can see the progress, and opens the
+    /// node's key.
     async fn begin(config: &'a Config, password: Option<&Password>) -> Result<Self, NodeError> {
         let home = Home::with(&config.folder, lean_genesis::read(&config.folder)?)?;
         let genesis = home.genesis().clone();
@@ -201,7 +204,7 @@ impl<'a> Startup<'a> {
         Opening { config, home, genesis, key, web, shares: *shares }
     }
 
-    /// Opens the keys for votes. A miner has none.
+    /// Opens the validator keys. A proof-of-work node has none.
     fn validator_keys(&self, password: Option<&Password>) -> Result<OwnKeys, NodeError> {
         if !self.genesis.ordering.has_committee() {
             return Ok(OwnKeys::default());
@@ -209,7 +212,7 @@ impl<'a> Startup<'a> {
         OwnKeys::open(self.config.folder.clone(), self.genesis.testnet, password)
     }
 
-    /// Starts the intake, and fills the pool from the pool log.
+    /// Starts transaction admission, and restores the mempool from `pool.log`.
     fn start_intake(
         &self,
         stores: &Stores,
@@ -220,7 +223,8 @@ impl<'a> Startup<'a> {
         let path = config.folder.join("pool.log");
         let open = || PoolLog::open(&path, genesis.hash(), config.storage.sync);
         let (log, recovered) = match open() {
-            // The ledger has shown that this is the chain's own folder.
+            // The ledger has confirmed that the data directory belongs to this chain, so the file's header
+            // must be damaged.
             Err(JournalError::OtherChain) if stores.ledger.head().height().0 > 0 => {
                 tracing::warn!(
                     "the beginning of pool.log is damaged: its transactions must be submitted again"
@@ -272,7 +276,7 @@ impl<'a> Startup<'a> {
         }
     }
 
-    /// Starts the tasks that the node can do without. The guard does not watch them.
+    /// Starts the non-essential background tasks, which are not supervised.
     fn spawn_background_tasks(&self, shared: &Shared, backend: &NodeBackend) {
         spawn_until_stop(self.stop.clone(), backend.peer_history.clone().record_first_peer());
         let network = &shared.network;
@@ -295,8 +299,8 @@ impl<'a> Startup<'a> {
         spawn_until_stop(self.stop.clone(), async move { network.probe_links().await });
     }
 
-    /// Starts the guard, which also watches the servers, and announces the node. If the servers have not started, it
-    /// stops the other parts.
+    /// Completes startup by starting the supervisor thread and writing the PID file. If the servers failed to
+    /// start, shuts down the other components instead.
     async fn finish(
         self,
         network: Network,
@@ -327,7 +331,7 @@ impl<'a> Startup<'a> {
     }
 }
 
-/// A guard over the threads and tasks of ordering, the intake and the miner.
+/// Creates a supervisor for the threads and tasks of consensus, transaction admission and mining.
 fn guard_parts(backend: &NodeBackend, ordering: Workers, intake: IntakeWorkers) -> Guard {
     let mut guard = Guard::default();
     guard.threads(ordering.threads.into_iter().chain(intake.threads));
@@ -337,11 +341,12 @@ fn guard_parts(backend: &NodeBackend, ordering: Workers, intake: IntakeWorkers) 
     if let Some(mining) = backend.side.mining() {
         mining.guard(&mut guard);
     }
-    guard.task("the task that fetches waiting transactions from peers", intake.pool_sync);
+    guard.task("the task that fetches pending transactions from peers", intake.pool_sync);
     guard
 }
 
-/// The queues into ordering. The pool needs them before ordering starts.
+/// The ordering thread's input queues. They are created early, because the mempool needs them before that
+/// thread starts.
 pub(super) enum OrderingQueues {
     Pow(Inputs<ProofOfWork>, Inbox<ProofOfWork>),
     Committee(Inputs<Agreement>, Inbox<Agreement>),
@@ -374,7 +379,7 @@ impl OrderingQueues {
         }
     }
 
-    /// Starts the ordering that reads these queues.
+    /// Starts the consensus protocol that reads these queues.
     pub(super) fn start(self, parts: Parts<'_>, keys: OwnKeys) -> Result<(Running, Workers), NodeError> {
         match self {
             Self::Pow(inputs, inbox) => pow::start(parts, inputs, inbox),

@@ -1,4 +1,4 @@
-//! A running node, and how it stops: its parts end in the reverse order of their start.
+//! Defines a running node and its shutdown, which stops the components in the reverse order of their startup.
 
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use crate::network::Network;
 use crate::port_mapping::PortMapper;
 use crate::web::WebServer;
 
-/// How long a failed node may take to stop: its other parts may wait for the broken one.
+/// The shutdown timeout after a failure, which is needed because other components may be waiting for the
+/// failed component.
 const FAILED_PATIENCE: Duration = Duration::from_secs(20);
 
 /// A running node.
@@ -22,34 +23,37 @@ pub struct Node {
     pub(super) servers: Servers,
     pub(super) port_mapper: PortMapper,
     pub(super) web: WebServer,
-    /// Ends when all of the node's threads have ended, and names those that panicked.
+    /// The supervisor thread, which exits after all other threads and reports those that panicked.
     pub(super) guard: JoinHandle<Vec<String>>,
 }
 
 impl Node {
-    /// Asks the node to end.
+    /// Returns a function that asks the node to shut down.
     pub fn stopper(&self) -> impl Fn() + Send + 'static {
         let stop = self.stop.clone();
         move || stop.ask()
     }
 
-    /// Runs until the node is asked to stop or must stop, then takes it down.
+    /// Runs until the node fails or is asked to stop, and then shuts it down.
     pub async fn run(self) -> Reason {
         let reason = self.stop.stopped().await;
         tracing::info!(?reason, "stopping");
         let ending = self.end();
         let panicked = match &reason {
-            Reason::Failed(_) | Reason::Forked(_) => tokio::time::timeout(FAILED_PATIENCE, ending).await.unwrap_or_else(|_| {
-                tracing::error!(
-                    "some parts did not stop after the failure: the process exits without waiting for them"
-                );
-                Vec::new()
-            }),
+            Reason::Failed(_) | Reason::Forked(_) => {
+                tokio::time::timeout(FAILED_PATIENCE, ending).await.unwrap_or_else(|_| {
+                    tracing::error!(
+                        "some components did not stop after the failure: the process exits without \
+                     waiting for them"
+                    );
+                    Vec::new()
+                })
+            }
             Reason::Asked | Reason::Again => ending.await,
         };
         tracing::info!("stopped");
         match panicked.into_iter().next() {
-            // The thread may not have written everything, so this is no clean end.
+            // The thread that panicked may not have written all its data, so this is not a clean shutdown.
             Some(panicked) if !matches!(reason, Reason::Failed(_) | Reason::Forked(_)) => {
                 Reason::Failed(panicked)
             }
@@ -57,12 +61,13 @@ impl Node {
         }
     }
 
-    /// Takes everything down, and returns which threads panicked.
+    /// Shuts down all components, and returns a message for each thread that panicked.
     async fn end(self) -> Vec<String> {
         self.servers.stop().await;
         self.web.stop().await;
         let (panicked, ()) = tokio::join!(end_parts(&self.network, self.guard), self.port_mapper.stop());
-        // With a full disk, the process goes on and waits. It could not write this file again.
+        // If the disk is full, the process stays alive and waits for space. Keep the PID file, since it could
+        // not be written again.
         let goes_on = match self.stop.stopped().await {
             Reason::Again => true,
             Reason::Failed(_) => space::is_full(self.home.folder()),
@@ -75,14 +80,15 @@ impl Node {
     }
 }
 
-/// Takes down the parts that a failed start has started. Their threads use the runtime, so they must end before it.
+/// Shuts down the components of a failed startup. Their threads use the tokio runtime, so they must exit
+/// before it does.
 pub(super) async fn abandon(stop: &Stop, network: &Network, guard: JoinHandle<Vec<String>>) {
     stop.ask();
-    // The start's own error is the one to report.
+    // Ignore shutdown problems, because the startup error is the one to report.
     let _ = tokio::time::timeout(FAILED_PATIENCE, end_parts(network, guard)).await;
 }
 
-/// Closes the network, waits for the threads, and returns which of them panicked.
+/// Shuts down the network, waits for the node's threads, and returns a message for each thread that panicked.
 async fn end_parts(network: &Network, guard: JoinHandle<Vec<String>>) -> Vec<String> {
     network.shutdown().await;
     let panicked = tokio::task::spawn_blocking(move || guard.join()).await;

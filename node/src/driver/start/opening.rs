@@ -1,4 +1,5 @@
-//! Opens the block log. A repair may need the network and the RPC first, so their settings are here, too.
+//! Opens the block log at startup. The network and RPC settings are built here too, because a repair may need
+//! them before the node has started.
 
 use synod_ledger::log::blocks::BlockLog;
 use synod_ledger::log::{LogOptions, Salt};
@@ -24,14 +25,14 @@ pub(in crate::driver) struct Opening<'a> {
     pub(in crate::driver) home: &'a Home,
     pub(in crate::driver) genesis: &'a Genesis,
     pub(in crate::driver) key: &'a SecretKey,
-    /// Tells monitors how far the start is.
+    /// The web server, which reports the progress of startup to monitors.
     pub(in crate::driver) web: &'a WebServer,
-    /// How many connections each server may have.
+    /// The connection limit of each server.
     pub(in crate::driver) shares: Shares,
 }
 
 impl Opening<'_> {
-    /// The network's settings, for a repair too.
+    /// Returns the network settings, which are also used during a repair at startup.
     pub(in crate::driver) fn network(self) -> Result<NetworkConfig, NodeError> {
         let limits = NetworkLimits {
             pending: self.shares.pending,
@@ -41,7 +42,7 @@ impl Opening<'_> {
         Ok(NetworkConfig { limits, ..network_config(self.config, self.genesis, self.key)? })
     }
 
-    /// The RPC's settings, for a repair too.
+    /// Returns the RPC server's settings, which are also used during a repair at startup.
     pub(in crate::driver) fn rpc(self) -> RpcConfig {
         let settings = &self.config.rpc;
         RpcConfig {

@@ -1,4 +1,4 @@
-//! The parts that an ordering starts with, and those that it hands back.
+//! Defines the inputs and outputs of starting a consensus protocol.
 
 use std::thread::JoinHandle;
 
@@ -15,7 +15,7 @@ use crate::driver::shared::Shared;
 use crate::driver::storage::stores::Stores;
 use crate::network::NetworkEvents;
 
-/// Everything that is needed to start ordering.
+/// The components needed to start a consensus protocol.
 pub(in crate::driver) struct Parts<'a> {
     pub(in crate::driver) config: &'a Config,
     pub(in crate::driver) genesis: &'a Genesis,
@@ -23,26 +23,26 @@ pub(in crate::driver) struct Parts<'a> {
     pub(in crate::driver) stores: Stores,
     /// Under proof of work, the chain's headers from height 1.
     pub(in crate::driver) headers: Vec<Header>,
-    /// Messages from peers.
+    /// The stream of messages and connection events from peers.
     pub(in crate::driver) events: NetworkEvents,
 }
 
-/// A running ordering, as the RPC reads it.
+/// The handles through which the RPC backend accesses a running consensus protocol.
 pub(in crate::driver) struct Running {
     pub(in crate::driver) status: watch::Receiver<Status>,
-    /// Asks the ledger's thread for proofs.
+    /// Requests account proofs from the ledger's thread.
     pub(in crate::driver) prove: Prove,
     pub(in crate::driver) side: OrderingSide,
 }
 
-/// An ordering's threads and tasks. They run until the node stops.
+/// The threads and tasks of a consensus protocol. They run until the node stops.
 pub(in crate::driver) struct Workers {
     pub(in crate::driver) threads: Vec<JoinHandle<()>>,
-    /// Each task with its name for the log.
+    /// The tokio tasks, each with a name for log messages.
     pub(in crate::driver) tasks: Vec<(&'static str, AbortHandle)>,
 }
 
-/// Asks the ledger's thread for a proof.
+/// Returns a callback that requests account proofs from the ledger's thread.
 pub(in crate::driver) fn prove_through<T: Send + 'static>(commands: Sender<Command<T>>) -> Prove {
     Box::new(move |address, reply| commands.try_send(Command::Prove { address, reply }).is_ok())
 }

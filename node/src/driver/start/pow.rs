@@ -1,4 +1,4 @@
-//! Starts the ordering of a node under proof of work.
+//! Starts consensus on a proof-of-work node.
 
 use std::sync::Arc;
 
@@ -31,14 +31,14 @@ use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::lost_blocks::LostWork;
 use crate::driver::storage::records::DiskRecords;
 
-/// Starts ordering, the ledger's thread and the miner.
+/// Starts the ordering thread, the ledger's thread and the miner.
 pub(in crate::driver) fn start(
     parts: Parts<'_>,
     inputs: Inputs<ProofOfWork>,
     inbox: Inbox<ProofOfWork>,
 ) -> Result<(Running, Workers), NodeError> {
     let Parts { config, genesis, shared, stores, headers, events } = parts;
-    // Blocks off the chain that cannot be read come from peers if they are needed.
+    // Ignore unreadable reverted blocks, which are fetched from peers if they are needed.
     let history = History { chain: headers, undone: stores.blocks.undone().unwrap_or_default() };
     let Recovered { rules, replica, journal } = recover(config, genesis, history, shared.clock)?;
 
@@ -90,14 +90,14 @@ pub(in crate::driver) fn start(
 
 type Journal = DiskRecords<NodeDisk, Record>;
 
-/// Ordering as it was before the node stopped.
+/// The proof-of-work protocol's state, recovered from disk at startup.
 struct Recovered {
     rules: pow::Config,
     replica: Replica<ProofOfWork>,
     journal: Journal,
 }
 
-/// Opens the journal, and recovers the replica from it and the chain.
+/// Opens the protocol's journal, and recovers the replica from the journal and the chain.
 fn recover(
     config: &Config,
     genesis: &Genesis,
@@ -109,9 +109,9 @@ fn recover(
     let open =
         || DiskRecords::open(disk.clone(), options, |records| pow::live_records(records, &Limits::default()));
     let (journal, records) = match open() {
-        // It only lists refused blocks, and the ledger would refuse them again.
+        // The journal can be discarded: it only lists rejected blocks, which the ledger would reject again.
         Err(error) if error.is_damage() => {
-            tracing::warn!(%error, "votes/ is damaged, and is begun anew");
+            tracing::warn!(%error, "votes/ is damaged, and is recreated");
             let removed = disk.list().and_then(|names| names.iter().try_for_each(|name| disk.remove(name)));
             removed.map_err(|error| RecordsError::Log(error.into())).and_then(|()| open())?
         }
@@ -149,7 +149,9 @@ fn ordering_thread(
             tip_bits: TipBits::default(),
             reversals: Arc::clone(&side.reversals),
             lost_work: LostWork::read(&config.folder).inspect(|_| {
-                tracing::info!("nothing is mined until the chain has its old height, or for a minute");
+                tracing::info!(
+                    "mining is paused for up to a minute, until the chain regains its previous height"
+                );
             }),
         },
         inbox,

@@ -1,4 +1,4 @@
-//! How far a node is with its start. `/ready` shows it until the node is up.
+//! Tracks the progress of node startup, which `/ready` reports until the node is up.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,23 +8,23 @@ use tokio::sync::watch;
 
 use crate::web::{Readiness, ReadyView};
 
-/// The replay is reported once for this many blocks.
+/// The number of replayed blocks between progress updates.
 const REPLAYED: u64 = 100;
 
-/// A long start logs its progress this often.
+/// The interval between progress messages in the log during a slow startup.
 const LOG_PAUSE: Duration = Duration::from_secs(10);
 
-/// The current sentence, and when one was last logged.
+/// The current startup progress message, and the time at which progress was last logged.
 #[derive(Debug, Clone)]
 pub(super) struct Progress(watch::Sender<String>, Arc<Mutex<Instant>>);
 
 impl Progress {
-    /// For a node that has just begun to start.
+    /// Creates a progress reporter with the initial message "the node is starting".
     pub(in crate::driver) fn new() -> Self {
         Self(watch::channel("the node is starting".to_owned()).0, Arc::new(Mutex::new(Instant::now())))
     }
 
-    /// Reports what the node is doing.
+    /// Reports the current startup activity.
     pub(super) fn say(&self, doing: &str) {
         self.0.send_replace(format!("the node is starting: {doing}"));
         let mut logged = self.1.lock().unwrap_or_else(PoisonError::into_inner);
@@ -34,13 +34,14 @@ impl Progress {
         }
     }
 
-    /// For the web server.
+    /// Returns the callback with which the web server reports startup progress on `/ready`.
     pub(super) fn readiness(&self) -> Readiness {
         let sentence = self.0.subscribe();
         Arc::new(move || ReadyView::not_yet(sentence.borrow().clone()))
     }
 
-    /// Follows the reading of the block log. It is told how many bytes of old segments were sealed.
+    /// Returns a progress callback for opening the block log. Its argument is the number of bytes of old
+    /// segments sealed so far.
     pub(super) fn reading(&self, folder: &Path) -> impl FnMut(u64) {
         self.say("reading the block log");
         let mut all = None;
@@ -54,7 +55,7 @@ impl Progress {
         }
     }
 
-    /// For the ledger, which replays the blocks after its last checkpoint.
+    /// Returns a progress callback for the ledger's replay of the blocks after its last checkpoint.
     pub(super) fn replaying(&self) -> synod_ledger::Progress {
         let progress = self.clone();
         synod_ledger::Progress::new(move |reached, last| {

@@ -1,4 +1,4 @@
-//! Opens the ledger, and first gets back from peers whatever that needs and the folder has lost.
+//! Opens the ledger at startup, first fetching from peers any required data that the data directory has lost.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -41,6 +41,8 @@ impl Startup<'_> {
                 },
                 Err(error) => error,
             };
+            // Opening failed. Try each remedy only once: repair a damaged segment, or else sync again from
+            // peers.
             let suspect = sealed.take_suspect().filter(|segment| mended.insert(*segment));
             drop(sealed);
             let lacks_state = matches!(error, NodeError::Ledger(OpenError::NoBase(_) | OpenError::Base(_)))
@@ -48,7 +50,7 @@ impl Startup<'_> {
             match suspect {
                 Some(segment) => self.mend(segment, keys).await?,
                 None if lacks_state && std::mem::take(&mut may_move) => {
-                    tracing::error!("no whole snapshot fits the block log: the node syncs again");
+                    tracing::error!("no intact snapshot matches the block log: the node syncs again");
                     let [base, tip] =
                         [heights.start, heights.end].map(|next| Height(next.0.saturating_sub(1)));
                     plan_move(&config.folder, base, tip)?;
@@ -67,7 +69,8 @@ impl Startup<'_> {
             .await
     }
 
-    /// A miner's headers from height 1 on.
+    /// Returns all headers from height 1 under proof of work, fetching lost headers from peers. Returns no
+    /// headers under a committee.
     async fn headers(&self, stores: &Stores, keys: &OwnKeys) -> Result<Vec<Header>, NodeError> {
         let blocks = &stores.blocks;
         let folder = &self.config.folder;

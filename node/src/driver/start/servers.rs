@@ -1,4 +1,4 @@
-//! Opens a started node to clients, outside miners and monitors.
+//! Starts the servers through which clients, external miners and monitors reach a running node.
 
 use std::sync::Arc;
 
@@ -15,14 +15,15 @@ use crate::rpc::{Backend, RpcServer};
 use crate::serving::descriptors::Shares;
 use crate::web::{Readiness, ReadyView};
 
-/// The servers that need a started node. The web server runs from the beginning of the start.
+/// The RPC and `getwork` servers, which need a running node. The web server is started earlier.
 pub(super) struct Servers {
     pub(super) rpc: RpcServer,
     pub(super) getwork: Option<GetworkServer>,
 }
 
 impl Servers {
-    /// Starts the servers, and switches the web server from the start's progress to the node's own state.
+    /// Starts the servers, and switches the web server from reporting startup progress to reporting the
+    /// node's state.
     pub(super) async fn start(
         opening: Opening<'_>,
         backend: Arc<NodeBackend>,
@@ -55,7 +56,7 @@ impl Servers {
     }
 }
 
-/// Answers `/ready` from the node's status.
+/// Returns a callback that derives the `/ready` response from the node's status.
 fn readiness<B: Backend>(backend: Arc<B>) -> Readiness {
     Arc::new(move || {
         let status = backend.status();

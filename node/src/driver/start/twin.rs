@@ -1,8 +1,9 @@
-//! A member that runs twice under one key, as after a copy of its whole machine.
+//! Implements the *twins* attack, in which a member runs twice with the same key, as if its whole machine had
+//! been cloned.
 //!
-//! The twin is a second node in this process. It begins with copies of the member's key, votes and blocks. It connects
-//! to half of the others before this node introduces itself to them. Each of the others listens to the copy that it
-//! heard first, and refuses the other one (`committee::members`, P2P-12).
+//! The twin is a second node in this process, which starts with copies of the member's key, vote journal and
+//! blocks. It connects to half of the other members before this node introduces itself to them. Each member
+//! accepts the copy that it heard from first, and rejects the second copy (`committee::members`, P2P-12).
 
 use std::path::{Path, PathBuf};
 use std::thread::JoinHandle;
@@ -22,34 +23,37 @@ use crate::home::GENESIS_FILE;
 use crate::identity::VALIDATOR_KEY_FILE;
 use crate::ports;
 
-/// The twin's folder, beside the vote journal of the lies.
+/// The name of the duplicate node's data directory within `lies/`.
 const TWIN: &str = "twin";
-/// What it copies from the node's own folder. It makes a network key of its own.
+/// The files copied from the original node's data directory. The duplicate node generates its own network
+/// key.
 const COPIED: [&str; 5] = [GENESIS_FILE, VALIDATOR_KEY_FILE, "blocks", "certificates", "snapshots"];
-/// How long this node waits for the twin's first connection. A late twin is refused by everybody.
+/// How long this node waits for its duplicate's first connection. A duplicate that connects after this node
+/// is rejected by all members.
 const PATIENCE: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Starts the twin, and waits until it is connected. The thread ends with the node.
+/// Starts the duplicate node on a new thread, and waits until it is connected. The thread exits when this
+/// node stops.
 ///
 /// # Errors
-/// The disk failed, or the system has no port or thread left.
+/// Fails on an I/O error, or if no port or thread is available.
 fn spawn(node: &Config, lies: &Path, stop: &Stop) -> Result<JoinHandle<()>, NodeError> {
     let config = copy(node, lies).map_err(NodeError::System)?;
     let (connected, is_connected) = bounded(1);
     let stop = stop.clone();
     let thread = std::thread::Builder::new().name("twin".to_owned()).spawn(move || {
         if let Err(error) = run(config, &connected, &stop) {
-            tracing::error!(%error, "the twin does not run");
+            tracing::error!(%error, "the twin failed to start");
         }
-        // The node stops when one of its threads ends early.
+        // Keep the thread alive, because the node stops when one of its threads exits early.
         let _ = stop.signal().recv();
     });
     let _ = is_connected.recv_timeout(PATIENCE);
     thread.map_err(NodeError::System)
 }
 
-/// Copies the member, and returns the copy's settings.
+/// Copies the member's data directory, and returns the configuration of the duplicate node.
 fn copy(node: &Config, lies: &Path) -> io::Result<Config> {
     let folder = lies.join(TWIN);
     if folder.is_dir() {
@@ -73,7 +77,7 @@ fn copy(node: &Config, lies: &Path) -> io::Result<Config> {
     Ok(config)
 }
 
-/// Copies a file or a folder, if it exists.
+/// Recursively copies a file or directory, if it exists.
 fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
     if !from.is_dir() {
         return if from.exists() { fs::copy(from, to).map(drop) } else { Ok(()) };
@@ -85,7 +89,7 @@ fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
     })
 }
 
-/// Runs the twin until the node stops.
+/// Runs the duplicate node until the original node stops.
 fn run(config: Config, connected: &Sender<()>, stop: &Stop) -> Result<(), NodeError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.map_err(NodeError::System)?.block_on(async {
@@ -103,11 +107,11 @@ fn run(config: Config, connected: &Sender<()>, stop: &Stop) -> Result<(), NodeEr
     })
 }
 
-/// The folder with a node's vote journal, and the thread of its twin. All but lying members use their own folder,
-/// and have no twin.
+/// Returns the directory that contains the node's vote journal, and starts a duplicate node if the twins
+/// attack is enabled. An honest node uses its data directory and has no duplicate.
 ///
 /// # Errors
-/// The disk failed, or the system has no port or thread left.
+/// Fails on an I/O error, or if no port or thread is available.
 pub(super) fn prepare(node: &Config, stop: &Stop) -> Result<(PathBuf, Option<JoinHandle<()>>), NodeError> {
     let Some(attack) = node.p2p.attack else { return Ok((node.folder.clone(), None)) };
     let lies = void_votes(&node.folder)?;

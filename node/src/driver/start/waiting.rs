@@ -1,7 +1,8 @@
-//! A start that waits: for peers to send what the folder has lost, or for room on a full disk.
+//! Keeps a node responsive while its startup waits for lost data from peers, or for free disk space.
 //!
-//! Meanwhile the RPC answers `not_ready`, and `/ready` 503, with the reason. A node whose disk fills up comes here instead of
-//! ending. Everything that it has acknowledged is on disk by then, and it starts again as after any other failure.
+//! During the wait, the RPC responds with `not_ready` and `/ready` with status 503, both giving the reason. A
+//! running node whose disk fills up also enters this state instead of exiting. Everything that it has
+//! acknowledged is already on disk, and it restarts as after any other failure.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,10 +33,10 @@ const RETRY: Duration = Duration::from_secs(1);
 
 type Attempt = dyn Fn(&Peers) -> Result<(), Failed> + Send + Sync;
 
-/// Connects to peers, serves them nothing, and calls `attempt` until it succeeds.
+/// Connects to peers without serving them any data, and retries `attempt` until it succeeds.
 ///
 /// # Errors
-/// A listener failed.
+/// Fails if the network or the RPC server cannot be started.
 pub(in crate::driver) async fn before_start(
     opening: Opening<'_>,
     settings: NetworkConfig,
@@ -55,7 +56,8 @@ pub(in crate::driver) async fn before_start(
     loop {
         let attempt = Arc::clone(&attempt);
         let peers = Peers::new(&network, &table, &Stop::new());
-        // A timer would panic if the node is asked to stop meanwhile.
+        // Sleep on the blocking thread, because a tokio timer would panic if the node were stopped during the
+        // wait.
         let tried =
             tokio::task::spawn_blocking(move || attempt(&peers).inspect_err(|_| std::thread::sleep(RETRY)))
                 .await;
@@ -74,7 +76,7 @@ async fn read(mut events: NetworkEvents, network: Network, table: PeerTable) {
     while let Some(event) = events.recv().await {
         match event {
             NetworkEvent::Message { from, data } => drop(table.takes_reply(from, &data)),
-            // Without the chain nothing can be judged.
+            // Gossip cannot be validated without the chain.
             NetworkEvent::Gossip { id, .. } => network.report(id, Verdict::Ignore),
             NetworkEvent::Request { reply, .. } => reply.refuse(),
             NetworkEvent::Connected { .. } | NetworkEvent::Disconnected { .. } => {}
@@ -82,13 +84,13 @@ async fn read(mut events: NetworkEvents, network: Network, table: PeerTable) {
     }
 }
 
-/// How often a waiting node looks for room.
+/// How often a node with a full disk checks for free space.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Returns once the disk has room. `reason` is the failure that ended the node.
+/// Waits until the disk has enough free space. `reason` describes the failure that stopped the node.
 ///
 /// # Errors
-/// The folder cannot be used, or a listener failed.
+/// Fails if the data directory cannot be used, or a server cannot be started.
 pub(crate) async fn wait_for_room(
     config: &Config,
     password: Option<&Password>,
@@ -112,10 +114,10 @@ async fn until_room(config: &Config, has_test_faults: bool) {
             faults::refresh(&config.folder);
         }
     }
-    tracing::info!("the disk has room again: the node starts");
+    tracing::info!("the disk has free space again: the node starts");
 }
 
-/// Reports the full disk through the RPC and `/ready` for as long as it lasts.
+/// Reports the full disk through the RPC and `/ready` until space is available.
 async fn serve_until_room(
     config: &Config,
     password: Option<&Password>,
@@ -123,7 +125,8 @@ async fn serve_until_room(
 ) -> Result<(), NodeError> {
     let home = Home::open(&config.folder)?;
     let genesis = home.genesis();
-    // Without this file nobody could find the process and end it. A node that has run left it for this.
+    // The PID file is needed to find and stop this process. A node that was already running has left its file
+    // in place.
     if !home.has_own_pid()
         && let Err(error) = home.write_pid()
     {

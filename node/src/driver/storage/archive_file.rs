@@ -1,4 +1,5 @@
-//! The format of an archive. Blocks come in the order of their heights, each followed by its certificate if it has one.
+//! Defines the file format of chain archives. Blocks are stored in ascending order of height, each followed
+//! by its certificate if it has one.
 //!
 //! ```text
 //! "SYNODARC"  version u32  genesis hash [32]
@@ -31,7 +32,7 @@ impl Entry {
         match kind {
             BLOCK => Block::from_bytes(bytes).map(|block| Self::Block(Box::new(block))),
             CERTIFICATE => codec::decode::<_, BLOCK_LIMIT>(bytes).map(Self::Certificate),
-            _ => Err(DecodeError::Malformed(format!("no entry has the kind {kind}"))),
+            _ => Err(DecodeError::Malformed(format!("unknown entry kind {kind}"))),
         }
     }
 }
@@ -44,7 +45,7 @@ pub(in crate::driver) fn entry(kind: u8, bytes: &[u8]) -> Vec<u8> {
     [&[kind][..], &(bytes.len() as u32).to_be_bytes(), bytes, &sha256(&[bytes])[..8]].concat()
 }
 
-/// A short archive.
+/// Encodes a small archive entirely in memory.
 pub(in crate::driver) fn whole_archive(genesis: B256, entries: &[Entry]) -> Vec<u8> {
     let encoded = entries.iter().flat_map(|one| match one {
         Entry::Block(block) => entry(BLOCK, &block.to_bytes()),
@@ -53,13 +54,13 @@ pub(in crate::driver) fn whole_archive(genesis: B256, entries: &[Entry]) -> Vec<
     beginning(genesis).into_iter().chain(encoded).collect()
 }
 
-/// Reads an archive from its beginning.
+/// A sequential reader of an archive file.
 pub(in crate::driver) struct Archive {
     path: PathBuf,
     file: BufReader<File>,
-    /// The end of the last whole entry.
+    /// The file offset after the last complete entry that was read.
     pub(in crate::driver) offset: u64,
-    /// Whether the file ended within an entry, as after an export that was interrupted.
+    /// True if the file ended inside an entry, as happens when an export is interrupted.
     pub(in crate::driver) is_cut: bool,
 }
 
@@ -71,7 +72,7 @@ impl Archive {
         }
     }
 
-    /// Also returns the hash of its genesis.
+    /// Opens an archive of any network, and also returns its genesis hash.
     pub(in crate::driver) fn open_any(path: &Path) -> Result<(Self, B256), ArchiveError> {
         let file = BufReader::with_capacity(1 << 20, File::open(path).map_err(failed(path))?);
         let mut archive = Self { path: path.to_owned(), file, offset: 44, is_cut: false };
@@ -86,12 +87,12 @@ impl Archive {
             {
                 "this file is compressed: unpack it first"
             }
-            _ => "this is no archive of `synod chain export`",
+            _ => "this file is not an archive written by `synod chain export`",
         };
         Err(archive.unreadable(problem.to_owned()))
     }
 
-    /// The next entry; `None` at the end.
+    /// Reads the next entry, or returns `None` at the end of the archive.
     pub(in crate::driver) fn next(&mut self) -> Result<Option<Entry>, ArchiveError> {
         let head = self.read(5)?;
         let [kind, length @ ..]: [u8; 5] = head[..].try_into().unwrap_or_default();
@@ -110,7 +111,7 @@ impl Archive {
         Ok(Some(entry))
     }
 
-    /// At most so many bytes.
+    /// Reads up to `length` bytes, or fewer at the end of the file.
     fn read(&mut self, length: usize) -> Result<Vec<u8>, ArchiveError> {
         let mut bytes = Vec::with_capacity(length);
         (&mut self.file).take(length as u64).read_to_end(&mut bytes).map_err(failed(&self.path))?;
@@ -122,8 +123,9 @@ impl Archive {
     }
 }
 
-/// Whether the file ends within an entry, rather than having a corrupt length that points beyond its end. `rest` follows the
-/// entry's kind and length. An encoding delimits itself, so a whole value shows what the length should have been.
+/// Returns true if the file is truncated inside an entry, as opposed to having a corrupt length that points
+/// beyond its end. `rest` holds the bytes after the entry's kind and length. The encoding is self-delimiting,
+/// so a complete value reveals a wrong length.
 fn is_truncated(kind: u8, length: usize, rest: &[u8]) -> bool {
     if length > BLOCK_LIMIT || rest.len() >= length + 8 {
         return false;
@@ -134,51 +136,51 @@ fn is_truncated(kind: u8, length: usize, rest: &[u8]) -> bool {
     matches!(kind, BLOCK | CERTIFICATE) && matches!(Entry::decode(kind, rest), Err(DecodeError::Malformed(_)))
 }
 
-/// Why an archive is not written or read. Each sentence says what to do.
+/// An error from exporting, checking or importing an archive.
 #[derive(Debug, thiserror::Error)]
 pub enum ArchiveError {
-    /// The node's folder.
+    /// The node's data directory cannot be opened or written.
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// The archive's file.
+    /// The archive file cannot be read or written.
     #[error("{path}: {source}")]
     File {
-        /// The file.
+        /// The path of the archive.
         path: PathBuf,
-        /// The system's error.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// The file is no archive of this network, or a damaged one.
+    /// The file is damaged, or is not an archive of this network.
     #[error("{path}: {problem}")]
     Unreadable {
-        /// The file.
+        /// The path of the archive.
         path: PathBuf,
-        /// The problem.
+        /// A description of what is wrong with the file.
         problem: String,
     },
-    /// A block is not proven, or is wrong.
+    /// A block is invalid or cannot be verified.
     #[error("block {height} {problem}")]
     Refused {
-        /// Its height.
+        /// The height of the rejected block.
         height: Height,
-        /// The problem.
+        /// The reason why the block was rejected.
         problem: String,
     },
-    /// Blocks that are needed are not there.
+    /// Required blocks are missing from the archives or the node.
     #[error("{0}")]
     Missing(String),
-    /// The logs in the node's folder cannot be read at all.
+    /// The logs in the data directory cannot be read at all.
     #[error("{0}")]
     Damaged(String),
     /// The disk of this data directory filled up during an import.
     #[error("the disk of {0} is full, so the import stopped")]
     DiskFull(PathBuf),
-    /// An export has not reached its last block. What it wrote is proven.
+    /// An export stopped before its last block. The blocks that it wrote are verified.
     #[error("the archive is incomplete, and ends at block {last}: {problem}")]
     Incomplete {
-        /// The archive's last block.
+        /// The height of the archive's last block.
         last: Height,
-        /// The problem.
+        /// The reason why the export stopped early.
         problem: String,
     },
 }
@@ -194,7 +196,7 @@ mod tests {
 
     use super::*;
 
-    /// An archive with a block and a certificate, and the offsets of the two entries.
+    /// Returns an archive with a block and a certificate, and the offsets of the two entries.
     fn sample() -> (Vec<u8>, [usize; 2]) {
         let block = synod_ledger::execution::genesis_block(&synod_ledger::testing::genesis());
         let statement = Attested {

@@ -1,4 +1,4 @@
-//! The ledger's blocks on the node's disk. The ledger writes them, and readers share them.
+//! Opens the node's block log, and shares it between the ledger, which writes it, and the readers.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -14,12 +14,13 @@ use super::disk::{NodeDisk, open_disk};
 use crate::config::Config;
 use crate::driver::error::{NodeError, random};
 
-/// The block log's folder in the node's folder.
+/// The name of the block log's directory within the data directory.
 pub(in crate::driver) const BLOCKS: &str = "blocks";
-/// How many blocks off the chain a start reads.
+/// The maximum number of reverted blocks that are read at startup.
 const UNDONE: usize = 1_024;
 
-/// A block history with several owners: the ledger writes it, and readers read blocks off the chain from it.
+/// A shared handle to the block log. The ledger writes through it, and readers use it to look up blocks,
+/// including reverted blocks.
 #[derive(Debug)]
 pub struct SharedBlocks<D: Disk>(Arc<Mutex<LoggedHistory<D>>>);
 
@@ -30,7 +31,7 @@ impl<D: Disk> Clone for SharedBlocks<D> {
 }
 
 impl<D: Disk> SharedBlocks<D> {
-    /// Shares `blocks`.
+    /// Wraps a block log so that it can be shared between threads.
     pub fn new(blocks: LoggedHistory<D>) -> Self {
         Self(Arc::new(Mutex::new(blocks)))
     }
@@ -39,14 +40,14 @@ impl<D: Disk> SharedBlocks<D> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A committed block, on the chain or off it.
+    /// Looks up a committed block by hash, whether or not it is on the best chain.
     pub fn any_block(&self, hash: BlockHash) -> Result<Option<Block>, HistoryError> {
         let stored = self.lock().log().block_with(hash)?;
         stored.map(|stored| Ok(Block::from_bytes(&stored.bytes)?)).transpose()
     }
 
-    /// The headers of blocks that left the chain. They may still have more work, for example after a power
-    /// cut during a reorganisation. Only the newest are returned, in the order in which they arrived.
+    /// Returns the headers of the most recently reverted blocks, in arrival order. Their branch may still
+    /// have the most work, for example after a power failure during a reorganisation.
     pub fn undone(&self) -> Result<Vec<Header>, HistoryError> {
         let blocks = self.lock();
         let stored = blocks.log().off_chain(UNDONE)?.into_iter();
@@ -54,12 +55,13 @@ impl<D: Disk> SharedBlocks<D> {
         off.map(|stored| Ok(Block::from_bytes(&stored.bytes)?.header)).collect()
     }
 
-    /// The chain's headers from height 1 on. Under proof of work, those of pruned blocks are there, too.
+    /// Returns the chain's headers from height 1 on. Under proof of work, this includes the headers of pruned
+    /// blocks.
     pub fn headers(&self) -> Result<Vec<Header>, HistoryError> {
         self.headers_after(Vec::new())
     }
 
-    /// The same, where the first ones are known.
+    /// Extends `headers`, which must start at height 1, with the rest of the chain's headers.
     pub(in crate::driver) fn headers_after(
         &self,
         mut headers: Vec<Header>,
@@ -70,36 +72,36 @@ impl<D: Disk> SharedBlocks<D> {
         Ok(headers)
     }
 
-    /// The log's old segments, if it seals them.
+    /// Returns the log's sealed (full and indexed) segments, if sealing is enabled.
     pub fn sealed(&self) -> Option<Arc<SealedSegments<D>>> {
         self.lock().log().sealed().cloned()
     }
 
-    /// The height below the log's first block, unless that is block 1.
+    /// Returns the height just below the log's first block, or `None` if the log starts at block 1.
     pub fn base_height(&self) -> Option<Height> {
         self.base().map(|base| base.height)
     }
 
-    /// Seals the segments that are due.
+    /// Seals all full log segments that are due, by writing their index tables.
     pub fn seal(&self) -> Result<(), HistoryError> {
         let Some(sealed) = self.sealed() else { return Ok(()) };
         while sealed.seal_next().map_err(BlockLogError::from)? {}
         self.shrink(Height(0))
     }
 
-    /// The earlier name of [`Self::sealed`].
+    /// A deprecated alias of [`Self::sealed`].
     #[deprecated(since = "0.4.0", note = "use `sealed`")]
     pub fn shelf(&self) -> Option<Arc<SealedSegments<D>>> {
         self.sealed()
     }
 
-    /// The earlier name of [`Self::seal`].
+    /// A deprecated alias of [`Self::seal`].
     #[deprecated(since = "0.4.0", note = "use `seal`")]
     pub fn shelve(&self) -> Result<(), HistoryError> {
         self.seal()
     }
 
-    /// See [`LoggedHistory::shrink`].
+    /// Removes the sealed segments below `height` from the log. See [`LoggedHistory::shrink`].
     pub fn shrink(&self, height: Height) -> Result<(), HistoryError> {
         self.lock().shrink(height)
     }
@@ -165,8 +167,8 @@ impl<D: Disk> BlockHistory for SharedBlocks<D> {
     }
 }
 
-/// Opens a block log in the node's folder. Full segments that are not sealed yet, as in the folder of an earlier release,
-/// are sealed first: `sealing` is told how many bytes are done.
+/// Opens the block log called `name` in the data directory. Any full but unsealed segments, such as those
+/// written by an earlier release, are sealed first. `sealing` receives the number of bytes sealed so far.
 pub(in crate::driver) fn open_log(
     config: &Config,
     genesis: &Genesis,
@@ -183,7 +185,8 @@ pub(in crate::driver) fn open_log(
                 u64::from(sealed.boundary().segment - sealed.floor().segment)
                     * u64::from(options.segment_bytes),
             ),
-            // Opening finds the damage, and needs no room.
+            // Stop sealing on damage or a full disk. Opening the log reports the damage, and needs no free
+            // space.
             Ok(false) | Err(LogError::Damaged { .. }) => break,
             Err(LogError::Disk(error)) if error.is_no_space() => break,
             Err(error) => return Err(BlockLogError::from(error).into()),

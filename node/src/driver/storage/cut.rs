@@ -1,11 +1,11 @@
-//! Cuts a damaged tail of the block log before the damage.
+//! Truncates a damaged block log just before the damage.
 //!
-//! A node whose log ends early just lags, and fetches the missing blocks like any node that was away. A member's promises are
-//! in `votes/`, which is not touched. So it votes on nothing at or below the newest certificate that it knew, and never
-//! contradicts its votes above it (GEN-3).
+//! A node whose log ends early is simply behind, and fetches the missing blocks like any node that was
+//! offline. A member's vote journal in `votes/` is not touched. The member therefore votes on nothing at or
+//! below the newest certificate that it knew, and never contradicts its later votes (GEN-3).
 //!
-//! The tail is kept as `blocks.aside` until a start finds the new log as high as the old one was.
-//! Until then, or after a jump to a snapshot, it may hold blocks that no other node has.
+//! The removed tail is kept as `blocks.aside` until a later startup finds that the log has regained its old
+//! height. Until then, or after a jump to a snapshot, the tail may hold blocks that no other node has.
 
 use synod_files::write::sync_folder;
 use synod_ledger::disk::RealFolders;
@@ -20,10 +20,10 @@ use super::moved_log::has_moved;
 use crate::config::Config;
 use crate::driver::error::NodeError;
 
-/// Sets the segments from the damaged one on aside, and cuts the log there.
+/// Saves the damaged segment and all later segments in `blocks.aside`, and truncates the log at the damage.
 ///
 /// # Errors
-/// The disk failed. The damaged log is still complete, in its place or as `blocks.aside`.
+/// Fails on an I/O error. No data is lost then: it is either still in place or in `blocks.aside`.
 pub(in crate::driver) fn cut_before_damage(
     config: &Config,
     log: DamagedBlockLog<NodeDisk>,
@@ -39,13 +39,14 @@ pub(in crate::driver) fn cut_before_damage(
         ?at,
         kept,
         had,
-        "the block log was damaged in its middle: the node keeps the blocks before the damage, and fetches \
-         the others from peers; until they are here, the damaged log is kept as blocks.aside"
+        "the block log was damaged in its middle: the node keeps the blocks before the damage, and \
+         fetches the rest from peers; until then, the damaged log is kept as blocks.aside"
     );
     Ok(())
 }
 
-/// Gives an earlier `blocks.aside` a number. It may hold the only copy of good blocks, as after a kill during a cut.
+/// Renames an existing `blocks.aside` with a numeric suffix. It may hold the only copy of intact blocks, for
+/// example after a crash during a truncation.
 pub(super) fn keep_earlier_aside(config: &Config) -> Result<(), NodeError> {
     let aside = config.folder.join(format!("{BLOCKS}.aside"));
     let free = (1..u32::MAX)
@@ -54,7 +55,7 @@ pub(super) fn keep_earlier_aside(config: &Config) -> Result<(), NodeError> {
     free.filter(|_| aside.is_dir()).map_or(Ok(()), |free| rename_durably(&aside, &free))
 }
 
-/// Puts a copy of the damaged segment, and all later ones, into `blocks.aside`.
+/// Copies the damaged segment and all later segments into `blocks.aside`.
 fn set_aside(config: &Config, damaged: u32) -> std::io::Result<()> {
     let log = config.folder.join(BLOCKS);
     let aside = config.folder.join(format!("{BLOCKS}.aside"));
@@ -71,10 +72,10 @@ fn set_aside(config: &Config, damaged: u32) -> std::io::Result<()> {
     [&aside, &config.folder].into_iter().try_for_each(|folder| sync_folder(folder))
 }
 
-/// Removes `blocks.aside` if the new log is as high as that one was.
+/// Removes `blocks.aside`, the saved tail of a damaged log, once the log has regained its old height.
 ///
 /// # Errors
-/// The disk failed.
+/// Fails on an I/O error.
 pub(in crate::driver) fn forget_when_as_high(
     config: &Config,
     log: &BlockLog<NodeDisk>,
@@ -93,7 +94,7 @@ pub(in crate::driver) fn forget_when_as_high(
         }
     };
     if height(log.tip()) < had || has_moved(&config.folder) {
-        tracing::info!(had, "blocks.aside is kept until the chain is as high again");
+        tracing::info!(had, "blocks.aside is kept until the chain regains its previous height");
         return Ok(());
     }
     Ok(forget_replaced(&home, BLOCKS)?)

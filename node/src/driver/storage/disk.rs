@@ -1,4 +1,5 @@
-//! The node's disk: a locked folder of files. A test network may run it without syncs, or make it full on purpose.
+//! Implements the node's `Disk`, which is a locked directory of files. A test network may disable syncs or
+//! simulate a full disk.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -12,20 +13,21 @@ use synod_ledger::disk::{Disk, DiskError, DiskFile, Operation, RealDisk, RealFil
 use crate::driver::error::NodeError;
 use crate::faults;
 
-/// Makes the folder if it is missing, and locks it.
+/// Creates the directory if it is missing, and locks it.
 ///
 /// # Errors
-/// [`NodeError::Folder`].
+/// Returns [`NodeError::Folder`] if the directory cannot be created or locked.
 pub(in crate::driver) fn open_disk(path: &Path, sync: bool) -> Result<NodeDisk, NodeError> {
     let fail = |problem: String| NodeError::Folder { path: path.to_owned(), problem };
     std::fs::create_dir_all(path).map_err(|error| fail(error.to_string()))?;
     NodeDisk::open(path, sync).map_err(|error| fail(error.to_string()))
 }
 
-/// How often this process has synced.
+/// The number of disk syncs that this process has performed.
 static SYNCS: AtomicU64 = AtomicU64::new(0);
 
-/// How often this process has synced a file or a folder. Benches use it to measure the cost of a decision.
+/// Returns the number of file and directory syncs that this process has performed. Benchmarks use it to
+/// measure the cost of a decision.
 pub(in crate::driver) fn syncs() -> u64 {
     SYNCS.load(Ordering::Relaxed)
 }
@@ -35,7 +37,7 @@ fn counted<T>(sync: impl FnOnce() -> T) -> T {
     sync()
 }
 
-/// The node's disk. A test network may run it without syncs.
+/// A locked directory of files on the real disk. A test network may disable its syncs.
 #[derive(Debug, Clone)]
 pub(in crate::driver) struct NodeDisk {
     real: Arc<RealDisk>,
@@ -49,8 +51,8 @@ pub(in crate::driver) struct NodeFile {
     sync: bool,
 }
 
-/// On a test network whose disk is full on purpose, no file is made and none grows. Data in place can still be
-/// replaced, as on a disk that is really full.
+/// Fails with `NoSpace` while a test network simulates a full disk. Only creating and growing files is
+/// checked, because a real full disk still allows overwriting.
 fn refuse_growth(operation: Operation, name: &str) -> Result<(), DiskError> {
     match faults::is_disk_full() {
         true => Err(DiskError::NoSpace { operation, name: name.to_owned() }),
@@ -68,8 +70,8 @@ impl NodeFile {
 }
 
 impl NodeDisk {
-    /// Opens the folder and locks it. Without `sync` the data survives the end of the process, but not a
-    /// power cut.
+    /// Opens and locks a directory. If `sync` is false, written data survives a process crash but not a power
+    /// failure.
     pub(in crate::driver) fn open(folder: &Path, sync: bool) -> Result<Self, DiskError> {
         Ok(Self { real: Arc::new(RealDisk::open(folder)?), sync })
     }
@@ -140,10 +142,10 @@ impl DiskFile for NodeFile {
     }
 }
 
-/// Renames a file or a folder, and syncs the folders on both sides.
+/// Renames a file or directory, and syncs both parent directories.
 ///
 /// # Errors
-/// The disk failed.
+/// Fails on an I/O error.
 pub(in crate::driver) fn rename_durably(
     from: &Path,
     to: &Path,

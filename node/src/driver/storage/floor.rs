@@ -1,7 +1,9 @@
-//! The file `floor`: up to which heights the node has given up its past on purpose.
+//! Reads and writes the `floor` file, which records the heights up to which the node has deliberately
+//! discarded blocks and state.
 //!
-//! Only pruning and beginning at a snapshot raise it. Whatever is missing above it is made again or fetched, and nothing
-//! above it is removed. A start lowers it to what the node has, as after an import.
+//! Only pruning and starting from a snapshot raise the floor. Data that is missing above the floor is rebuilt
+//! or fetched, and nothing above it is removed. Startup lowers the floor if the node has older data, for
+//! example after an import.
 
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
@@ -21,7 +23,8 @@ fn line(floor: Floor) -> String {
     format!("{heights} {}\n", sha256(&[heights.as_bytes()]))
 }
 
-/// `None` in a folder of an earlier release, and if the file is damaged.
+/// Reads the pruning heights. Returns `None` if the file is damaged, or is missing because an earlier release
+/// wrote the data directory.
 pub(in crate::driver) fn read(folder: &Path) -> Option<Floor> {
     let text = crate::files::read_text(&folder.join(FLOOR), 256).ok()?;
     let mut heights = text.split(' ').map(|word| word.parse().ok().map(Height));
@@ -32,7 +35,7 @@ pub(in crate::driver) fn write(folder: &Path, floor: Floor) -> Result<(), NodeEr
     if read(folder) == Some(floor) { Ok(()) } else { write_text(&folder.join(FLOOR), &line(floor)) }
 }
 
-/// Raises it, from any thread.
+/// Raises the stored pruning heights to at least `to`. Safe to call from any thread.
 pub(in crate::driver) fn raise(folder: &Path, to: Floor) -> Result<(), NodeError> {
     static RAISING: Mutex<()> = Mutex::new(());
     let _alone = RAISING.lock().unwrap_or_else(PoisonError::into_inner);
@@ -40,7 +43,7 @@ pub(in crate::driver) fn raise(folder: &Path, to: Floor) -> Result<(), NodeError
     write(folder, Floor { blocks: before.blocks, state: before.state.max(to.state) }.at_least(to.blocks))
 }
 
-/// The highest floor that the settings allow for a log.
+/// Returns the greatest pruning heights that the retention settings allow for this log.
 pub(in crate::driver) fn allowed(
     settings: &StorageConfig,
     log: &impl BlockHistory,
@@ -51,7 +54,8 @@ pub(in crate::driver) fn allowed(
     Floor { blocks, state }
 }
 
-/// The highest block that need not be kept; 0 if all must.
+/// Returns the height of the highest block that the retention setting allows to be pruned, or 0 if all blocks
+/// must be kept.
 fn last_unwanted(keep: Keep, log: &impl BlockHistory, now: UnixMillis) -> Height {
     let span = match keep {
         Keep::Everything => return Height(0),
@@ -61,7 +65,8 @@ fn last_unwanted(keep: Keep, log: &impl BlockHistory, now: UnixMillis) -> Height
     let seconds = |height| Some(u64::from(log.header_at(Height(height)).ok()??.time));
     let mut old = log.base().map_or(0, |base| base.height.0);
     let mut young = log.height().0;
-    // Neither a wrong clock here nor a wrong time in a block is enough to remove anything early.
+    // Use the earlier of the local time and the tip's time, so that one wrong clock cannot cause early
+    // pruning.
     let limit = now.0.min(seconds(young).unwrap_or(0) * 1000).saturating_sub(span.ms()) / 1000;
     while old + 1 < young {
         let middle = old.midpoint(young);

@@ -1,7 +1,8 @@
-//! The file `headers`: those of the blocks that a miner has removed, from height 1 on. Each start needs them.
+//! Reads and writes the `headers` file, which keeps the headers of a proof-of-work node's pruned blocks from
+//! height 1 on. Every startup needs them.
 //!
-//! Each header names the one below, and the log names the last one, so the file needs no checksum. What it lacks comes from
-//! the tables of the removed segments, or from peers.
+//! The file needs no checksum, because each header contains its parent's hash and the block log contains the
+//! last header's hash. Missing headers are restored from the tables of the removed segments, or from peers.
 
 use std::fs::File;
 use std::io::Read;
@@ -18,12 +19,13 @@ use crate::driver::error::NodeError;
 
 pub(in crate::driver) const HEADERS: &str = "headers";
 
-/// Whether these are the headers up to a block, if each follows the one before.
+/// Returns true if `headers`, which must already be hash-linked, run from height 1 exactly to block `base`.
 pub(in crate::driver) fn reach(headers: &[Header], base: Tip) -> bool {
     headers.len() as u64 == base.height.0 && headers.last().is_some_and(|last| last.hash() == base.hash)
 }
 
-/// Adds headers up to `base`, for as long as each follows the one before.
+/// Appends headers from `more` up to block `base`, stopping at the first header that does not link to its
+/// predecessor.
 pub(in crate::driver) fn extend(headers: &mut Vec<Header>, base: Tip, more: impl Iterator<Item = Header>) {
     for header in more.take((base.height.0 as usize).saturating_sub(headers.len())) {
         if headers.last().is_some_and(|last| last.hash() != header.parent) {
@@ -33,7 +35,8 @@ pub(in crate::driver) fn extend(headers: &mut Vec<Header>, base: Tip, more: impl
     }
 }
 
-/// The file's headers up to `base` or to its first damage, continued from the tables. Also returns how many the file had.
+/// Reads the headers up to `base` from the file, and continues with `in_tables` where the file ends or is
+/// damaged. Also returns the number of headers that came from the file.
 pub(in crate::driver) fn read(
     folder: &Path,
     base: Tip,
@@ -46,7 +49,7 @@ pub(in crate::driver) fn read(
     let _short = File::open(folder.join(HEADERS)).and_then(|file| file.take(length).read_to_end(&mut bytes));
     extend(&mut headers, base, bytes.as_chunks().0.iter().map(Header::from_bytes));
     if !reach(&headers, base) {
-        // Nothing confirms the last one.
+        // Drop the last header, because no child confirms its hash.
         headers.pop();
     }
     let stored = headers.len();
@@ -54,7 +57,7 @@ pub(in crate::driver) fn read(
     (headers, stored)
 }
 
-/// Writes the headers that follow the first `skipped` ones, durably.
+/// Writes `headers` to the file after its first `skipped` headers, and syncs the file.
 pub(in crate::driver) fn write(folder: &Path, skipped: u64, headers: &[Header]) -> Result<(), NodeError> {
     let path = folder.join(HEADERS);
     let bytes = headers.iter().flat_map(|one| one.to_bytes()).collect::<Vec<_>>();

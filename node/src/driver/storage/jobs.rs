@@ -1,4 +1,5 @@
-//! The background jobs that are failing. Each is tried again after a growing pause, and shows in the status and in `/metrics`.
+//! Tracks failing background jobs. A failed job is retried with a growing delay, and is reported in the
+//! node's status and in `/metrics`.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -7,24 +8,25 @@ use std::time::{Duration, Instant};
 
 use crate::rpc::types::Concern;
 
-/// A job may fail for this long before the status shows it. It is also the longest pause of a quick job.
+/// How long a non-urgent job may keep failing before the node's status reports it. This is also the cap on
+/// the retry backoff.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Why a job has failed.
+/// The error type of background jobs.
 pub(in crate::driver) type Failed = Box<dyn Error + Send + Sync>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::driver) struct Job {
-    /// Its label in `/metrics`.
+    /// The job's label in `/metrics`.
     name: &'static str,
-    /// Follows "cannot".
+    /// A verb phrase that completes the message "this node cannot ...".
     task: &'static str,
     hint: &'static str,
     patience: Duration,
 }
 
-const ROOM: &str =
-    "free some space if the disk lacks it; the node tries again by itself, and its log says more";
+const ROOM: &str = "free some space if the disk is nearly full; the node retries automatically, and its log has \
+     details";
 pub(in crate::driver) const FETCH_OR_IMPORT: &str = "connect it to a node that has these blocks (p2p.peers of node.toml, or --peer); \
     without one, stop it, move blocks/ away, and run `synod chain import` with an archive";
 
@@ -32,15 +34,15 @@ impl Job {
     pub(in crate::driver) const COMPACTION: Self = Self::new("compaction", "merge its tables", ROOM).urgent();
     pub(in crate::driver) const TABLES: Self = Self::new("tables", "rebuild a damaged table", ROOM).urgent();
     pub(in crate::driver) const SEGMENTS: Self =
-        Self::new("segments", "mend its old blocks", FETCH_OR_IMPORT).urgent();
+        Self::new("segments", "repair its old blocks", FETCH_OR_IMPORT).urgent();
     pub(in crate::driver) const SEALING: Self =
         Self::new("sealing", "seal and check its full segments", ROOM);
-    pub(in crate::driver) const SNAPSHOTS: Self = Self::new("snapshots", "make or check a snapshot", ROOM);
+    pub(in crate::driver) const SNAPSHOTS: Self = Self::new("snapshots", "create or check a snapshot", ROOM);
     pub(in crate::driver) const PRUNING: Self = Self::new("pruning", "remove old blocks", ROOM);
     pub(in crate::driver) const EPOCHS: Self = Self::new(
         "epochs",
         "prove its earlier committees",
-        "connect it to a node that has the whole chain; `synod chain peers` shows whom it asks",
+        "connect it to a node that has the whole chain; `synod chain peers` lists its current peers",
     );
     const ALL: [Self; 7] = [
         Self::COMPACTION,
@@ -76,7 +78,7 @@ impl Jobs {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs a job, unless it pauses after a failure.
+    /// Runs a job, unless it is still backing off after a failure.
     pub(in crate::driver) fn run(&self, job: Job, work: impl FnOnce() -> Result<(), Failed>) {
         let begun = Instant::now();
         if self.failures().get(&job).is_none_or(|failure| failure.retry_at <= begun) {
@@ -84,7 +86,7 @@ impl Jobs {
         }
     }
 
-    /// Notes how a try has ended.
+    /// Records the result of one attempt at a job, and schedules a retry if it failed.
     pub(in crate::driver) fn note(&self, job: Job, result: Result<(), Failed>, begun: Instant) {
         let mut failures = self.failures();
         let now = Instant::now();
@@ -98,7 +100,7 @@ impl Jobs {
         failures.insert(job, Failure { reason, since, retry_at });
     }
 
-    /// The problems of the node with this name.
+    /// Returns a status warning for each job that has been failing for too long. `name` is the node's name.
     pub(in crate::driver) fn concerns(&self, name: &str, now: Instant) -> Vec<Concern> {
         let failures = self.failures();
         let lasting = failures.iter().filter(|(job, failure)| now - failure.since >= job.patience);
@@ -113,14 +115,14 @@ impl Jobs {
         lasting.map(concern).collect()
     }
 
-    /// For how many seconds each job has been failing, rounded up.
+    /// Returns the number of seconds for which each job has been failing, rounded up.
     pub(in crate::driver) fn seconds(&self) -> [(&'static str, u64); 7] {
         let failures = self.failures();
         Job::ALL.map(|job| (job.name, failures.get(&job).map_or(0, |one| one.since.elapsed().as_secs() + 1)))
     }
 }
 
-/// The pause after everything was scrubbed.
+/// The pause between two complete scrubbing passes over the stored data.
 pub(in crate::driver) const ROUND_PAUSE: Duration = Duration::from_secs(24 * 3_600);
 
 #[cfg(test)]

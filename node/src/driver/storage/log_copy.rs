@@ -1,5 +1,5 @@
-//! A mended copy of the block log, which shares the older files. The next start adds the blocks that have come since, and puts
-//! the copy in the log's place.
+//! Builds a repaired copy of the block log, which shares the undamaged older files through hard links. The
+//! next startup adds any newer blocks to the copy, and then replaces the log with it.
 
 use std::fs;
 use std::path::Path;
@@ -17,12 +17,12 @@ use super::jobs::Failed;
 use crate::config::Config;
 use crate::driver::error::NodeError;
 
-/// A copy that waits for the next start.
+/// The directory of a repaired copy of the block log, which replaces the log at the next startup.
 pub(in crate::driver) const MENDED: &str = "blocks.mended";
-/// A copy commits about this many bytes together.
+/// The approximate number of bytes of blocks per commit while the log is being copied.
 const GROUP_BYTES: usize = 1 << 20;
 
-/// Replaces the log by a mended copy, if there is one. The log must be closed.
+/// Replaces the block log with its repaired copy, if there is one. The log must be closed.
 pub(in crate::driver) fn adopt_copy(config: &Config, genesis: &Genesis) -> Result<(), NodeError> {
     let home = RealFolders(config.folder.clone());
     let mended = config.folder.join(MENDED);
@@ -32,7 +32,7 @@ pub(in crate::driver) fn adopt_copy(config: &Config, genesis: &Genesis) -> Resul
     let complete =
         || catch_up(open(config, genesis, MENDED)?, &open(config, genesis, BLOCKS)?, &mut |_| None, &|| true);
     if let Err(error) = complete() {
-        tracing::warn!(%error, "the mended copy of the block log cannot be used, and is made again");
+        tracing::warn!(%error, "the repaired copy of the block log cannot be used, and will be recreated");
         return home.remove_folder(MENDED).map_err(|error| NodeError::BlockLog(error.into()));
     }
     keep_earlier_aside(config)?;
@@ -56,7 +56,8 @@ pub(in crate::driver) fn open(
     }
 }
 
-/// Makes a log of the segments below one. Files that never change again are linked.
+/// Creates a log at `copy` with the segments of `log` that precede `segment`. Immutable files are hard-linked
+/// instead of copied.
 pub(in crate::driver) fn share_below(log: &Path, copy: &Path, segment: u32) -> std::io::Result<()> {
     let duplicate = |name: &str| {
         fs::copy(log.join(name), copy.join(name)).and_then(|_| fs::File::open(copy.join(name))?.sync_all())
@@ -70,12 +71,13 @@ pub(in crate::driver) fn share_below(log: &Path, copy: &Path, segment: u32) -> s
             duplicate(&name)?;
         }
     }
-    // The marker comes last, because pruning may have removed segments meanwhile.
+    // Copy the marker last, because pruning may have removed segments in the meantime.
     ["shelf", "marker"].into_iter().try_for_each(duplicate)?;
     sync_folder(copy)
 }
 
-/// Gives `copy` the chain of `log`. `fetch` supplies the blocks that cannot be read there.
+/// Updates `copy` to hold the same chain as `log`. `fetch` supplies the blocks that cannot be read from
+/// `log`.
 pub(in crate::driver) fn catch_up(
     mut copy: SharedBlocks<NodeDisk>,
     log: &SharedBlocks<NodeDisk>,

@@ -1,7 +1,8 @@
-//! The file `blocks.lost` notes when blocks were cut or found missing.
+//! Reads and writes `blocks.lost`, which records when blocks were truncated from the log or found missing.
 //!
-//! A member may have signed them, and must not take these signatures for proof that its folder is an older copy. A miner
-//! notes its old height, too, and waits for these blocks before it mines against them.
+//! A member may have signed the lost blocks, and must not mistake those signatures for proof that its data
+//! directory is an outdated backup. A miner also records its previous height, and waits for the lost blocks
+//! before it mines a competing branch.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,17 +14,18 @@ use super::disk::{failed, read_text, write_text};
 use crate::driver::error::NodeError;
 
 const LOST: &str = "blocks.lost";
-/// A block's time may be this far from a member's clock, in milliseconds.
+/// The maximum assumed difference between a block's timestamp and a member's clock, in milliseconds.
 const SKEW_MS: u64 = 60_000;
-/// How long a miner waits for the blocks that it has lost.
+/// How long mining is paused while the node waits for peers to resend the blocks that it has lost.
 const WORK_PATIENCE: Duration = Duration::from_secs(60);
 
-/// Notes that blocks which this node had may be gone.
+/// Records that this node may have lost stored blocks at time `now`.
 pub(in crate::driver) fn note_loss(folder: &Path, now: UnixMillis) -> Result<(), NodeError> {
     write_text(&folder.join(LOST), &now.0.to_string())
 }
 
-/// A miner's wait for the blocks that it has lost.
+/// A pause in mining that lasts until the node has recovered the blocks lost from its disk, or a timeout
+/// passes.
 pub(in crate::driver) struct LostWork {
     path: PathBuf,
     had: Height,
@@ -31,32 +33,32 @@ pub(in crate::driver) struct LostWork {
 }
 
 impl LostWork {
-    /// Notes that the chain had this height.
+    /// Records that the chain had reached height `had` before blocks were lost.
     pub(super) fn note(folder: &Path, now: UnixMillis, had: Height) -> Result<(), NodeError> {
         let had = Self::read(folder).map_or(had, |earlier| earlier.had.max(had));
         write_text(&folder.join(LOST), &format!("{} {had}", now.0))
     }
 
-    /// Begins the wait, if a loss was noted.
+    /// Starts the pause in mining, if `blocks.lost` records a loss.
     pub(in crate::driver) fn read(folder: &Path) -> Option<Self> {
         let path = folder.join(LOST);
         let had = Height(read_text(&path).ok()??.split_once(' ')?.1.parse().ok()?);
         Some(Self { path, had, until: Instant::now() + WORK_PATIENCE })
     }
 
-    /// Whether a block may be mined at this height. From then on the loss is forgotten.
+    /// Returns true if mining may resume at `height`, and then removes the record of the loss.
     pub(in crate::driver) fn is_over(&self, height: Height, now: Instant) -> bool {
         let is_over = height > self.had || now >= self.until;
         if is_over {
-            // If it stays, the next start only waits again.
+            // If the file cannot be removed, the next startup merely waits again.
             let _kept = fs::remove_file(&self.path);
         }
         is_over
     }
 }
 
-/// Whether the log may end below a block that this member has signed. It does not once its tip is later than the loss,
-/// or if the member has never signed anything.
+/// Returns true if the block log may have lost a block that this member signed. That is ruled out once the
+/// tip's time is later than the loss, or if the member has never signed anything.
 pub(in crate::driver) fn may_lack_signed(
     folder: &Path,
     tip: UnixMillis,

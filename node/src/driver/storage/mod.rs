@@ -1,12 +1,15 @@
-//! The files that a node keeps under every ordering.
+//! Manages the files that a node keeps under every consensus protocol.
 //!
-//! - [`disk`]: a locked folder, with the faults that a test network may switch on. [`space`]: the room on it.
-//! - [`block_log`]: shared by the ledger and its readers. [`open`] opens it, and [`stores`] the ledger on it.
-//! - [`cut`], [`log_copy`], [`moved_log`]: a log whose tail is damaged, that was mended, or that is too far behind.
-//!   [`lost_blocks`]: notes that blocks may be gone.
-//! - [`floor`]: how far the past is pruned. [`headers`]: those of the blocks that a miner has removed.
-//! - [`records`]: ordering's journal. [`archive_file`]: the format of archives.
-//! - [`jobs`]: the background jobs that are failing.
+//! - [`disk`] provides a locked directory with optional fault injection, and [`space`] checks the free space.
+//! - [`block_log`] shares the block log between the ledger and its readers. [`open`] opens the log, and
+//!   [`stores`] opens the ledger on top of it.
+//! - [`cut`] truncates a damaged log, [`log_copy`] builds a repaired copy, and [`moved_log`] archives a log
+//!   that is too far behind.
+//! - [`lost_blocks`] records that blocks may have been lost.
+//! - [`floor`] records the pruning heights, and [`headers`] keeps the headers of a miner's pruned blocks.
+//! - [`records`] stores the consensus protocol's journal.
+//! - [`archive_file`] defines the archive format.
+//! - [`jobs`] tracks failing background jobs.
 
 pub(super) mod archive_file;
 pub(super) mod block_log;

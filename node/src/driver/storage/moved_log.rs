@@ -1,4 +1,5 @@
-//! Moves the block log to `history/`, when a node must jump to a snapshot because no peer has the blocks between.
+//! Moves the block log to `history/` when a node must jump to a snapshot because no peer has the blocks in
+//! between.
 
 use std::fs;
 use std::path::Path;
@@ -10,17 +11,20 @@ use super::block_log::BLOCKS;
 use super::disk::{failed, read_text, rename_durably, write_text};
 use crate::driver::error::NodeError;
 
-/// The folder of earlier block logs.
+/// The name of the directory that holds earlier block logs.
 const HISTORY: &str = "history";
-/// Names the folder in `history/` that the log moves to at the next start.
+/// A marker file that makes the next startup move the block log into `history/`. It contains the log's height
+/// range.
 const MOVE: &str = "blocks.move";
 
-/// Makes the next start move the log, which has the blocks above `base` up to `tip`, and begin a new one.
+/// Makes the next startup move the block log into `history/` and begin a new log. The old log holds the
+/// blocks above `base` up to `tip`.
 pub(in crate::driver) fn plan_move(folder: &Path, base: Height, tip: Height) -> Result<(), NodeError> {
     write_text(&folder.join(MOVE), &format!("{}-{tip}", base.0 + 1))
 }
 
-/// Moves the log, if that is planned. It must be closed. After a crash in here, the next start does the same again.
+/// Moves the block log into `history/` if a move is scheduled. The log must be closed. After a crash, the
+/// next startup safely repeats the move.
 pub(in crate::driver) fn move_if_planned(folder: &Path) -> Result<(), NodeError> {
     let plan = folder.join(MOVE);
     let blocks = folder.join(BLOCKS);
@@ -34,12 +38,12 @@ pub(in crate::driver) fn move_if_planned(folder: &Path) -> Result<(), NodeError>
             kept.as_mut_os_string().push("+");
         }
         rename_durably(&blocks, &kept)?;
-        tracing::warn!(kept = %kept.display(), "this node begins a new block log, and keeps its old one aside");
+        tracing::warn!(kept = %kept.display(), "this node starts a new block log, and keeps the old log in history/");
     }
     fs::remove_file(&plan).and_then(|()| sync_folder(folder)).map_err(failed(&plan))
 }
 
-/// Whether the node has ever moved a log.
+/// Returns true if the node has ever moved a block log into `history/`.
 pub(in crate::driver) fn has_moved(folder: &Path) -> bool {
     folder.join(HISTORY).is_dir()
 }

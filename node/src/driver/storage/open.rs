@@ -21,8 +21,8 @@ use crate::config::Config;
 use crate::driver::clock::Clock;
 use crate::driver::error::NodeError;
 
-/// Opens the node's block log, after whatever a crash has left to do. A damaged tail is cut. If blocks may be lost, that is
-/// noted first.
+/// Opens the node's block log, after completing any operation that a crash interrupted. A damaged tail is
+/// truncated. Any possible loss of blocks is recorded first.
 pub(in crate::driver) fn open_own_log(
     config: &Config,
     genesis: &Genesis,
@@ -38,14 +38,14 @@ pub(in crate::driver) fn open_own_log(
         Some(had) => LostWork::note(&config.folder, Clock::start().wall(), had),
         None => Ok(()),
     };
-    // Before opening mends the log: after that, nothing would show the loss.
+    // Check this before opening, which recreates a missing log and would hide the loss.
     if std::fs::read_dir(config.folder.join(BLOCKS)).map_or(true, |mut files| files.next().is_none()) {
         note_loss(None)?;
     }
     loop {
         match open_log(config, genesis, BLOCKS, sealing)? {
             OpenedBlocks::Whole(log, report) => {
-                tracing::info!(?report, "the block log is whole");
+                tracing::info!(?report, "the block log is intact");
                 if report.torn.is_some()
                     || report.rolled_back_from.is_some()
                     || report.marker_rebuilt
@@ -63,7 +63,8 @@ pub(in crate::driver) fn open_own_log(
     }
 }
 
-/// Reads the last block of the log without writing anything, as on a full disk. `None` if there is no readable block.
+/// Reads the log's last block without writing anything, which also works on a full disk. Returns `None` if
+/// there is no readable block.
 pub(in crate::driver) fn last_stored_block(folder: &Path) -> Option<Block> {
     let disk = || RealDisk::open_to_read(&folder.join(BLOCKS)).ok();
     let options = LogOptions::blocks(Salt([0; 16]));

@@ -1,4 +1,5 @@
-//! Ordering's journal on disk. Each group of records is one frame of the votes log.
+//! Stores the consensus protocol's journal on disk. Each group of records is normally one frame of the log in
+//! `votes/`.
 
 use std::marker::PhantomData;
 
@@ -12,23 +13,25 @@ use synod_types::codec;
 use crate::driver::error::RecordsError;
 use crate::driver::ordering::RecordJournal;
 
-/// The largest group of records, in bytes. The largest segment holds as much.
+/// The maximum size of a group of journal records in bytes, which equals the largest segment size.
 const GROUP_LIMIT: usize = 64 * 1024 * 1024;
 
-/// The open journal.
+/// An open on-disk journal of the consensus protocol's records.
 #[derive(Debug)]
 pub struct DiskRecords<D: Disk, R> {
     log: FrameLog<D>,
-    /// How many extra frames the log has, because a frame of the replica was split.
+    /// The difference between the log's and the replica's frame numbers, which grows when an oversized frame
+    /// is split.
     parts: u64,
     record: PhantomData<fn() -> R>,
 }
 
 impl<D: Disk + Clone, R: Serialize + DeserializeOwned> DiskRecords<D, R> {
-    /// Opens the folder's journal and reads its records in order. A journal that never existed is made. Once
-    /// the journal fills whole segments, and `live` drops some records, the others are written again and the
-    /// old segments are removed. (Protocols whose frames restate the earlier ones keep all records: their old
-    /// segments were removed at that time.)
+    /// Opens or creates the journal, and reads its records in order.
+    ///
+    /// If the journal fills whole segments and `live` filters out some records, the remaining records are
+    /// rewritten and the old segments are removed. Protocols that trim the journal themselves, by writing
+    /// frames that restate the earlier frames, keep all records here.
     pub fn open(
         disk: D,
         options: LogOptions,
@@ -65,8 +68,8 @@ impl<D: Disk + Clone, R: Serialize + DeserializeOwned> DiskRecords<D, R> {
     }
 }
 
-/// Writes the live records again, then removes the old ones. Nothing is removed before its replacement is
-/// durable (GEN-12). After a crash in between both are there, and reading both gives the same result.
+/// Rewrites the live records, and then removes the old frames. Nothing is removed before its replacement is
+/// durable (GEN-12). A crash in between leaves both copies, and replaying both gives the same result.
 fn compact<D: Disk, R: Serialize>(log: &mut FrameLog<D>, records: &[R]) -> Result<(), LogError> {
     let first = log.next_frame();
     for piece in pieces(records, log.largest_payload()) {
@@ -76,8 +79,8 @@ fn compact<D: Disk, R: Serialize>(log: &mut FrameLog<D>, records: &[R]) -> Resul
     log.trim_below(first).map(drop)
 }
 
-/// Splits a frame's records so that each piece fits into a frame of the log. Mostly there is one piece. After
-/// a crash between two, the log holds a part of the promises, and none of them was sent (GEN-1).
+/// Encodes records in pieces that each fit into one log frame; usually there is only one piece. A crash
+/// between two pieces is safe, because no message that depends on the records has been sent yet (GEN-1).
 fn pieces<R: Serialize>(records: &[R], limit: usize) -> Vec<Vec<u8>> {
     let whole = codec::encode(records);
     if whole.len() <= limit || records.len() < 2 {
@@ -88,7 +91,7 @@ fn pieces<R: Serialize>(records: &[R], limit: usize) -> Vec<Vec<u8>> {
 }
 
 impl<D: Disk, R: Serialize> DiskRecords<D, R> {
-    /// Whether these records fit into one frame of the log, so that a crash keeps all of them or none.
+    /// Returns true if the records fit into one log frame, so that they are written atomically.
     pub(in crate::driver) fn is_atomic(&self, records: &[R]) -> bool {
         codec::encoded_length(records) <= self.log.largest_payload()
     }
@@ -121,8 +124,8 @@ where
             "the replica and its journal count the same frames"
         );
         if begins.0 == 1 {
-            // A votes log counts as made once its first end is recorded. After a crash before that, there is
-            // no log.
+            // A new log counts as created only after its end has been recorded once. After an earlier crash,
+            // it is treated as missing.
             self.log.note_end().map_err(|error| error.to_string())?;
         }
         if frame.restates {
@@ -162,8 +165,7 @@ mod tests {
         }
     }
 
-    /// The kept records may be longer than one frame of the log. A journal that keeps everything is not
-    /// rewritten.
+    /// The live records may exceed one log frame. A journal whose records are all live is not rewritten.
     #[test]
     fn a_start_keeps_more_records_than_one_frame_holds() {
         let long = |number: u64| vec![number as u8; 3_000];
@@ -186,8 +188,8 @@ mod tests {
         assert_eq!(records, (6..=20).map(long).collect::<Vec<_>>());
     }
 
-    /// A start is interrupted by a power cut at each of its operations. The newest records always survive, in
-    /// order, and at the end they are in few frames.
+    /// Simulates a power failure at each disk operation of a startup. The newest records must always survive
+    /// in order, and end up in a few frames.
     #[test]
     fn gen_12_a_long_journal_is_compacted_and_a_crash_amid_it_loses_nothing() {
         let disk = SimDisk::new(0);

@@ -1,4 +1,4 @@
-//! The free space on the node's disk.
+//! Checks the free space on the node's disk.
 
 use std::path::Path;
 
@@ -6,15 +6,15 @@ use super::jobs::Failed;
 use crate::faults;
 use crate::free_space::free_bytes;
 
-/// A node needs this much to continue: two segments of its block log.
+/// The minimum free space in bytes that a node needs to keep running, which is two segments of its block log.
 const NEEDED: u64 = 32 * 1024 * 1024;
 
-/// Whether the folder's disk has too little room for a node.
+/// Returns true if the directory's disk has too little free space to run a node.
 pub(crate) fn is_full(folder: &Path) -> bool {
     free_bytes(folder).is_some_and(|free| free < NEEDED)
 }
 
-/// Checks that a background job can write so many bytes, and leave the node what it needs.
+/// Checks that a background job can write `bytes` and still leave the node its minimum free space.
 pub(in crate::driver) fn ask_for(folder: &Path, bytes: u64) -> Result<(), Failed> {
     if free_bytes(folder).is_some_and(|free| free < bytes + NEEDED) {
         Err(lack(bytes + NEEDED))
@@ -23,7 +23,7 @@ pub(in crate::driver) fn ask_for(folder: &Path, bytes: u64) -> Result<(), Failed
     }
 }
 
-/// The failure of a job that waits for so many free bytes.
+/// Returns the error for a background job that needs `bytes` of free disk space.
 pub(in crate::driver) fn lack(bytes: u64) -> Failed {
     format!("it waits for {} MB of free space on its disk", bytes.div_ceil(1_000_000)).into()
 }

@@ -1,4 +1,4 @@
-//! Opens the snapshots and the ledger on a whole block log.
+//! Opens the snapshots and the ledger on top of an intact block log.
 
 use std::sync::Arc;
 
@@ -16,25 +16,26 @@ use crate::driver::clock::Clock;
 use crate::driver::error::{NodeError, random};
 use crate::driver::stop::Stop;
 
-/// The index's folder, and that of one that an import is making.
+/// The name of the ledger index's directory. `INDEX_COPY` is the temporary index that an import builds.
 pub(in crate::driver) const INDEX: &str = "index";
 pub(in crate::driver) const INDEX_COPY: &str = "index.copy";
-/// A checkpoint syncs two files, so it is written for this many blocks, unless they are large.
+/// The number of blocks between ledger checkpoints, unless the blocks are large. Checkpoints are infrequent
+/// because each syncs two files.
 const CHECKPOINT_BLOCKS: usize = 256;
 
 type Blocks = SharedBlocks<NodeDisk>;
 
-/// The opened stores.
+/// A node's opened ledger, block log and snapshot store.
 pub(in crate::driver) struct Stores {
-    /// The ledger.
+    /// The ledger, with its state at the tip of the block log.
     pub(in crate::driver) ledger: Ledger<Blocks>,
-    /// Every block in the log.
+    /// The block log, including reverted blocks.
     pub(in crate::driver) blocks: Blocks,
-    /// Snapshots of the state. Those of a committee are also for nodes that join late.
+    /// The state snapshots. Under a committee, they are also served to newly joining nodes.
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
 }
 
-/// Opens what a node keeps beside its block log, then the ledger.
+/// Opens the snapshot store and the ledger on top of an open block log.
 pub(in crate::driver) fn open_stores(
     config: &Config,
     genesis: &Genesis,
@@ -44,7 +45,8 @@ pub(in crate::driver) fn open_stores(
     replay(config, genesis, log, stop, synod_ledger::Progress::default())
 }
 
-/// As [`open_stores`], and reports how far the replay is.
+/// Opens the snapshot store and the ledger like [`open_stores`], and reports the progress of replaying
+/// blocks.
 pub(in crate::driver) fn replay(
     config: &Config,
     genesis: &Genesis,
@@ -62,8 +64,8 @@ pub(in crate::driver) fn replay(
         floor: Some(floor),
         snapshots: Bases::of(&snapshots),
         on_progress,
-        // After an error sled's memory may be half changed. Only a restart, which rebuilds the index, is safe
-        // (STO-5).
+        // After an error, sled's in-memory state may be inconsistent. Only a restart, which rebuilds the
+        // index, is safe (STO-5).
         on_index_failure: Alarm::new(move |error| stop.fail(format!("index/: {error}"))),
         ..options
     })?;
@@ -71,12 +73,13 @@ pub(in crate::driver) fn replay(
     let lowered =
         Floor { blocks: floor.blocks.min(reader.base()), state: floor.state.min(reader.state_base()) };
     floor::write(&config.folder, lowered.at_least(blocks.base_height().unwrap_or_default()))?;
-    // Only now is it sure that the genesis is the right one.
+    // Remove damaged snapshots only now that the ledger has confirmed the genesis.
     damaged.into_iter().try_for_each(|height| snapshots.remove(height)).map_err(BeginError::from)?;
     Ok(Stores { ledger, blocks, snapshots })
 }
 
-/// Opens a ledger with its index in this folder of the node's. `adjust` may change its options.
+/// Opens a ledger whose index is in the subdirectory `index` of the data directory. `adjust` may change the
+/// ledger's options.
 pub(in crate::driver) fn open_ledger(
     config: &Config,
     genesis: &Genesis,
@@ -103,25 +106,26 @@ fn open_over(
     });
     let (ledger, report) = Ledger::open(genesis.clone(), blocks.clone(), options)?;
     if let IndexFound::Rebuilt { reason } = &report.index {
-        tracing::warn!(%reason, "the index was unusable, and was made again");
+        tracing::warn!(%reason, "the index was unusable, and was rebuilt");
     }
     if ledger.reader().has_old_account_format() {
         tracing::warn!(
-            "the disk has no room to copy index/accounts/ into a faster format: make room, and restart the node"
+            "the disk has too little space to convert index/accounts/ to a faster format: free some \
+             space, and restart the node"
         );
     }
     tracing::info!(?report, "the state is rebuilt");
     Ok(ledger)
 }
 
-/// Opens the snapshots. Also returns the heights of those whose manifests are damaged.
+/// Opens the snapshot store. Also returns the heights of the snapshots whose manifests are damaged.
 fn open_snapshots(
     config: &Config,
     genesis: &Genesis,
 ) -> Result<(Arc<Snapshots<NodeDisk>>, Vec<Height>), NodeError> {
     let disk = open_disk(&config.folder.join("snapshots"), config.storage.sync)?;
     let (snapshots, damaged) = Snapshots::open(disk, genesis).map_err(BeginError::from)?;
-    // A wrong genesis.json must not make all snapshots count as damaged, and be removed.
+    // A wrong genesis.json must not cause all snapshots to be treated as damaged and removed.
     let is_foreign = |error: &_| matches!(error, SnapshotError::Untrue { reason: Untrue::OtherNetwork, .. });
     if snapshots.newest().is_none() && damaged.iter().any(is_foreign) {
         return Err(NodeError::Ledger(OpenError::OtherNetwork));
@@ -133,8 +137,8 @@ fn open_snapshots(
     Ok((Arc::new(snapshots), damaged.collect()))
 }
 
-/// A log without blocks begins at the newest snapshot that is not above the floor, so that all kept blocks are fetched
-/// again. Only a node that prunes may begin higher.
+/// Makes an empty block log start at the newest snapshot at or below the pruning height, so that all blocks
+/// that should be kept are fetched again. Only a node with pruning enabled may start higher.
 fn begin_at_snapshot(
     config: &Config,
     genesis: &Genesis,
@@ -152,7 +156,7 @@ fn begin_at_snapshot(
         }
         return Ok(());
     }
-    // An earlier release fetched snapshots without a floor.
+    // An earlier release fetched snapshots without writing the `floor` file.
     let unknown = Height(if genesis.ordering.has_committee() { u64::MAX } else { 0 });
     let floor = floor.map_or(unknown, |floor| floor.blocks);
     let tip = log.tip().map_or(Height(0), |tip| tip.height);
@@ -161,6 +165,7 @@ fn begin_at_snapshot(
     }
     let mut all = snapshots.manifests();
     all.retain(|one| one.height() > tip && (one.height() <= floor || config.storage.prunes()));
+    // Prefer snapshots at or below the floor, and among those the closest.
     all.sort_by_key(|one| (one.height() > floor, one.height().0.abs_diff(floor.0)));
     if let Some(begun) = all.iter().find(|one| snapshots.verify(one.height()).is_ok()) {
         log.restart(Tip { height: begun.height(), hash: begun.hash() })?;

@@ -1,4 +1,5 @@
-//! A mined chain with the fullest block of each kind: events, token transfers, calls, data and transactions.
+//! Builds a mined chain with one maximally full block of each kind: events, token transfers, calls, data and
+//! transactions.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,6 @@
-//! Gives every method and every route of the web port its heaviest requests, on a chain of the fullest blocks, and counts
-//! what the node allocates. `SYNOD_FULLNESS` sets their size in percent of the largest: 10, or 100 in the long tier.
+//! Sends the most expensive requests to every RPC method and web route, on a chain of full blocks, and
+//! measures the node's allocations. `SYNOD_FULLNESS` sets the blocks' size as a percentage of the maximum: 10
+//! by default, and 100 in the long tier.
 
 mod allocator;
 mod chain;

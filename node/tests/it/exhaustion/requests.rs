@@ -1,4 +1,5 @@
-//! The heaviest parameters of each method, by the names in its row of the server's table.
+//! Builds the most expensive parameters for each RPC method, from the parameter names in the server's method
+//! table.
 
 use serde_json::{Value, json};
 use synod_node::rpc::methods::Method;

@@ -1,5 +1,6 @@
-//! Hostile clients of `getwork`: thousands of random inputs, connections that send nothing or never end, and guessed
-//! passwords. After each of them a miner is served as before. `SYNOD_HOSTILE_INPUTS` sets the number of inputs.
+//! Tests `getwork` with hostile clients: thousands of random inputs, idle and endless connections, and
+//! guessed passwords. A miner must still be served after each attack. `SYNOD_HOSTILE_INPUTS` sets the number
+//! of inputs.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};

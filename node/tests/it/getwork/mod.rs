@@ -1,4 +1,4 @@
-//! A real node in this process, and miners that know only `getwork`.
+//! Tests a real in-process node with miners that speak only `getwork`.
 
 mod hostile;
 mod twin;

@@ -1,7 +1,7 @@
-//! A twin of real miners. It sends the same bytes as `minerd -a sha256d` and cpuminer-opt, treats answers as they do,
-//! and really searches.
+//! Emulates real miners. The emulator sends the same bytes as `minerd -a sha256d` and cpuminer-opt, handles
+//! responses as they do, and performs a real search.
 //!
-//! It shares no code with the endpoint, not even for bytes, words and digests.
+//! It shares no code with the server, not even for byte order and hashing.
 
 #![allow(dead_code, missing_docs, unreachable_pub)]
 

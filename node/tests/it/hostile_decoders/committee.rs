@@ -1,5 +1,5 @@
-//! The decoders for messages between a committee's members and for their journals. A value that decodes is then checked
-//! as if another member had sent it: by the signatures and limits in front of the ordering machine.
+//! Fuzzes the decoders of committee messages and vote journals. A value that decodes is then passed through
+//! the signature and limit checks that guard the consensus state machine, as if another member had sent it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

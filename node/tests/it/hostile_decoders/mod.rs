@@ -1,8 +1,8 @@
-//! Every decoder for input from the network, from disks and from users, under hostile inputs (CRY-4, STO-9, S-N4). None
-//! may panic, take long, or let the process grow. What a decoder accepts must be written back unchanged.
+//! Fuzzes every decoder of network, disk and user input (CRY-4, STO-9, S-N4). No decoder may panic, run for
+//! long or grow the process's memory. Accepted input must re-encode to the same bytes.
 //!
-//! `SYNOD_HOSTILE_INPUTS` sets the number of inputs for all decoders together. The test runs in a process of its
-//! own, so that nothing else uses memory meanwhile.
+//! `SYNOD_HOSTILE_INPUTS` sets the total number of inputs. The test runs in its own process, so that nothing
+//! else affects the memory measurement.
 
 mod committee;
 

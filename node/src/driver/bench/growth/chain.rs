@@ -1,5 +1,6 @@
-//! The bench's chain. Its blocks go through the real ledger and logs, without a network and without syncs. Unless it is
-//! signed, transactions and old certificates have blank signatures, which a node does not check again in its own files.
+//! Builds the chain for the growth benchmark. Its blocks go through the real ledger and logs, without
+//! networking or syncs. Unless signing is enabled, transactions and old certificates have blank signatures,
+//! which works because a node does not re-verify its own files.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -38,10 +39,10 @@ use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::stores::{INDEX, open_ledger};
 use crate::identity;
 
-/// So many certificates share a frame, as with 160 blocks a second.
+/// The number of certificates per log frame, which matches a real node at 160 blocks per second.
 const CERTIFICATES: usize = 16;
 
-/// The network of the bench. Account 0 has all the money.
+/// Returns the genesis of the benchmark's network, in which account 0 holds all funds.
 pub fn genesis() -> Genesis {
     let member = |number: u8| Member { name: format!("member{number}"), key: member_key(number).public() };
     let members = (0..4).map(member).collect();
@@ -79,7 +80,7 @@ impl Growing {
         adjust: impl FnOnce(Options) -> Options,
     ) -> Result<Self, NodeError> {
         let OpenedBlocks::Whole(log, _) = open_log(config, genesis, BLOCKS, &mut |_| {})? else {
-            return Err(NodeError::Damaged("use an empty folder".to_owned()));
+            return Err(NodeError::Damaged("use an empty directory".to_owned()));
         };
         let (ledger, blocks) = open_ledger(config, genesis, log, INDEX, adjust)?;
         let (certificates, _) = open_certificates(&config.folder, false)?;
@@ -95,12 +96,12 @@ impl Growing {
         })
     }
 
-    /// Signs everything from now on, as so many accounts of [`key`].
+    /// Enables real signatures from now on, using the first `accounts` test keys from [`key`].
     pub(super) fn sign_as(&mut self, accounts: u64) {
         self.keys = (0..accounts).map(key).map(|key| (key.public(), key)).collect();
     }
 
-    /// Adds a block of payments: from whom, to whom, and how much.
+    /// Appends a block of payments, each given as (sender, recipient, amount).
     pub(super) fn pay(&mut self, payments: impl Iterator<Item = (u64, u64, u128)>) -> Result<(), NodeError> {
         let rules = self.ledger.rules();
         let view = self.ledger.view();
@@ -118,7 +119,7 @@ impl Growing {
         self.add(transactions.collect())
     }
 
-    /// A call by account 0 that may use all gas of a block.
+    /// Returns a contract call from account 0 whose gas limit is the block gas limit.
     pub(super) fn call(&self, contract: Address) -> NativeTransaction {
         let rules = self.ledger.rules();
         let nonce = self.ledger.view().account(&address(0)).nonce;
@@ -135,7 +136,7 @@ impl Growing {
     pub(super) fn proposal(&self, transactions: Vec<NativeTransaction>) -> Proposal {
         let rules = self.ledger.rules();
         let head = self.ledger.head();
-        // At half of the target rate, the base fee stays low.
+        // Space the blocks so that gas is used at half the target rate, which keeps the base fee low.
         let pause = 2_000 * head.commitment.gas_used.0 / rules.fees.target_gas_per_second + 100;
         let sign = |transaction| {
             let transaction = NativeTransaction { max_fee: 1_000 * GWEI, ..transaction };
@@ -162,7 +163,8 @@ impl Growing {
         self.certify(false)
     }
 
-    /// Adds the head's certificate. The last one of a run is always signed.
+    /// Adds a certificate for the head block. If `is_last` is true, the certificate always has real
+    /// signatures.
     pub(super) fn certify(&mut self, is_last: bool) -> Result<(), NodeError> {
         let head = self.ledger.head();
         let statement =
@@ -189,7 +191,8 @@ impl Growing {
         Ok(())
     }
 
-    /// Makes the folder that of a member whose journal is about to be trimmed, with votes for lone payments.
+    /// Turns `folder` into a member's data directory whose vote journal is full and about to be trimmed. The
+    /// votes are for single-payment blocks.
     pub(super) fn fill_votes(&self, folder: &Path) -> Result<(), NodeError> {
         identity::write_plain(&folder.join(identity::VALIDATOR_KEY_FILE), &[1; 32])?;
         begin_seat(folder, &member_key(1).public())?;

@@ -1,4 +1,5 @@
-//! For `synod bench growth`: writes a long chain into a node's folder, and measures the ledger on it.
+//! Implements `synod bench growth`, which writes a long chain into a data directory and measures the ledger's
+//! performance on it.
 
 mod chain;
 
@@ -23,14 +24,14 @@ use crate::driver::storage::archive_file::ArchiveError;
 use crate::driver::storage::block_log::BLOCKS;
 use crate::driver::storage::stores::INDEX;
 
-/// The transfers in a full block.
+/// The number of transfers in a full block.
 const FULL: usize = 2_000;
-/// Lone payments go among so many accounts.
+/// The number of accounts that send and receive the payments in single-payment blocks.
 const REGULARS: u64 = 1_000;
 const LOAD_BLOCKS: usize = 40;
 const READS: usize = 500;
-/// A contract. Without input, it reads one slot after another until its gas ends. With a number, it fills the 4,096 slots
-/// below that.
+/// The bytecode of a test contract. Called without input, it reads consecutive storage slots until it runs
+/// out of gas. Called with a number, it fills the 4,096 slots below that number.
 const SLOTS: [u8; 35] = hex!(
     "36600f57"         // CALLDATASIZE, PUSH1 15, JUMPI
     "5f5b805450"       // PUSH0, JUMPDEST, DUP1, SLOAD, POP
@@ -40,49 +41,52 @@ const SLOTS: [u8; 35] = hex!(
     "80610fff16601257" // DUP1, PUSH2 4095, AND, PUSH1 18, JUMPI
     "5000"             // POP, STOP
 );
-/// A block's gas reads fewer slots than this.
+/// The number of storage slots to fill, which is more than one block's gas can read.
 const FILLED_SLOTS: u64 = 12 * 4_096;
 
-/// The bytes on the disk for one transfer, with its old state.
+/// The disk space used per transfer, including historical state.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Written {
-    /// In a full block, to a new account; without the account itself.
+    /// The bytes per transfer to a new account in a full block, excluding the account itself.
     pub in_full_block: u64,
-    /// Alone in its block, with the certificate.
+    /// The bytes per transfer in a single-transfer block, including the certificate.
     pub alone: u64,
 }
 
-/// The ledger under load. Signatures are not checked.
+/// The ledger's performance under load, excluding signature verification.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Loaded {
-    /// The processor time of a transfer among a thousand accounts, in µs.
+    /// The CPU time per transfer among a working set of 1,000 accounts, in µs.
     pub warm_transfer_us: f64,
-    /// The same between any two accounts.
+    /// The CPU time per transfer between random accounts from the whole state, in µs.
     pub any_transfer_us: f64,
-    /// The time of a block that spends all its gas on reading absent slots, in ms.
+    /// The time to execute a block that spends all its gas on reading empty storage slots, in ms.
     pub reading_block_ms: f64,
-    /// The same with filled slots. There are at most as many as accounts.
+    /// The time to execute a block that spends all its gas on reading filled storage slots, in ms. No more
+    /// slots are filled than there are accounts.
     #[serde(default)]
     pub reading_filled_block_ms: f64,
-    /// The median time for a balance at an old height, in µs.
+    /// The median time to read a balance at a historical height, in µs.
     pub old_balance_us: f64,
-    /// The same, after the index's files were dropped from the system's cache.
+    /// The median time to read a historical balance after dropping the index files from the page cache, in
+    /// µs.
     pub old_balance_uncached_us: f64,
 }
 
-/// How many transfers a second a new node imports, with their signatures and certificates.
+/// The rate at which a new node imports transfers, including the verification of signatures and certificates.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct CatchUp {
-    /// In full blocks.
+    /// The transfers imported per second from full blocks.
     pub in_full_blocks: f64,
-    /// Each alone in its block.
+    /// The transfers imported per second from single-transfer blocks.
     pub alone: f64,
 }
 
-/// Makes so many accounts in full blocks, then adds blocks of one payment up to that height.
+/// Creates `accounts` accounts using full blocks, and then appends single-payment blocks up to height
+/// `blocks`.
 ///
 /// # Errors
-/// The disk failed.
+/// Fails on an I/O error.
 pub fn write(
     config: &Config,
     blocks: u64,
@@ -101,7 +105,8 @@ pub fn write(
     }
     let (slots, _) = chain.settle(config)?;
     let mut chain = open()?;
-    // In the order of the state tree, each bucket is written once. Any other order gives the same state, only later.
+    // Creating the accounts in state tree order writes each bucket once. Any other order gives the same
+    // state, but takes longer.
     let mut order: Vec<u64> = (1..accounts).collect();
     order.sort_by_cached_key(|account| {
         u64::from_be_bytes(leaves::account_key(&address(*account))[..8].try_into().expect("eight"))
@@ -124,10 +129,11 @@ pub fn write(
     })
 }
 
-/// Measures the ledger, and leaves the folder as `kill -9` would: the process must end after this.
+/// Measures the ledger's performance, and leaves the data directory as `kill -9` would. The process must exit
+/// afterwards.
 ///
 /// # Errors
-/// The disk failed.
+/// Fails on an I/O error.
 pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
     let open = || Growing::open(config, &genesis(), |options| options);
     let reading_filled_block_ms = open()?.reading_block(config, 1);
@@ -153,11 +159,11 @@ pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
     })
 }
 
-/// Writes two signed chains below a folder, and imports their archives. One has so many lone transfers, the other twenty
-/// times as many in full blocks.
+/// Writes two signed chains under `folder`, and measures how fast their archives are imported. The first has
+/// `lone` single-transfer blocks, and the second has twenty times as many transfers in full blocks.
 ///
 /// # Errors
-/// The disk failed.
+/// Fails on an I/O error.
 pub fn catch_up(folder: &Path, lone: usize) -> Result<CatchUp, ArchiveError> {
     Ok(CatchUp {
         in_full_blocks: import_rate(&folder.join("full"), (20 * lone).div_ceil(FULL), FULL)?,
@@ -187,14 +193,15 @@ fn import_rate(folder: &Path, blocks: usize, transfers: usize) -> Result<f64, Ar
 }
 
 impl Growing {
-    /// Adds a block of transfers between any two of so many accounts.
+    /// Appends a block of random transfers among the first `accounts` accounts.
     fn pay_among(&mut self, accounts: u64, transfers: usize) -> Result<(), NodeError> {
         let mut any = || self.choices.below(accounts);
         let payments: Vec<_> = (0..transfers).map(|_| (any(), any(), 1)).collect();
         self.pay(payments.into_iter())
     }
 
-    /// Closes the ledger. Returns the bytes of its blocks, certificates and tables, and its height.
+    /// Closes the ledger. Returns the disk usage of its blocks, certificates and index tables, and the chain
+    /// height.
     fn settle(mut self, config: &Config) -> Result<(u64, u64), NodeError> {
         self.certify(true)?;
         let reader = self.ledger.reader();
@@ -210,7 +217,7 @@ impl Growing {
         ))
     }
 
-    /// The processor time of a transfer between two of so many accounts, in µs.
+    /// Measures the CPU time per random transfer among the first `accounts` accounts, in µs.
     fn transfers(&mut self, accounts: u64) -> Result<f64, NodeError> {
         let now = || {
             let time = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
@@ -221,7 +228,7 @@ impl Growing {
         Ok((now() - begun) / (LOAD_BLOCKS * FULL) as f64)
     }
 
-    /// The time to build a block that calls the first or the second contract, in ms.
+    /// Measures the time to build a block that calls test contract number `contract` (0 or 1), in ms.
     fn reading_block(&mut self, config: &Config, contract: u64) -> f64 {
         drop_cached(&config.folder.join(INDEX));
         let proposal = self.proposal(vec![self.call(synod_vm::create_address(&address(0), contract))]);
@@ -231,7 +238,7 @@ impl Growing {
         begun.elapsed().as_secs_f64() * 1e3
     }
 
-    /// The median time for any account's balance at any height, in µs.
+    /// Measures the median time to read a random account's balance at a random height, in µs.
     fn old_balances(&mut self, accounts: u64, before_each: &dyn Fn()) -> f64 {
         let reader = self.ledger.reader();
         let mut read = || {
@@ -250,7 +257,7 @@ impl Growing {
     }
 }
 
-/// The space that a folder's files take on the disk.
+/// Returns the disk space used by a directory's files, recursively.
 pub fn disk_bytes(folder: &Path) -> u64 {
     use std::os::unix::fs::MetadataExt;
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
@@ -265,7 +272,7 @@ fn drop_cached(index: &Path) {
     for disk in ["accounts", "past"].iter().filter_map(|name| RealDisk::open_to_read(&index.join(name)).ok())
     {
         for file in disk.list().unwrap_or_default().iter().filter_map(|name| disk.open(name).ok()) {
-            // Only clean pages are dropped.
+            // Sync first, because the kernel drops only clean pages.
             let _unsynced = file.sync_data();
             file.release_memory();
         }

@@ -1,13 +1,14 @@
-//! Fetches blocks up to a certificate from peers (PBFT-15, P2P-9).
+//! Fetches the blocks up to a certificate from peers (PBFT-15, P2P-9).
 //!
-//! A certificate names one block hash at one height. From there the node asks for headers downwards. Each
-//! header names the one below, so a wrong one is noticed at once, and the last must build on this node's tip.
-//! Then the blocks are fetched upwards in batches, and each is checked against its hash before the ledger
-//! executes it. One honest peer is enough. A peer that sends something wrong is not asked again in this
-//! fetch, and its score falls.
+//! A certificate identifies one block hash at one height. The node requests headers backwards from that
+//! block. Each header contains its parent's hash, so a false header is detected immediately, and the lowest
+//! header must build on this node's tip. The blocks are then fetched forwards in batches, and each is checked
+//! against its hash before the ledger executes it. One honest peer is enough. A peer that sends invalid data
+//! is penalised, and is not queried again during this fetch.
 //!
-//! An empty node that is far behind first takes a snapshot ([`super::snapshot_sync`]) and restarts from it. A node with
-//! blocks does so only if no peer has those that it lacks, and keeps its own in `history/`.
+//! An empty node that is far behind first downloads a snapshot ([`super::snapshot_sync`]) and restarts from
+//! it. A node that already has blocks does so only if no peer has the missing blocks, and moves its own
+//! blocks to `history/`.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -40,45 +41,47 @@ use crate::driver::storage::floor;
 use crate::driver::storage::moved_log::plan_move;
 use crate::network::{Demerit, Network, PeerName};
 
-/// The pause before all peers are asked again.
+/// The delay before retrying a request with all peers.
 const PAUSE: Duration = Duration::from_millis(300);
 
-/// Fetches blocks.
+/// The state of the thread that fetches certified blocks from peers.
 pub(in crate::driver) struct Fetching {
-    /// The certificates to fetch up to.
+    /// Receives the certificates of the blocks that the node must catch up to.
     pub(in crate::driver) goals: Receiver<Certificate>,
     pub(in crate::driver) chain: Arc<Chain>,
     pub(in crate::driver) network: Network,
-    /// The peers' heights.
+    /// The chain heights that peers have announced.
     pub(in crate::driver) heights: PeerTable,
-    /// Commands for the ledger's thread.
+    /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<Command<Task>>,
-    /// Where a fetched snapshot is stored.
+    /// The store for downloaded state snapshots.
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
-    /// The settings that decide about a snapshot.
+    /// The settings that decide when to sync from a snapshot.
     pub(in crate::driver) sync: SyncConfig,
-    /// Whether the node had neither blocks nor snapshots at its start.
+    /// True if the node had neither blocks nor snapshots at startup.
     pub(in crate::driver) began_empty: bool,
     pub(in crate::driver) certificates: Certificates<NodeDisk>,
-    /// The node's folder.
+    /// The node's data directory.
     pub(in crate::driver) folder: PathBuf,
-    /// Where a divergence is noted.
+    /// The evidence directory, which records any divergence from the certified chain.
     pub(in crate::driver) kept: EvidenceFolder,
-    /// Detects a restored copy. A test network's Byzantine member has no inquiry.
+    /// Queries peers to detect a data directory restored from an outdated backup. `None` for a deliberately
+    /// Byzantine member of a test network.
     pub(in crate::driver) inquiry: Option<Inquiry>,
-    /// Runs the requests.
+    /// The tokio runtime that runs the network requests.
     pub(in crate::driver) runtime: Handle,
-    /// Ends the node.
+    /// The node's shutdown handle.
     pub(in crate::driver) stop: Stop,
 }
 
-/// Why a fetch ended before its goal.
+/// The reason why a block fetch ended before reaching its target.
 enum Ended {
-    /// No peer has what is missing.
+    /// No peer supplied the missing blocks.
     NobodyLeft,
-    /// No peer has it any more: at least one has pruned it, and keeps blocks from this height on.
+    /// No peer supplied the missing blocks, and at least one peer has pruned them. The value is the lowest
+    /// height that such a peer still stores.
     Pruned(Height),
-    /// This node's chain is not the certified one, or its ledger refuses a certified block.
+    /// This node's chain differs from the certified chain, or its ledger rejected a certified block.
     Diverged(String),
     /// The disk failed, or the blocks need a newer release.
     Failed(String),
@@ -86,18 +89,18 @@ enum Ended {
     Stopping,
 }
 
-/// The peers that have not failed in this fetch.
+/// The peers that have not yet failed a request during the current block fetch.
 struct Askable {
     peers: Vec<PeerName>,
-    /// The lowest height from which a peer that pruned the asked blocks still has them.
+    /// The lowest height still stored by any peer that has pruned the requested blocks.
     pruned: Option<Height>,
 }
 
 impl Fetching {
-    /// Starts the thread.
+    /// Starts the `fetch` thread.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(in crate::driver) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("fetch".to_owned()).spawn(move || {
             let mut last_from = None;
@@ -113,7 +116,8 @@ impl Fetching {
         })
     }
 
-    /// `last_from` is the height at which the last fetch began. Retries from there are not announced again.
+    /// Catches up to the certified block `goal`, by fetching blocks or a snapshot. `last_from` is the
+    /// starting height of the previous attempt, and keeps retries from being logged again.
     fn pursue(&self, goal: &Certificate, last_from: &mut Option<Height>) {
         let height = goal.statement.height;
         let from = self.chain.reader().head().height();
@@ -126,8 +130,8 @@ impl Fetching {
         }
         match self.fetch(goal) {
             Err(Ended::Pruned(kept)) if self.sync.full_history => tracing::error!(
-                %height, %kept, "sync.full_history asks for the whole chain, but no connected peer has it: \
-                                 connect to a peer that has, or set it to false"
+                %height, %kept, "sync.full_history asks for the whole chain, but no connected peer has it: connect \
+                     to a peer with the whole chain, or set sync.full_history to false"
             ),
             Err(Ended::Pruned(kept)) => {
                 tracing::warn!(%height, %kept, "no connected peer has the blocks that this node lacks");
@@ -143,23 +147,25 @@ impl Fetching {
             Err(Ended::Failed(reason)) => return self.stop.fail(reason),
             Err(Ended::Stopping) => return,
         }
-        // The ledger's thread has ended only if the node is stopping.
+        // The send fails only if the node is shutting down.
         let _ = self.commands.send(Command::Task(Task::FetchEnded));
     }
 
-    /// Whether this node is empty, and far enough behind for a snapshot. Peers may lie about their heights, but that
-    /// only decides whether they are asked.
+    /// Returns true if this node is empty and far enough behind to sync from a snapshot. Peers may announce
+    /// false heights, but that only affects whether a snapshot is requested.
     fn is_far_behind(&self, from: Height, goal: Height) -> bool {
         let told = self.network.peers().into_iter().filter_map(|peer| self.heights.height(peer.name)).max();
         let ahead = told.unwrap_or(goal).max(goal).0.saturating_sub(from.0);
-        // Its ordering may have decided the first slots again meanwhile, but nobody certifies these any more.
+        // The node may have re-decided the first slots since startup. Nobody certifies those any more, so it
+        // still counts as empty.
         let has_certified =
             || self.certificates.covering(Height(1)).is_some_and(|first| first.statement.height <= from);
         let is_empty = self.began_empty && !has_certified();
         is_empty && !self.sync.full_history && ahead >= self.sync.snapshot_beyond
     }
 
-    /// Takes a snapshot that saves at least `spared` blocks, and restarts the node from it.
+    /// Downloads a snapshot at least `spared` blocks above `from`, and restarts the node from it. Returns
+    /// true if the node is now restarting or stopping.
     fn begins_elsewhere(&self, from: Height, spared: u64) -> bool {
         let lowest = Height(from.0.saturating_add(spared.max(1)));
         match fetch_snapshot(self, &self.snapshots, self.chain.reader().genesis(), lowest) {
@@ -197,6 +203,8 @@ impl Fetching {
             return Ok(());
         }
         let (hashes, base) = self.hashes(goal.height, goal.block_hash, head.height(), &mut askable)?;
+        // The headers are linked to the certificate, so a mismatch means that this node's own tip is on a
+        // fork.
         if base != head.hash {
             let ours = format!("block {}", head.hash);
             let theirs = format!("block {base}");
@@ -222,12 +230,14 @@ impl Fetching {
         let mut done = 0;
         while !blocks.is_empty() {
             done += blocks.len();
+            // Download the next batch while the ledger executes this batch.
             blocks = install(blocks, &self.commands, &self.stop, || fetch_after(done))?;
         }
         Ok(())
     }
 
-    /// The hashes of the blocks above `floor` up to `end`, in order, and the hash at `floor`.
+    /// Fetches headers backwards from block `end`. Returns the hashes of the blocks above `floor` in
+    /// ascending order, and the hash at `floor`.
     fn hashes(
         &self,
         end: Height,
@@ -253,7 +263,7 @@ impl Fetching {
         Ok((descending, expected))
     }
 
-    /// Asks one peer after another, until one sends a valid answer.
+    /// Sends a request to one peer after another, until a peer returns a valid response.
     fn ask<T>(
         &self,
         question: Question,
@@ -279,7 +289,8 @@ impl Fetching {
         Err(askable.pruned.map_or(Ended::NobodyLeft, Ended::Pruned))
     }
 
-    /// The peers to ask. Those that have reached the goal are last, and are asked first.
+    /// Returns the peers to query. Peers that have reached `goal` are at the end of the list, which is
+    /// queried first.
     fn askable(&self, goal: Height) -> Askable {
         let mut peers: Vec<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         peers.sort_by_key(|peer| self.heights.height(*peer).is_some_and(|height| height >= goal));
@@ -308,7 +319,7 @@ impl Servers for Fetching {
     }
 }
 
-/// Has the ledger's thread execute the blocks, calls `meanwhile`, and waits for both.
+/// Sends the blocks to the ledger's thread for execution, runs `meanwhile` concurrently, and waits for both.
 fn install<T>(
     blocks: Vec<Block>,
     commands: &Sender<Command<Task>>,
@@ -318,13 +329,14 @@ fn install<T>(
     let (reply, verdict) = bounded(1);
     commands.send(Command::Task(Task::Install { blocks, reply })).map_err(|_| Ended::Stopping)?;
     let next = meanwhile();
-    // If that thread stops first, the task stays in its queue, and `reply` is never dropped.
+    // Also watch for shutdown: if the ledger's thread stops first, the task stays queued and `reply` is never
+    // dropped.
     let verdict = select! {
         recv(verdict) -> verdict => verdict.map_err(|_| Ended::Stopping)?,
         recv(stop.signal()) -> _ => return Err(Ended::Stopping),
     };
     verdict.map_err(|error| {
-        let reason = format!("this node's ledger refuses a certified block: {error}");
+        let reason = format!("this node's ledger rejected a certified block: {error}");
         match error {
             ExecutionError::Append(AppendError::Refused(_)) => Ended::Diverged(reason),
             _ => Ended::Failed(reason),
@@ -333,8 +345,8 @@ fn install<T>(
     next
 }
 
-/// Reads an answer's headers, the highest first. `None` unless they are `count` and lead down from
-/// `expected`.
+/// Decodes the headers in a response, highest first. Returns `None` unless exactly `count` headers form a
+/// hash chain that ends at `expected`.
 fn read_headers(answer: &[u8], count: u32, expected: BlockHash) -> Option<Vec<Header>> {
     let (chunks, rest) = answer.as_chunks::<HEADER_LENGTH>();
     if !rest.is_empty() || chunks.len() != count as usize {
@@ -353,7 +365,8 @@ fn read_headers(answer: &[u8], count: u32, expected: BlockHash) -> Option<Vec<He
     Some(headers)
 }
 
-/// Reads an answer's blocks. `None` unless there is at least one, and each is the expected one.
+/// Decodes the blocks in a response. Returns `None` if there are no blocks, or if a block does not match its
+/// expected hash.
 fn read_blocks(answer: &[u8], expected: &[BlockHash]) -> Option<Vec<Block>> {
     let encoded: Vec<Bytes> = codec::decode::<_, ANSWER_LIMIT>(answer).ok()?;
     if encoded.is_empty() {
@@ -378,7 +391,7 @@ mod tests {
     use super::*;
     use crate::driver::committee::fixture;
 
-    /// A chain of empty blocks. Only their headers build on each other.
+    /// Returns a chain of empty blocks that are linked only through their headers.
     fn chain(length: usize) -> Vec<Block> {
         let mut block = synod_ledger::execution::genesis_block(&fixture::genesis());
         let mut blocks = Vec::new();

@@ -1,4 +1,8 @@
-//! A node that lags behind asks its peers [`questions`], to [`fetch`] blocks or for a [`snapshot_sync`]. [`serving`] answers.
+//! Lets a lagging node catch up with the committee.
+//!
+//! - [`questions`] defines the requests and responses.
+//! - [`fetch`] downloads blocks, and [`snapshot_sync`] downloads a snapshot.
+//! - [`serving`] responds to the requests of peers.
 
 pub(in crate::driver) mod fetch;
 pub(in crate::driver) mod questions;

@@ -1,4 +1,4 @@
-//! The questions of a node that catches up, and their answers.
+//! Defines the requests that a node sends to its peers to catch up, and their responses.
 
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
@@ -7,36 +7,36 @@ use tokio::runtime::Handle;
 
 use crate::network::{Demerit, Network, PeerName};
 
-/// The most headers in one answer.
+/// The maximum number of headers in one response.
 pub(super) const HEADERS: u32 = 20_000;
-/// The largest answer.
+/// The maximum size of a response, in bytes.
 pub(in crate::driver) const ANSWER_LIMIT: usize = 8 * 1024 * 1024;
 
-/// A question to a peer.
+/// A request to a peer for chain data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::driver) enum Question {
-    /// Headers of the chain, in order, up to `end`.
+    /// Requests consecutive block headers, ending at height `end`.
     Headers {
-        /// The last one's height.
+        /// The height of the last requested header.
         end: Height,
-        /// How many.
+        /// The number of requested headers.
         count: u32,
     },
-    /// Blocks of the chain from `first` upwards, as many as fit.
+    /// Requests as many consecutive blocks as fit into one response, starting at `first`.
     Blocks {
-        /// The first one's height.
+        /// The height of the first requested block.
         first: Height,
     },
-    /// The newest snapshot. The answer is an `Offer`.
+    /// Requests the manifest of the peer's newest snapshot. The response is an `Offer`.
     Snapshot,
-    /// A chunk of a snapshot.
+    /// Requests one chunk of a snapshot.
     Chunk {
         /// The snapshot's height.
         height: Height,
-        /// Its index.
+        /// The index of the chunk within the snapshot.
         index: u32,
     },
-    /// The peer's epoch and height (`reads`).
+    /// Requests the peer's current epoch and height, for linearisable reads (see `reads`).
     Stand,
 }
 
@@ -46,14 +46,15 @@ impl Question {
     }
 }
 
-/// An answer to a question.
+/// A peer's response to a request for chain data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::driver) enum Answer {
     /// The requested data.
     Here(Bytes),
-    /// These blocks are pruned. The peer has those from this height on (GEN-13).
+    /// The requested blocks are pruned. The peer stores blocks from this height on (GEN-13).
     Pruned(Height),
-    /// The peer does not have it: it is above the tip, there is no snapshot, or a newer one has replaced it.
+    /// The peer does not have the requested data: the block is above its tip, or the snapshot does not exist
+    /// or has been replaced.
     None,
 }
 
@@ -67,7 +68,8 @@ impl Answer {
     }
 }
 
-/// A peer's answer, or `None` if there was none.
+/// Sends a request to a peer and blocks until it responds. Returns `None` if the request fails or the
+/// response is malformed.
 pub(in crate::driver) fn ask(
     network: &Network,
     runtime: &Handle,
@@ -83,16 +85,16 @@ pub(in crate::driver) fn ask(
             answer
         }
         Err(error) => {
-            tracing::debug!(%peer, %error, "a peer did not answer");
+            tracing::debug!(%peer, %error, "a peer did not respond");
             None
         }
     }
 }
 
-/// A peer's offer of a snapshot.
+/// A snapshot that a peer offers for download: its manifest and its finality proof.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::driver) struct Offer {
     pub(in crate::driver) manifest: Bytes,
-    /// Proves that the snapshot's block is final.
+    /// The encoded proof that the snapshot's block is final.
     pub(in crate::driver) proof: Bytes,
 }

@@ -15,30 +15,32 @@ use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::{PeerName, Reply};
 
-/// The most blocks in one answer.
+/// The maximum number of blocks in one response.
 const BLOCKS: u32 = 512;
-/// The most bytes of blocks in one answer. A single block may be longer.
+/// The maximum total size of the blocks in one response, in bytes. A response with a single block may exceed
+/// it.
 const BLOCKS_BYTES: usize = 4 * 1024 * 1024;
-/// How many questions may wait. The network limits how many of them come from one peer.
+/// The capacity of the queue of peers' requests. The network layer limits each peer's share.
 pub(in crate::driver) const QUESTIONS: usize = 64;
 
-/// Answers peers' questions.
+/// The state of the thread that serves headers, blocks and snapshots to peers.
 pub(in crate::driver) struct Serving {
-    /// The questions, and where the answers go.
+    /// Receives peers' requests, each with a handle for the response.
     pub(in crate::driver) questions: Receiver<(PeerName, Question, Reply)>,
     pub(in crate::driver) chain: Arc<Chain>,
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
-    /// Changes nothing, except in a member of a test network that lies.
+    /// A hook that lets a Byzantine member of a test network falsify responses. On other nodes it is the
+    /// identity function.
     pub(in crate::driver) falsified: fn(Answer) -> Answer,
-    /// Ends the node.
+    /// The node's shutdown handle.
     pub(in crate::driver) stop: Stop,
 }
 
 impl Serving {
-    /// Starts the thread.
+    /// Starts the `serving` thread.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(in crate::driver) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("serving".to_owned()).spawn(move || {
             loop {
@@ -103,7 +105,7 @@ impl Serving {
                 }
                 (!blocks.is_empty()).then(|| codec::encode(&blocks).into())
             }
-            // The reading thread answers this one itself.
+            // The `wire` thread handles this request itself.
             Question::Stand => None,
         }
     }

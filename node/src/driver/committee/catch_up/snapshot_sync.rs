@@ -1,12 +1,15 @@
-//! Fetches a snapshot from peers, some of which may lie (PBFT-15, S-B9).
+//! Downloads a snapshot from peers, some of which may be Byzantine (PBFT-15, S-B9).
 //!
-//! The node asks one peer after another for its snapshot. An offer counts if its proof leads from the genesis
-//! to its block. Then the chunks are fetched in order, from any peer that has this snapshot, the offering
-//! peer first. There are two kinds of wrong chunk. If it does not match the manifest, the peer that sent it
-//! lied. If it matches the manifest but not the certified state, the peer that sent the manifest lied: the
-//! offer is dropped, with everything that was written. Each lie shows at the first wrong chunk. A peer that
-//! has no snapshot, or a newer one by now, says so and is not blamed. Offers that would save too few blocks
-//! are ignored, so no peer can make the node go back.
+//! The node requests a snapshot from one peer after another. An offer is valid if its proof links the genesis
+//! to the snapshot's block. The chunks are then fetched in order from any peer that has this snapshot,
+//! starting with the peer that offered it.
+//!
+//! A chunk can be invalid in two ways. If it does not match the manifest, the peer that sent the chunk is
+//! faulty. If it matches the manifest but not the certified state, the peer that sent the manifest is faulty,
+//! and the offer and all downloaded data are discarded. Either fault is detected at the first invalid chunk.
+//!
+//! A peer is not penalised for reporting that it has no snapshot or has replaced it. Offers that would skip
+//! too few blocks are ignored, so no peer can roll the node back.
 
 use std::collections::BTreeSet;
 
@@ -19,37 +22,38 @@ use super::questions::{ANSWER_LIMIT, Answer, Offer, Question};
 use crate::driver::committee::proofs::snapshot::Proof;
 use crate::network::PeerName;
 
-/// How often all peers are asked for one chunk.
+/// The maximum number of times that a chunk is requested from each peer.
 const ROUNDS: usize = 3;
-/// How many chunks are fetched between two lines in the log.
+/// The number of chunks between two progress messages in the log.
 const LOG_PACE: u32 = 64;
 
-/// The peers that have snapshots.
+/// The interface to the peers from which snapshots are downloaded.
 pub(super) trait Servers {
-    /// The peers to ask, the most promising first.
+    /// Returns the peers to query, most promising first.
     fn peers(&self) -> Vec<PeerName>;
-    /// A peer's answer, or `None` if there was none.
+    /// Sends a request to a peer, and returns its response if there is one.
     fn ask(&self, peer: PeerName, question: Question) -> Option<Answer>;
-    /// The peer lied.
+    /// Penalises a peer for sending invalid data.
     fn blame(&self, peer: PeerName);
-    /// Waits a little before all peers are asked again. Returns `false` when the node stops.
+    /// Sleeps briefly before the next round of requests. Returns `false` if the node is stopping.
     fn pause(&self) -> bool;
 }
 
-/// How fetching an offer's chunks ended.
+/// The outcome of downloading a snapshot's chunks.
 enum Ended {
     Whole,
     /// The manifest does not describe the certified state.
     Lie(ChunkError),
-    /// No peer sent a chunk.
+    /// No peer supplied the next chunk.
     NobodyLeft,
     Stopping,
 }
 
-/// Fetches a snapshot at least as high as `lowest` and stores it completely. `None` if no peer has one.
+/// Downloads and stores a snapshot at height `lowest` or above. Returns `None` if no peer supplies such a
+/// snapshot.
 ///
 /// # Errors
-/// The disk failed.
+/// Fails if the snapshot cannot be written to disk.
 pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
     servers: &S,
     snapshots: &Snapshots<D>,
@@ -182,10 +186,10 @@ mod tests {
     use super::*;
     use crate::driver::committee::fixture;
 
-    /// The heights of the snapshot's block and of the certified one.
+    /// The height of the snapshot's block. The certified block is at height `CERTIFIED`.
     const HEIGHT: u64 = 6;
     const CERTIFIED: u64 = 8;
-    /// Enough accounts for two chunks.
+    /// The number of accounts, chosen so that the snapshot has two chunks.
     const ACCOUNTS: u64 = 17_500;
 
     fn key(number: u8) -> SecretKey {
@@ -215,7 +219,7 @@ mod tests {
         Certificate { statement, signatures: Signatures::new(&signed) }
     }
 
-    /// The data of an honest member.
+    /// The snapshot data that an honest member serves in these tests.
     struct World {
         genesis: Genesis,
         offer: Offer,
@@ -264,7 +268,7 @@ mod tests {
     }
 
     impl World {
-        /// The offer of a peer whose manifest names these chunks.
+        /// Returns a forged snapshot offer whose manifest lists these chunks.
         fn naming(&self, chunks: &[Bytes]) -> Offer {
             let mut written: Written = codec::decode::<_, ANSWER_LIMIT>(&self.offer.manifest).unwrap();
             // An endless list repeats a few chunks. Each is hashed once.
@@ -277,7 +281,7 @@ mod tests {
             Offer { manifest: codec::encode(&written).into(), ..self.offer.clone() }
         }
 
-        /// A peer with this offer and these chunks.
+        /// Returns a mock peer that serves this snapshot offer and these chunks.
         fn serving(&self, offer: &Offer, chunks: &[Bytes]) -> Server {
             let offer = Bytes::from(codec::encode(offer));
             let chunks = chunks.to_vec();
@@ -294,7 +298,7 @@ mod tests {
             self.serving(&self.offer, &self.chunks)
         }
 
-        /// Takes a snapshot from these peers, asked in this order.
+        /// Downloads a snapshot from these mock peers, querying them in order.
         fn taken(&self, peers: Vec<Server>, lowest: u64) -> Fetched {
             let disk = SimDisk::new(1);
             let (snapshots, _) = Snapshots::open(disk.clone(), &self.genesis).unwrap();
@@ -325,7 +329,8 @@ mod tests {
         asked: RefCell<Vec<(u8, Question)>>,
     }
 
-    /// The outcome.
+    /// The outcome of a test download: whether it completed, which peers were penalised, and which requests
+    /// were sent.
     struct Fetched {
         is_whole: bool,
         blamed: Vec<u8>,
@@ -370,7 +375,7 @@ mod tests {
         Box::new(|_| None)
     }
 
-    /// S-B9: whatever the others serve, one honest peer is enough, and only liars are blamed.
+    /// S-B9: one honest peer is enough, whatever the other peers serve, and only faulty peers are penalised.
     #[test]
     fn one_honest_server_is_enough_and_each_lie_is_found_where_it_is_told() {
         let world = world();
@@ -433,7 +438,7 @@ mod tests {
     #[test]
     fn chunks_come_from_whoever_has_them() {
         let world = world();
-        // A chunk with the wrong index: its sender lied, and the snapshot continues with other peers.
+        // A chunk with the wrong index: its sender is penalised, and the download continues with other peers.
         let shifted = [&world.chunks[1..], &world.chunks[..1]].concat();
         let fetched = world.taken(vec![world.serving(&world.offer, &shifted), world.honest()], 1);
         assert_eq!((fetched.is_whole, &fetched.blamed, fetched.highest_chunk(2)), (true, &vec![1], Some(1)));

@@ -1,7 +1,8 @@
-//! A closed network's allowlist: the members and the listed nodes of the epoch that this node is in.
+//! Builds a closed network's peer allowlist, which consists of the members and the listed nodes of the
+//! current epoch.
 //!
-//! A list holds from the begin of its epoch, and not from the block that changes it. That block's certificate may need the
-//! signature of a member that leaves with it.
+//! An allowlist takes effect at the start of its epoch, not at the block that changes it. That block's
+//! certificate may need the signature of a member that the block removes.
 
 use synod_ledger::Executed;
 use synod_ledger::execution::Rules;
@@ -12,7 +13,8 @@ use crate::driver::chain::Chain;
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::network::{AdmissionPolicy, Allowlist, KeyProof, PeerName};
 
-/// The allowlist of the epoch of `record`; `None` if it is open. `rules` and `block` are of that epoch.
+/// Returns the peer allowlist for the epoch of `record`, or `None` if the network is open. `rules` and
+/// `block` must belong to that epoch.
 pub(in crate::driver) fn of_epoch(
     rules: &Rules,
     block: &Executed,
@@ -28,7 +30,7 @@ pub(in crate::driver) fn of_epoch(
     })
 }
 
-/// The policy with which the network starts, before any epoch has begun.
+/// Returns the peer admission policy to use at startup, before an epoch has been opened.
 pub(in crate::driver) fn at_start(chain: &Chain, name: PeerName, keys: &OwnKeys) -> AdmissionPolicy {
     let reader = chain.reader();
     let head = chain.reader().head();

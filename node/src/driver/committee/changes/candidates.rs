@@ -1,4 +1,5 @@
-//! The keys that a peer could vote with, before a change of the committee. The peer signs its own name with each.
+//! Discovers the validator keys that each peer could vote with, before a committee change. A peer proves that
+//! it holds a key by signing its own peer ID.
 
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
@@ -11,25 +12,25 @@ use crate::driver::committee::seat::{Offer, OwnSeat};
 use crate::network::{KeyProof, Network, PeerName, RequestError};
 use crate::rpc::types::CandidateView;
 
-/// The domain tag of a key's proof.
+/// The domain separation tag for proofs of key possession.
 const TAG: &[u8] = b"synod/candidate/v1";
 
-/// A node that could vote.
+/// A node that could join the committee, with proof of the validator keys that it holds.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Candidate {
     keys: KeyProof,
-    /// The height of its tip.
+    /// The height of the candidate node's chain tip.
     height: Height,
 }
 
 impl Candidate {
-    /// This node, which its peers know as `name`.
+    /// Describes this node as a committee candidate. `name` is its peer ID.
     fn own(keys: &[SecretKey], genesis: B256, name: PeerName, height: Height) -> Self {
         Self { keys: KeyProof::with_tag(TAG, genesis, name, keys), height }
     }
 }
 
-/// All keys of a node, the present one first, and whether it would vote with each.
+/// A node's validator keys (the current key first), and whether the node could vote with each key.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(in crate::driver) struct Seats {
     node: Candidate,
@@ -37,13 +38,14 @@ pub(in crate::driver) struct Seats {
 }
 
 impl Seats {
-    /// This node, which its peers know as `name`.
+    /// Describes this node's validator keys. `name` is its peer ID.
     pub(in crate::driver) fn own(seat: &OwnSeat, genesis: B256, name: PeerName, height: Height) -> Self {
         let (keys, offers): (Vec<_>, _) = seat.offers().into_iter().unzip();
         Self { node: Candidate::own(&keys, genesis, name, height), offers }
     }
 
-    /// The keys that the node has proved to have. Those without a journal are errors.
+    /// Returns the validator keys that the node has proved it holds. A key without a vote journal is returned
+    /// as `Err`.
     pub(super) fn proven(&self, genesis: B256, name: PeerName) -> Vec<Result<CandidateView, PublicKey>> {
         let keys = self.node.keys.proven(TAG, genesis, name);
         let view = |(&key, offer): (&PublicKey, &Offer)| {
@@ -59,7 +61,8 @@ impl Seats {
     }
 }
 
-/// The answer to a peer. `None` when the question is malformed.
+/// Responds to a peer's request for this node's validator keys, known signatures or supported rules. Returns
+/// `None` if the request is malformed.
 pub(in crate::driver) fn answer(
     question: &[u8],
     seat: &OwnSeat,
@@ -81,7 +84,7 @@ pub(in crate::driver) fn answer(
     Some(answer.into())
 }
 
-/// Asks a peer for its keys.
+/// Requests a peer's validator keys, falling back to the request format of older releases.
 pub(super) async fn ask_seats(network: &Network, peer: PeerName) -> Result<Seats, RequestError> {
     let asking = async {
         match ask(network, peer, Question::Seats).await {

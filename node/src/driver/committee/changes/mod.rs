@@ -1,8 +1,9 @@
-//! Changes of the members, the ordering and the rules.
+//! Supports changes of the committee's members, consensus protocol and chain rules.
 //!
-//! - [`readiness`]: asks the members before a change. [`candidates`]: the keys that could vote. [`outlook`]: the rules that a
-//!   member knows, and the nodes that follow it.
-//! - [`allowlist`]: the peers that a closed network admits in an epoch.
+//! - [`readiness`] queries the members before a change.
+//! - [`candidates`] discovers the keys that could vote.
+//! - [`outlook`] reports the rules that a member supports and the nodes that follow it.
+//! - [`allowlist`] determines which peers a closed network admits in an epoch.
 
 pub(in crate::driver) mod allowlist;
 pub(super) mod candidates;

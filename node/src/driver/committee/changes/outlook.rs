@@ -1,5 +1,5 @@
-//! A member's report before a change of the rules: the rules that its release knows, the nodes that follow the chain
-//! through it, and whether its RPC asks for tokens.
+//! Builds the report that a member gives before a change of the chain rules: the rules that its release
+//! supports, the followers connected to it, and whether its RPC requires access tokens.
 
 use serde::{Deserialize, Serialize};
 use synod_types::Genesis;
@@ -10,20 +10,21 @@ use crate::driver::committee::questions::{Question, ask};
 use crate::network::{Network, PeerInfo, PeerName, RequestError};
 use crate::rpc::types::FollowerView;
 
-/// The most rules, and the most followers, in an answer.
+/// The maximum number of rules, and of followers, listed in one response.
 const LISTED: usize = 256;
 
-/// A member's answer.
+/// A member's report of the chain rules that it supports, its connected followers, and whether its RPC
+/// requires tokens.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Seen {
-    /// The names of the amendments that it can apply.
+    /// The names of the chain rule changes that the member's release supports.
     pub(in crate::driver) rules: Vec<String>,
     pub(in crate::driver) followers: Vec<FollowerView>,
     pub(super) has_tokens: bool,
 }
 
 impl Seen {
-    /// Cuts a peer's answer to its bounds.
+    /// Truncates the report's lists to their maximum length.
     pub(in crate::driver) fn bounded(mut self) -> Self {
         self.rules.truncate(LISTED);
         self.followers.truncate(LISTED);
@@ -31,7 +32,7 @@ impl Seen {
     }
 }
 
-/// Makes this node's answer.
+/// Builds this node's report of its supported chain rules and connected followers.
 #[derive(Clone)]
 pub(in crate::driver) struct Outlook {
     now: Now,
@@ -64,7 +65,7 @@ impl Outlook {
     }
 }
 
-/// Asks a member for its report.
+/// Requests a member's report of its supported chain rules and connected followers.
 pub(super) async fn ask_outlook(network: &Network, peer: PeerName) -> Result<Seen, RequestError> {
     ask(network, peer, Question::Outlook).await.map(Seen::bounded)
 }

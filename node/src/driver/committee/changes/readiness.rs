@@ -1,10 +1,10 @@
-//! Whether the members are ready for a change: which orderings each one's release knows, whether it
-//! votes and where it stands, and which members it caught in a lie.
+//! Checks whether the members are ready for a committee change. Each member reports the consensus protocols
+//! that its release supports, whether it votes, its epoch and height, and its evidence against other members.
 //!
-//! A member may claim anything about itself, and then only its own vote is missing. What it says of others is
-//! proven: the node that asked checks each proof with the committee of its epoch. The question has a protocol
-//! name of its own, which the first release does not offer, so a member of that release is told apart from one
-//! that is away.
+//! A member's claims about itself are not verified, since a false claim costs only its own vote. Accusations
+//! against other members are verified against the committee of their epoch. The request uses its own protocol
+//! name, which the first release does not support, so a member running that release can be told apart from an
+//! offline member.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,34 +31,34 @@ use crate::rpc::types::{
     CandidateView, CaughtView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView, Refusal,
 };
 
-/// The question has no content.
+/// The body of a readiness request, which carries no information.
 const QUESTION: &[u8] = &[0];
-/// The longest answer: the proofs have 64 KiB each.
+/// The maximum size of a readiness response, in bytes. Each proof of misbehaviour may take 64 KiB.
 const ANSWER_LIMIT: usize = 5 * 1024 * 1024;
-/// The most orderings in an answer.
+/// The maximum number of consensus protocols listed in a response.
 const ORDERINGS: usize = 64;
-/// How long a member may take. A command that asks waits for 10 s at most.
+/// The timeout for a member's response. It must fit within the 10 s for which the CLI waits.
 const PATIENCE: Duration = Duration::from_secs(4);
-/// The pause before a busy member is asked again.
+/// The delay before retrying a request to a busy member.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// A member's answer.
+/// A member's response to a readiness request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(in crate::driver) struct Told {
     stand: Stand,
     orderings: Vec<String>,
-    /// One proof for each liar that it knows.
+    /// One proof of misbehaviour for each Byzantine member that the responder knows of.
     pub(in crate::driver) caught: Vec<Caught>,
 }
 
-/// This node's own answer.
+/// Builds this node's readiness response.
 fn tell(now: &Now, epochs: &impl Known, kept: &EvidenceFolder) -> Told {
     let committees = Ordering::ALL.into_iter().filter(|ordering| ordering.has_committee());
     let orderings = committees.map(|ordering| ordering.name().to_owned()).collect();
     Told { stand: stand(now, epochs), orderings, caught: kept.caught() }
 }
 
-/// The answer to a peer. `None` when the question is malformed.
+/// Responds to a peer's readiness request. Returns `None` if the request is malformed.
 pub(in crate::driver) fn answer(
     question: &[u8],
     now: &Now,
@@ -68,7 +68,7 @@ pub(in crate::driver) fn answer(
     (question == QUESTION).then(|| codec::encode(&tell(now, epochs, kept)).into())
 }
 
-/// Asks the members.
+/// Queries all members about their readiness for a committee change.
 pub(in crate::driver) struct Readiness {
     now: Now,
     epochs: Epochs,
@@ -76,7 +76,7 @@ pub(in crate::driver) struct Readiness {
     network: Network,
     seat: OwnSeat,
     outlook: Outlook,
-    /// One client at a time: each question goes to every member.
+    /// Allows only one readiness query at a time, because each query fans out to every member.
     place: Semaphore,
 }
 
@@ -92,13 +92,13 @@ impl Readiness {
         Self { now, epochs, kept, network, seat, outlook, place: Semaphore::new(1) }
     }
 
-    /// Every member's answer.
+    /// Queries every member, and returns the combined readiness report.
     ///
     /// # Errors
-    /// `busy` while another client asks.
+    /// Fails with `busy` while another client's query is in progress.
     pub(in crate::driver) async fn ask(&self) -> Result<ReadinessView, Refusal> {
         let _place = self.place.try_acquire().map_err(|_| {
-            Refusal::new(ErrorCode::Busy, "the members are being asked already")
+            Refusal::new(ErrorCode::Busy, "another readiness query is already in progress")
                 .hint("try again in a few seconds")
         })?;
         let current = self.now.current();
@@ -122,14 +122,14 @@ impl Readiness {
         let (candidates, mut outlooks) = tokio::join!(self.candidates(), self.outlooks(&current));
         let told: BTreeMap<MemberIndex, Result<Told, MemberAnswer>> =
             answers.join_all().await.into_iter().collect();
-        // A node without a vote may have seen a lie, too.
+        // Include this node's own evidence, because a follower can also detect misbehaviour.
         let own = self.kept.caught();
         let caught = told.values().flatten().flat_map(|told| &told.caught).chain(&own);
         let caught = self.proven(caught);
         let record = current.committee().record();
         let member = |(index, told): (MemberIndex, Result<Told, MemberAnswer>)| {
             let member = &record.members[usize::from(index.0)];
-            // A member that connects between the two questions must not look like one that knows no rules.
+            // A member that connects between the two requests must not appear to support no rules.
             let told = told.and_then(|told| {
                 outlooks.contains_key(&index).then_some(told).ok_or(MemberAnswer::NotConnected)
             });
@@ -174,7 +174,8 @@ impl Readiness {
         })
     }
 
-    /// Each answering member's report before a change of the rules. An older release knows no rules.
+    /// Collects each responding member's report of supported chain rules and followers. A member with an
+    /// older release gets an empty report.
     async fn outlooks(&self, current: &Current) -> BTreeMap<MemberIndex, Seen> {
         let mut answers = JoinSet::new();
         for member in current.committee().indexes() {
@@ -191,7 +192,7 @@ impl Readiness {
         answers.join_all().await.into_iter().flatten().chain(own).collect()
     }
 
-    /// The keys that this node and its peers prove to have.
+    /// Returns the validator keys that this node and its peers prove they hold.
     async fn candidates(&self) -> Vec<Result<CandidateView, PublicKey>> {
         let genesis = self.now.current().committee().genesis();
         let own = self.network.name();
@@ -205,7 +206,7 @@ impl Readiness {
         nodes.iter().flat_map(|(name, node)| node.proven(genesis, *name)).collect()
     }
 
-    /// The liars whose proofs hold.
+    /// Verifies the reported evidence, and returns the members that it proves to be Byzantine.
     fn proven<'a>(&self, caught: impl Iterator<Item = &'a Caught>) -> Vec<CaughtView> {
         let caught: Vec<&Caught> = caught.collect();
         if caught.is_empty() {
@@ -229,7 +230,7 @@ impl Readiness {
     }
 }
 
-/// Asks a peer.
+/// Sends a readiness request to a peer, retrying until the timeout while the peer is busy.
 pub(in crate::driver) async fn ask(network: &Network, peer: PeerName) -> Result<Told, MemberAnswer> {
     let asking = async {
         loop {

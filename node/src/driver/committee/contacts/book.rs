@@ -1,8 +1,8 @@
-//! Stores the newest contact of each member, in memory and on disk.
+//! Stores each member's newest contact record, in memory and on disk.
 //!
-//! The file lets a restarted node find members without its configured peers. A damaged file therefore does
-//! not keep the node from starting, and the next write replaces it. Every contact in it is checked like one
-//! from the network.
+//! The file lets a restarted node find the members even if its configured peers are unavailable. It is only a
+//! cache: a damaged file does not prevent startup, and the next write replaces it. Records from the file are
+//! verified like records from the network.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,26 +18,27 @@ use super::{Own, Rule};
 use crate::files;
 use crate::network::{LearntPeer, PeerName};
 
-/// The file in the node's folder.
+/// The name of the file in the data directory that stores the members' contact records.
 const FILE: &str = "members.json";
-/// Room for all members' contacts as JSON.
+/// The maximum size of the contacts file in bytes, which is enough for all members.
 const FILE_LIMIT: usize = 512 * 1024;
-/// The longest question.
+/// The maximum size of a contacts request, in bytes.
 const QUESTION_LIMIT: usize = 4 * 1024;
-/// The longest answer. It holds all members' contacts.
+/// The maximum size of a contacts response in bytes, which is enough for all members.
 const ANSWER_LIMIT: usize = 128 * 1024;
-/// How many members a follower keeps a connection to.
+/// The number of committee members that a follower stays connected to.
 const FOLLOWED: usize = 3;
 
-/// A stored contact.
+/// A stored contact record of a committee member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Known {
     signed: SignedContact,
-    /// Whether it came over loopback all the way from its member. The member is then on this machine.
+    /// True if the record was relayed only over loopback connections, which means that the member runs on
+    /// this machine.
     is_near: bool,
 }
 
-/// The asker's newest contact of one member.
+/// An entry in a contacts request: the version of a member's contact record that the requester already has.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 struct Has {
     member: PublicKey,
@@ -45,12 +46,12 @@ struct Has {
     is_near: bool,
 }
 
-/// An answer does not hold a list of contacts.
+/// The error for a response that is not a valid list of contact records.
 #[derive(Debug, thiserror::Error)]
 #[error("not a list of members' contacts")]
 pub(in crate::driver::committee) struct Malformed;
 
-/// The stored contacts. Clones share them.
+/// The store of the members' signed contact records. Clones share their state.
 #[derive(Clone)]
 pub(in crate::driver) struct Contacts(Arc<Inner>);
 
@@ -65,14 +66,14 @@ struct Inner {
 
 #[derive(Default)]
 struct State {
-    /// At most one for each current member.
+    /// The newest contact record of each current member.
     known: BTreeMap<PublicKey, Known>,
-    /// Whether something changed since the file was written.
+    /// True if the records have changed since the file was last written.
     is_unsaved: bool,
 }
 
 impl Contacts {
-    /// Reads a node's stored contacts.
+    /// Loads the contact records from the data directory.
     pub(in crate::driver) fn open(
         folder: &Path,
         genesis: B256,
@@ -93,17 +94,18 @@ impl Contacts {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The stored contact of a member.
+    /// Returns the stored contact record of a member.
     pub(in crate::driver::committee) fn find(&self, member: &PublicKey) -> Option<Contact> {
         self.state().known.get(member).map(|known| known.signed.contact.clone())
     }
 
-    /// Whether this node has the member's key, with or without its memory.
+    /// Returns true if this node holds the member's validator key, even if it lacks the vote journal.
     pub(in crate::driver::committee) fn is_own(&self, member: &PublicKey) -> bool {
         self.0.own.as_ref().is_some_and(|own| own.keys.public() == Some(*member))
     }
 
-    /// Removes the contacts of former members. If this node is a member, it also updates its own contact.
+    /// Removes the contact records of former members. If this node is a member, also updates and signs its
+    /// own record.
     pub(super) fn update(&self, record: &EpochRecord, votes: bool, links: Links, now_ms: u64) {
         let mut state = self.state();
         let before = state.known.len();
@@ -117,14 +119,15 @@ impl Contacts {
         if last.is_some_and(|last| last.says_what(&contact)) {
             return;
         }
-        // After this machine lost its disk, others may still have a newer contact of this node.
+        // Follow the clock: if this node has lost its disk, peers may still hold a record with a higher
+        // counter than it knows of.
         contact.counter = last.map_or(0, |last| last.counter.saturating_add(1)).max(now_ms);
         state.is_unsaved |= last.is_none_or(|last| !last.is_where(&contact));
         let signed = SignedContact::new(contact, &key, self.0.genesis);
         state.known.insert(member, Known { signed, is_near: true });
     }
 
-    /// The question to a peer, with what is known here already.
+    /// Encodes a contacts request, which lists the record versions that this node already has.
     pub(in crate::driver) fn question(&self) -> Vec<u8> {
         let has = |(member, known): (&PublicKey, &Known)| Has {
             member: *member,
@@ -134,7 +137,8 @@ impl Contacts {
         codec::encode(&self.state().known.iter().map(has).collect::<Vec<Has>>())
     }
 
-    /// The contacts that the asker lacks. `None` when the question is malformed.
+    /// Responds to a contacts request with the records that the requester lacks. Returns `None` if the
+    /// request is malformed.
     pub(in crate::driver::committee) fn answer(
         &self,
         question: &[u8],
@@ -152,10 +156,11 @@ impl Contacts {
         Some(codec::encode(&told))
     }
 
-    /// Takes a peer's answer.
+    /// Stores the contact records in a peer's response. Records that are not valid for the current committee
+    /// are skipped, since the peer may be in another epoch.
     ///
     /// # Errors
-    /// [`Malformed`]. A contact that does not count here is skipped, since the peer may be in another epoch.
+    /// Returns [`Malformed`] if the response cannot be decoded or has too many records.
     pub(super) fn take(
         &self,
         answer: &[u8],
@@ -181,7 +186,7 @@ impl Contacts {
             Some(here) if here.signed == told.signed => told.is_near && !here.is_near,
             Some(here) => here.signed.contact.counter < told.signed.contact.counter,
         };
-        // The signature is checked without the lock, and only if the contact is news.
+        // Verify the signature only for new records, and without holding the lock.
         if !is_news(self.state().known.get(&member)) || !rule.admits(&told.signed) {
             return;
         }
@@ -194,13 +199,13 @@ impl Contacts {
         }
     }
 
-    /// Whether this node has the key of one of these members.
+    /// Returns true if this node holds the validator key of a member in `record`.
     pub(super) fn is_member(&self, record: &EpochRecord) -> bool {
         record.members.iter().any(|member| self.is_own(&member.key))
     }
 
-    /// The members to keep a connection to: all of them for a member, some for a follower. A follower takes one more for
-    /// each that is `down`.
+    /// Returns the members to stay connected to: all members if this node is a member, or a few if it is a
+    /// follower. A follower adds a replacement for each chosen member that is `down`.
     pub(super) fn peers(&self, own: PeerName, record: &EpochRecord, down: &[PeerName]) -> Vec<LearntPeer> {
         if !self.0.learns {
             return Vec::new();
@@ -215,7 +220,7 @@ impl Contacts {
             })
             .collect();
         if !self.is_member(record) {
-            // Each follower picks other members, so that no member has to serve all followers.
+            // Each follower picks different members, so that no member has to serve all followers.
             peers.sort_by_key(|peer| synod_types::hash::sha256(&[own.as_bytes(), peer.name.as_bytes()]));
             let last = (0..peers.len()).filter(|at| !down.contains(&peers[*at].name)).nth(FOLLOWED - 1);
             peers.truncate(last.map_or(peers.len(), |last| last + 1));
@@ -223,12 +228,12 @@ impl Contacts {
         peers
     }
 
-    /// Whether members moved since the file was written.
+    /// Returns true if any member's address has changed since the file was last written.
     pub(super) fn is_unsaved(&self) -> bool {
         self.0.learns && self.state().is_unsaved
     }
 
-    /// Writes the file. After a failure it still counts as unsaved.
+    /// Writes the contact records to disk. After a failure, they stay marked as unsaved.
     pub(super) fn save(&self) -> io::Result<()> {
         let known: Vec<Known> = {
             let mut state = self.state();

@@ -1,17 +1,21 @@
-//! The members' addresses and connections, which each one signs itself.
+//! Distributes the members' self-signed addresses and connection lists.
 //!
-//! A member that joined through one member's address must not depend on that one. So each member signs a
-//! [`Contact`](statement::Contact) with its validator key. It holds the network identity, at most four addresses, whether the
-//! member votes, and whom it is connected to. Nodes ask each other for contacts over a protocol of their own.
-//! They keep the newest one of each current member, pass it on, and keep a connection to every member
-//! ([`task`]).
+//! A member that joined through another member's address must not depend on that member afterwards. Each
+//! member therefore signs a [`Contact`](statement::Contact) record with its validator key. The record holds
+//! its peer ID, up to four addresses, whether it votes, and which members it is connected to. Nodes exchange
+//! these records over a dedicated protocol. They keep and relay the newest record of each current member, and
+//! stay connected to the members ([`task`]).
 //!
-//! **Rules.** A contact counts only if a member of the current committee signed it for this genesis; of two,
-//! the one with the larger counter. Nobody else's are stored, dialled or passed on. Addresses that the
-//! operator configured are tried first. Where `p2p.learn` is false, members tell whom they are connected to
-//! but not where they are, so that nodes do not go around the proxies between them. A loopback address names
-//! another machine elsewhere, so it counts only if the contact came over loopback all the way from its
-//! member ([`book`]).
+//! # Rules
+//!
+//! - A record is valid only if a current member signed it for this genesis. Other records are never stored,
+//!   dialled or relayed.
+//! - Of two records for one member, the record with the higher counter wins.
+//! - Addresses that the operator configured are tried first.
+//! - If `p2p.learn` is false, members publish their connections but not their addresses, so that nodes do not
+//!   bypass the proxies between them.
+//! - A loopback address is meaningless on another machine, so it is used only if the record was relayed
+//!   entirely over loopback ([`book`]).
 
 mod book;
 mod statement;
@@ -34,12 +38,12 @@ use crate::config::P2pConfig;
 use crate::network::{Endpoint, Network, PeerName};
 use crate::port_mapping::NatStatus;
 
-/// The parts of this node's own contact.
+/// The keys, peer ID and addresses from which this node builds its own contact record.
 pub(in crate::driver) struct Own {
     keys: OwnKeys,
     peer: PeerName,
     addresses: Vec<String>,
-    /// `None` if this node announces nothing.
+    /// The status of the router's port mapping, or `None` if this node announces no addresses.
     nat: Option<NatStatus>,
 }
 
@@ -55,7 +59,7 @@ impl Own {
         Self { keys, peer: network.name(), addresses, nat: config.learn.then(|| nat.clone()) }
     }
 
-    /// The addresses to announce now. The one that the router has mapped comes first.
+    /// Returns the addresses to announce, starting with the address that the router has mapped.
     fn current_addresses(&self) -> Vec<String> {
         let mapped = self.nat.as_ref().and_then(NatStatus::mapped_address);
         let mapped = mapped.map(|socket| Endpoint::from(socket).to_string());
@@ -63,8 +67,8 @@ impl Own {
     }
 }
 
-/// Where others reach this node: `p2p.announce`, or else the addresses that it listens on, if they are
-/// specific.
+/// Returns the addresses at which peers can reach this node: `p2p.announce` if it is set, or else the
+/// non-wildcard listen addresses.
 fn announced(config: &P2pConfig, network: &Network) -> Vec<Endpoint> {
     let mut places = config.announced();
     if places.is_empty() {
@@ -76,8 +80,8 @@ fn announced(config: &P2pConfig, network: &Network) -> Vec<Endpoint> {
     places
 }
 
-/// The members that this node is connected to: those that introduced themselves, and those whose contact
-/// names a connected peer.
+/// Returns the members that this node is connected to, identified either by their proof of identity or by the
+/// peer ID in their contact record.
 fn links(current: &Current, contacts: &Contacts, connected: &BTreeSet<PeerName>) -> Links {
     let committee = current.committee();
     let is_connected = |index: &MemberIndex| {
@@ -88,7 +92,7 @@ fn links(current: &Current, contacts: &Contacts, connected: &BTreeSet<PeerName>)
     Links::new(committee.epoch(), committee.indexes().filter(is_connected))
 }
 
-/// The genesis and the members that contacts are checked against.
+/// The genesis hash and committee against which contact records are verified.
 #[derive(Clone, Copy)]
 struct Rule<'a> {
     genesis: B256,
@@ -96,7 +100,7 @@ struct Rule<'a> {
 }
 
 impl Rule<'_> {
-    /// Whether a contact counts here.
+    /// Returns true if a current member has validly signed the contact record.
     fn admits(&self, contact: &statement::SignedContact) -> bool {
         self.record.find(&contact.contact.member).is_some() && contact.is_valid(self.genesis)
     }

@@ -1,4 +1,4 @@
-//! A member's contact, signed with its validator key.
+//! Defines a member's contact record, which is signed with its validator key.
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::MemberIndex;
@@ -7,33 +7,34 @@ use synod_types::{B256, Epoch, PublicKey, SecretKey, codec};
 
 use crate::network::{Endpoint, PeerName};
 
-/// The domain tag.
+/// The domain separation tag for signatures on contact records.
 const TAG: &[u8] = b"synod/contact/v1";
-/// The most addresses of one member.
+/// The maximum number of addresses in one member's contact record.
 pub(in crate::driver::committee) const ADDRESSES: usize = 4;
-/// The longest address as text: the longest host name, with the parts around it.
+/// The maximum length of an address in text form, which fits a multiaddress with the longest possible host
+/// name.
 const ADDRESS_LIMIT: usize = 280;
 
-/// Where a member is reached, and whom it is connected to.
+/// A member's contact record: its network addresses and the members that it is connected to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::driver::committee) struct Contact {
     /// The member's validator key, which signs this contact.
     pub(in crate::driver::committee) member: PublicKey,
-    /// The contact with the larger counter counts. The counter follows the clock, so that a member that lost
-    /// its disk still continues above its earlier contacts.
+    /// The record's version; the record with the higher counter wins. The counter follows the clock, so a
+    /// member that has lost its disk can still supersede its earlier records.
     pub(in crate::driver::committee) counter: u64,
-    /// Its network identity.
+    /// The member's peer ID.
     #[serde(with = "codec::fixed")]
     peer: B256,
-    /// Its addresses as multiaddresses. Those that this release cannot read are skipped.
+    /// The member's multiaddresses. Addresses that this release cannot parse are ignored.
     pub(in crate::driver::committee) addresses: Vec<String>,
-    /// Whether the member has its memory of its promises, and so votes.
+    /// True if the member has its vote journal and is therefore voting.
     pub(in crate::driver::committee) votes: bool,
-    /// The members that it is connected to.
+    /// The other members that this member is connected to.
     pub(in crate::driver::committee) links: Links,
 }
 
-/// A set of members, by their index in one epoch: one bit each.
+/// A bit set of committee members, indexed by their positions in one epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::driver::committee) struct Links {
     epoch: Epoch,
@@ -41,7 +42,7 @@ pub(in crate::driver::committee) struct Links {
 }
 
 impl Links {
-    /// No members.
+    /// Returns an empty set of members.
     #[cfg(test)]
     pub(in crate::driver::committee) const fn none(epoch: Epoch) -> Self {
         Self { epoch, members: 0 }
@@ -54,7 +55,7 @@ impl Links {
         Self { epoch, members: members.fold(0, |bits, member| bits | 1 << (member.0 % 64)) }
     }
 
-    /// The members' indexes, if they belong to this epoch.
+    /// Returns the members' indexes, or `None` if the set belongs to a different epoch.
     pub(in crate::driver::committee) fn in_epoch(self, epoch: Epoch) -> Option<Vec<u8>> {
         let members = (0..64).filter(|index| self.members & (1 << index) != 0);
         (self.epoch == epoch).then(|| members.collect())
@@ -72,27 +73,29 @@ impl Contact {
         Self { member, counter: 0, peer: B256::new(*peer.as_bytes()), addresses, votes, links }
     }
 
-    /// Its network identity.
+    /// Returns the member's peer ID.
     pub(in crate::driver::committee) fn peer(&self) -> PeerName {
         PeerName::from_bytes(self.peer.0)
     }
 
-    /// Where to dial it.
+    /// Returns the endpoints at which the member can be dialled.
     pub(in crate::driver::committee) fn endpoints(&self) -> Vec<Endpoint> {
         self.addresses.iter().filter_map(|address| address.parse().ok()).collect()
     }
 
-    /// Its addresses, for display. Only valid ones are shown, because others may contain anything.
+    /// Returns the member's addresses for display. Invalid addresses are omitted, because they may contain
+    /// arbitrary text.
     pub(in crate::driver::committee) fn shown(&self) -> Vec<String> {
         self.endpoints().iter().map(ToString::to_string).collect()
     }
 
-    /// Whether two contacts differ at most in their counter.
+    /// Returns true if two contact records are equal apart from their counters.
     pub(in crate::driver::committee) fn says_what(&self, other: &Self) -> bool {
         *self == Self { counter: self.counter, ..other.clone() }
     }
 
-    /// Whether the peer and its addresses are the same. Only these are worth storing.
+    /// Returns true if two contact records have the same peer ID and addresses. Only changes to these fields
+    /// need to be saved.
     pub(in crate::driver::committee) fn is_where(&self, other: &Self) -> bool {
         (self.peer, &self.addresses) == (other.peer, &other.addresses)
     }
@@ -102,7 +105,7 @@ impl Contact {
     }
 }
 
-/// A contact with its member's signature.
+/// A contact record with its member's signature.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::driver::committee) struct SignedContact {
     pub(in crate::driver::committee) contact: Contact,
@@ -115,7 +118,8 @@ impl SignedContact {
         Self { contact, signature }
     }
 
-    /// Whether it is within its limits, and the member signed it for this network.
+    /// Returns true if the contact record is within the size limits and the member signed it for this
+    /// network.
     pub(in crate::driver::committee) fn is_valid(&self, genesis: B256) -> bool {
         let contact = &self.contact;
         contact.addresses.len() <= ADDRESSES

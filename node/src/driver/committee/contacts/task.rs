@@ -1,4 +1,4 @@
-//! Keeps asking the connected peers in turns for the members' contacts that this node lacks, and connects to the
+//! Polls the connected peers in turn for members' contact records that this node lacks, and connects to the
 //! members.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,19 +14,21 @@ use crate::driver::committee::epoch::Now;
 use crate::driver::stop::Stop;
 use crate::network::{Demerit, LearntPeer, Network, PeerName, RequestError, Subject};
 
-/// The least pause between two questions to one peer.
+/// The interval between rounds of contact requests to peers.
 const PAUSE: Duration = Duration::from_secs(1);
-/// How many peers are asked again after each pause. They pass on what they have learnt from the others.
+/// The number of peers that are polled again in each round. A few are enough, because peers relay the records
+/// that they learn.
 const PEERS: usize = 4;
-/// The pause for a peer that does not know the subject. It may have been upgraded by then.
+/// The retry delay for a peer that does not support contact requests. The peer may have been upgraded by
+/// then.
 const OLD_RELEASE: Duration = Duration::from_secs(60);
-/// A follower replaces a member that has not been connected for this long.
+/// How long a follower waits for a disconnected member before connecting to another member instead.
 const DOWN: Duration = Duration::from_secs(3);
 
-/// A peer's answer, or why there is none.
+/// A peer and the result of the contact request sent to it.
 type Answered = (PeerName, Result<Bytes, RequestError>);
 
-/// The task that exchanges contacts.
+/// The task that exchanges members' contact records with peers.
 pub(in crate::driver) struct ContactExchange {
     pub(in crate::driver) contacts: Contacts,
     pub(in crate::driver) network: Network,
@@ -57,8 +59,8 @@ impl ContactExchange {
         }
     }
 
-    /// Updates this node's own contact, and asks the new peers and those that have been due for longest. `asked` holds when
-    /// each is due, or nothing while a question is in flight.
+    /// Updates this node's own contact record, and polls new peers and the most overdue peers. `asked` maps
+    /// each peer to the time of its next poll, or to `None` while a request is in flight.
     fn ask(&self, asked: &mut BTreeMap<PeerName, Option<Instant>>, answers: &mut JoinSet<Answered>) {
         let connected: BTreeSet<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         let current = self.now.current();
@@ -98,13 +100,13 @@ impl ContactExchange {
             let contacts = self.contacts.clone();
             let saved = tokio::task::spawn_blocking(move || contacts.save()).await;
             if let Ok(Err(error)) = saved {
-                tracing::debug!(%error, "the members' addresses were not written: the node tries again");
+                tracing::debug!(%error, "cannot save the members' addresses; retrying");
             }
         }
     }
 
-    /// Tells the network which members to keep a connection to, when that has changed. `missing` holds since when each of
-    /// them has had none.
+    /// Updates the set of members that the network stays connected to. `missing` records since when each of
+    /// those members has been disconnected.
     fn connect(&self, told: &mut Vec<LearntPeer>, missing: &mut BTreeMap<PeerName, Instant>) {
         let current = self.now.current();
         let record = current.committee().record();

@@ -1,4 +1,4 @@
-//! Which contacts count, and how they spread.
+//! Tests which contact records are accepted, and how they spread.
 
 #![allow(clippy::unwrap_used)]
 

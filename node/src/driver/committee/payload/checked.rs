@@ -1,4 +1,5 @@
-//! The payloads that this node has checked or made lately. When one is decided, it is not decoded and looked up again.
+//! Validates proposed payloads, and caches those that this node recently validated or built. When a cached
+//! payload is decided, it does not have to be decoded and verified again.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,11 +13,12 @@ use super::footprint::footprint_of;
 use super::{check_payload, of_kinds};
 use crate::driver::intake::{DemandReport, SignatureCheck};
 
-/// How many payloads are kept, and how many bytes of them. Beyond either, the oldest goes.
+/// The maximum number of cached payloads. The oldest is evicted when this limit or the size limit `BYTES` is
+/// exceeded.
 const PAYLOADS: usize = 32;
 const BYTES: usize = 8 << 20;
 
-/// The payloads' contents, oldest first. Clones share them.
+/// A cache of decoded and verified payloads, oldest first. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver) struct CheckedPayloads(Arc<Mutex<VecDeque<Checked>>>);
 
@@ -28,7 +30,7 @@ struct Checked {
 }
 
 impl CheckedPayloads {
-    /// Keeps the content of a payload.
+    /// Caches the decoded content of a payload.
     pub(in crate::driver) fn keep(&self, payload: &Payload, content: Proposal) {
         let digest = payload.digest();
         let mut all = self.all();
@@ -39,7 +41,7 @@ impl CheckedPayloads {
         }
     }
 
-    /// Takes the content of a payload out, if it is kept.
+    /// Removes and returns the cached content of the payload with this digest.
     pub(in crate::driver) fn take(&self, digest: B256) -> Option<Proposal> {
         let mut all = self.all();
         let at = all.iter().position(|one| one.digest == digest)?;
@@ -51,13 +53,14 @@ impl CheckedPayloads {
     }
 }
 
-/// Checks whether a member may vote for a payload: it decodes, fits into a block, and all signatures are
-/// valid. A payload that passes is on its way into a block, so this node need not propose its transactions.
+/// Validates a payload before this member votes for it: the payload must decode, fit into a block and contain
+/// only valid signatures. Its transactions are also marked as proposed elsewhere, so that this node does not
+/// propose them again.
 pub(in crate::driver) struct Payloads {
     pub(in crate::driver) signatures: Arc<SignatureCheck>,
     pub(in crate::driver) demand: Arc<DemandReport>,
     pub(in crate::driver) limits: Limits,
-    /// The kinds of transaction that the epoch takes.
+    /// The chain parameters that define which transaction types this epoch accepts.
     pub(in crate::driver) chain: synod_types::transaction::Chain,
     pub(in crate::driver) checked: CheckedPayloads,
 }
@@ -90,7 +93,7 @@ mod tests {
 
     use super::*;
 
-    /// Keeps payloads of this size, and returns the numbers of those that can be taken afterwards.
+    /// Caches `count` payloads of this size, and returns the numbers of those that were not evicted.
     fn kept(count: u8, bytes: usize) -> Vec<u64> {
         let checked = CheckedPayloads::default();
         let mut digests = Vec::new();

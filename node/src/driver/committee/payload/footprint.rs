@@ -1,22 +1,23 @@
-//! The accounts that a payload touches, computed from the payload alone, so that all members get the same
-//! ones. EPaxos orders only payloads that touch the same accounts (EPX-10).
+//! Computes the accounts that a payload touches. The result depends only on the payload, so all members agree
+//! on it. EPaxos orders two payloads relative to each other only if they touch the same accounts (EPX-10).
 //!
-//! - A transaction whose gas limit is no higher than its intrinsic gas cannot run code. It touches its sender,
-//!   its recipient, and the account that gets its tip.
-//! - A call with an access list touches the accounts on it. The list may be incomplete, because it forbids no
-//!   other accesses (EIP-2930). Members agree on the blocks even so: then only the order of unconfirmed
-//!   transactions is open (EPX-35).
-//! - A transaction with authorizations (EIP-7702) touches all accounts. It changes its signers' nonces and code, and
-//!   only their signatures name them. Once an account delegates, a transfer to it still runs no code without spare gas.
-//! - Any other transaction may touch all accounts: the payload does not say whether the recipient is a
-//!   contract, and a contract may call others.
+//! - A transaction whose gas limit does not exceed its intrinsic gas cannot run code. It touches its sender,
+//!   its recipient and the fee recipient.
+//! - A call with an access list touches the listed accounts. The list may be incomplete, because it does not
+//!   forbid other accesses (EIP-2930). The members still agree on the blocks in that case; only the order of
+//!   unconfirmed transactions is left open (EPX-35).
+//! - A transaction with authorizations (EIP-7702) touches all accounts. It changes the nonces and code of its
+//!   signers, which are identified only by their signatures. A transfer to a delegated account still runs no
+//!   code unless it has spare gas.
+//! - Any other transaction may touch all accounts, because the payload does not say whether the recipient is
+//!   a contract, and a contract may call other contracts.
 
 use synod_consensus_core::committee::{Footprint, Payload};
 use synod_ledger::execution::intrinsic_gas;
 use synod_types::Payload as Decoded;
 use synod_types::codec::{self, BLOCK_LIMIT};
 
-/// The accounts that a payload touches.
+/// Returns the accounts that a payload touches, for conflict detection in EPaxos.
 pub fn footprint_of(payload: &Payload) -> Footprint {
     let Ok(decoded) = codec::decode::<Decoded, BLOCK_LIMIT>(payload.bytes()) else {
         return Footprint::everywhere();
@@ -73,7 +74,7 @@ mod tests {
         assert!(one.meets(&touched(&[terms(2, 7)])), "one account pays in both");
     }
 
-    /// A call by account 1, with an access list.
+    /// Returns a call from account 1 with an access list.
     fn declared(to: u8, accounts: &[u8]) -> NativeTransaction {
         let item = |account: &u8| AccessListItem { address: address(*account), slots: Vec::new() };
         NativeTransaction {
@@ -105,7 +106,8 @@ mod tests {
         assert!(one.meets(&touched(&[terms(2, 8)])) && !one.meets(&touched(&[terms(2, 7)])));
     }
 
-    /// Its gas is all used before any code runs, but it changes the nonce of an account that it does not name.
+    /// The transaction has no gas left to run code, but its authorization changes the nonce of an account
+    /// that is not listed.
     #[test]
     fn epx_10_an_authorization_touches_everything() {
         let key = |byte| EthereumKey::from_bytes(&[byte; 32]).unwrap();
@@ -126,7 +128,7 @@ mod tests {
         assert!(footprint_of(&payload_of(NOW, Address::ZERO, FEES, &[verified]).unwrap()).is_everywhere);
     }
 
-    /// A transfer with more gas may run the code of a contract.
+    /// A transfer with more than the intrinsic gas may run contract code.
     #[test]
     fn epx_10_what_may_run_code_touches_everything() {
         let plain = Terms::default();

@@ -1,5 +1,5 @@
-//! Payloads: checks one before a vote, reads a decided one, and makes a new one from waiting transactions.
-//! The whole-node simulation runs the same code.
+//! Builds payloads from pending transactions, validates proposed payloads before a vote, and decodes decided
+//! payloads. The whole-node simulation runs the same code.
 
 pub(in crate::driver) mod checked;
 pub(super) mod footprint;
@@ -13,15 +13,15 @@ use synod_types::{Address, Payload as Decoded, Transaction, UnixMillis, Verified
 
 use crate::mempool::{BlockRoom, Verdicts};
 
-/// The bytes of a payload without its transactions: a time, two addresses, a count.
+/// The bytes reserved for a payload's fixed fields: a timestamp, two addresses and the transaction count.
 const FRAME: usize = 64;
 
-/// Why a payload is invalid.
+/// The reason why a payload is invalid.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PayloadError {
-    #[error("{0} bytes are more than a block has room for")]
+    #[error("{0} bytes exceed the block size limit")]
     TooLong(usize),
-    #[error("{0} transactions are more than a block has room for")]
+    #[error("{0} transactions exceed the limit for one block")]
     TooManyTransactions(usize),
     /// A proposed payload does not decode.
     #[error("it does not decode: {0}")]
@@ -33,11 +33,10 @@ pub(super) enum PayloadError {
     Transaction { index: usize, error: TransactionError },
 }
 
-/// Whether a member may vote for a payload: it decodes, fits into a block, and all signatures are valid.
-/// Returns its content.
+/// Validates a payload before a member votes for it, and returns its content.
 ///
 /// # Errors
-/// The problem with the payload.
+/// Fails if the payload does not decode, does not fit into a block, or contains an invalid signature.
 pub fn check_payload(
     payload: &Payload,
     limits: &Limits,
@@ -46,7 +45,7 @@ pub fn check_payload(
     checked_content(payload, limits, verify).map_err(|error| error.to_string())
 }
 
-/// The verdicts on signatures, with an error for each transaction of a kind that the epoch does not take.
+/// Replaces the verification result of each transaction whose type the chain does not accept with an error.
 pub(super) fn of_kinds(chain: &Chain, verdicts: Verdicts) -> Verdicts {
     let taken = |verified| chain.takes(&verified).map(|()| verified);
     verdicts.into_iter().map(|verdict| verdict.and_then(taken)).collect()
@@ -79,16 +78,17 @@ fn content_of(
     Ok(Proposal { time, proposer, fee_recipient, transactions: valid.collect::<Result<_, _>>()? })
 }
 
-/// A payload's content as the proposal for a block, whose time is never before its parent's.
+/// Raises a block proposal's timestamp to its parent's timestamp, if it is earlier.
 pub(super) fn after(parent: UnixMillis, content: Proposal) -> Proposal {
     Proposal { time: content.time.max(parent), ..content }
 }
 
-/// The proposal in a decided payload. An empty payload becomes an empty block with its parent's time.
+/// Decodes a decided payload into a block proposal. An empty payload becomes an empty block with its parent's
+/// time.
 ///
 /// # Errors
-/// Every member checked the payload before it voted. If it cannot be read, more members lie than the
-/// committee tolerates.
+/// Fails if the payload is invalid. Members validate payloads before voting, so this means that more members
+/// are faulty than the committee tolerates.
 pub fn proposal_of(
     body: &[u8],
     parent: UnixMillis,
@@ -97,7 +97,7 @@ pub fn proposal_of(
     read_decided(body, parent, verify).map_err(|error| error.to_string())
 }
 
-/// [`proposal_of`], with the error as a type.
+/// Decodes a decided payload like [`proposal_of`], but returns a typed error.
 pub(super) fn read_decided(
     body: &[u8],
     parent: UnixMillis,
@@ -113,8 +113,8 @@ pub(super) fn read_decided(
     Ok(after(parent, content_of(payload, verify)?))
 }
 
-/// The room for transactions in a payload of at most this many bytes and transactions. `whole` is a block's
-/// room.
+/// Returns the capacity for transactions in a payload with these limits. `whole` is the capacity of an empty
+/// block.
 pub fn payload_room(whole: BlockRoom, max_bytes: usize, max_transactions: usize) -> BlockRoom {
     BlockRoom {
         bytes: whole.bytes.min(max_bytes.saturating_sub(FRAME)),
@@ -123,7 +123,7 @@ pub fn payload_room(whole: BlockRoom, max_bytes: usize, max_transactions: usize)
     }
 }
 
-/// The payload of these transactions.
+/// Encodes the selected transactions as a payload.
 pub fn payload_of(
     time: UnixMillis,
     proposer: Address,

@@ -1,11 +1,12 @@
-//! Certificates on disk, in a log of their own.
+//! Stores finality certificates on disk, in their own log.
 //!
-//! Certificates are written a few times a second, and no block waits for that. If a power cut loses some,
-//! members sign these blocks again, because the blocks themselves are in the block log. The one exception is
-//! the certificate of an epoch's last block: it is synced before the next epoch begins.
+//! Certificates are written a few times a second, and blocks never wait for these writes. If a power failure
+//! loses some certificates, the members attest their blocks again, since the blocks themselves are in the
+//! block log. The exception is the certificate of an epoch's last block, which is synced before the next
+//! epoch begins.
 //!
-//! Full segments are sealed ([`super::sealed_certificates`]), so a start reads only the newest. Each member's last
-//! signature is kept in a file of its own, because it may be much older.
+//! Full segments are sealed ([`super::sealed_certificates`]), so startup reads only the newest segments. Each
+//! member's latest signature is kept in a separate file, because it may be much older.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -28,22 +29,24 @@ use crate::driver::error::{NodeError, random};
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 
-/// How many certificates may wait to be written. Beyond that, some heights get no certificate of their own.
+/// The capacity of the write queue. Certificates that do not fit are not persisted, and later certificates
+/// cover their blocks.
 const QUEUE: usize = 4_096;
-/// The pause between two writes.
+/// The time for which certificates are collected before each write to disk.
 const PACE: Duration = Duration::from_millis(100);
-/// How many of the newest ones stay in memory.
+/// The number of recent certificates kept in memory.
 const RECENT: usize = 1_024;
-/// How many certificates one frame holds. Even the largest ones, with 64 signatures, then fit into a segment.
+/// The maximum number of certificates per log frame. A frame then fits into a segment even if each
+/// certificate has 64 signatures.
 pub(in crate::driver) const GROUP: usize = 128;
-/// The file with each member's last signature.
+/// The name of the file that stores the latest certificate signed by each member.
 const SIGNERS: &str = "signers";
 
-/// The certificates' store. Clones share it.
+/// The persistent store of finality certificates. Clones share their state.
 pub(in crate::driver) struct Certificates<D: Disk> {
     shared: Arc<Mutex<Store<D>>>,
-    /// Locked from a frame's append until its sync. The log takes one frame at a time, and readers do not
-    /// wait for it.
+    /// Serialises writers from a frame's append until its sync, because the log accepts one frame at a time.
+    /// Readers do not take this lock.
     writing: Arc<Mutex<()>>,
     sealed: Arc<SealedSegments<D>>,
     disk: Arc<D>,
@@ -66,11 +69,13 @@ impl<D: Disk> Clone for Certificates<D> {
 
 struct Store<D: Disk> {
     log: FrameLog<D>,
-    /// The frame that holds the certificate of a height, unless it is sealed.
+    /// The log frame that holds each height's certificate. Sealed segments have their own index and are not
+    /// listed.
     frames: BTreeMap<Height, FrameNumber>,
     recent: VecDeque<Certificate>,
     newest: Option<Certificate>,
-    /// The highest certificate with each member's signature, by its index in that certificate's epoch.
+    /// The highest certificate signed by each member, keyed by the member's index in that certificate's
+    /// epoch.
     by_signer: BTreeMap<MemberIndex, Arc<Certificate>>,
 }
 
@@ -79,11 +84,11 @@ where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    /// Opens the folder's log, or makes a new one. A damaged log is cut before the damage, and the good
-    /// certificates after it are written again.
+    /// Opens or creates the certificate log. A damaged log is truncated at the damage, and the intact
+    /// certificates after it are appended again.
     ///
     /// # Errors
-    /// The disk failed.
+    /// Fails on an I/O error.
     pub(in crate::driver) fn open(
         disk: D,
         options: LogOptions,
@@ -108,6 +113,7 @@ where
                     log.cut()?;
                 }
                 Err(_) => {
+                    // The log is unusable. Start a new log, since certificates can be obtained again.
                     for name in disk.list()? {
                         disk.remove(&name)?;
                     }
@@ -141,10 +147,10 @@ where
         Ok((certificates, waiting))
     }
 
-    /// Starts the writing thread.
+    /// Starts the thread that writes certificates to disk.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(in crate::driver) fn spawn(
         &self,
         waiting: Receiver<Certificate>,
@@ -157,7 +163,7 @@ where
             .spawn(move || write(&shared, &writing, &waiting, &stop))
     }
 
-    /// Stores a certificate. Readers see it at once; the disk gets it soon.
+    /// Stores a certificate. It is visible to readers immediately, and is written to disk in the background.
     pub(in crate::driver) fn keep(&self, certificate: &Certificate) {
         self.store().note(certificate.clone());
         self.news.notify_all();
@@ -167,15 +173,15 @@ where
         }
     }
 
-    /// Stores a certificate that must not be lost. It is durable when this returns.
+    /// Stores a certificate and waits until it is durable.
     ///
     /// # Errors
-    /// The disk failed, and the node must stop.
+    /// Fails on an I/O error, after which the node must stop.
     pub(in crate::driver) fn secure(&self, certificate: &Certificate) -> Result<(), LogError> {
         self.secure_all(std::slice::from_ref(certificate))
     }
 
-    /// The same for at most [`GROUP`] of them.
+    /// Stores up to [`GROUP`] certificates and waits until they are durable.
     pub(in crate::driver) fn secure_all(&self, group: &[Certificate]) -> Result<(), LogError> {
         append(&self.shared, &self.writing, group)?;
         group.iter().for_each(|certificate| self.store().note(certificate.clone()));
@@ -187,7 +193,8 @@ where
         &self.sealed
     }
 
-    /// Seals a full segment, and forgets where its certificates are. Returns whether it did.
+    /// Seals the next full log segment, replacing its in-memory index with an index on disk. Returns false if
+    /// no segment is due.
     pub(in crate::driver) fn seal_next(&self) -> Result<bool, LogError> {
         if !self.sealed.is_due()? {
             return Ok(false);
@@ -201,21 +208,21 @@ where
         Ok(true)
     }
 
-    /// Removes the oldest sealed segments, as far as all their certificates are below a height.
+    /// Removes the oldest sealed segments whose certificates are all below `height`.
     pub(in crate::driver) fn remove_below(&self, height: Height) -> Result<(), LogError> {
-        // The last one stays: a start may have to read it again.
+        // Always keep the last sealed segment, because startup may need to read it.
         let first = self
             .sealed
             .summaries(|all| all.iter().find(|one| one.next > height.0).or(all.last()).map(|one| one.begin));
         first.map_or(Ok(()), |floor| self.store().log.remove_below(floor, &self.sealed))
     }
 
-    /// The newest certificate.
+    /// Returns the certificate with the greatest height.
     pub(in crate::driver) fn newest(&self) -> Option<Certificate> {
         self.store().newest.clone()
     }
 
-    /// For each member, the highest certificate with its signature.
+    /// Returns, for each member, the highest certificate that contains its signature.
     pub(in crate::driver) fn newest_of_each_signer(&self) -> Vec<Certificate> {
         let store = self.store();
         let distinct: BTreeMap<Height, &Certificate> =
@@ -223,7 +230,8 @@ where
         distinct.into_values().cloned().collect()
     }
 
-    /// Waits until then for a certificate that covers the block at `height`, and returns the lowest.
+    /// Waits for a certificate at or above `height`, and returns the lowest such certificate. Returns `None`
+    /// if the deadline `until` passes first.
     pub(in crate::driver) fn wait_for(&self, height: Height, until: Instant) -> Option<Certificate> {
         loop {
             let store = self.store();
@@ -236,14 +244,15 @@ where
         }
     }
 
-    /// The lowest certificate that covers the block at `height`: its own, or that of a block above it.
+    /// Returns the lowest certificate that covers the block at `height`, which is the block's own certificate
+    /// or a descendant's.
     pub(in crate::driver) fn covering(&self, height: Height) -> Option<Certificate> {
         let newer = self.covering_in_memory(height);
         lowest(&self.sealed, height, newer.as_ref().map_or(u64::MAX, |newer| newer.statement.height.0))
             .or(newer)
     }
 
-    /// The same among those that are not sealed.
+    /// Returns the lowest certificate at or above `height`, ignoring sealed log segments.
     fn covering_in_memory(&self, height: Height) -> Option<Certificate> {
         let store = self.store();
         let known = store.recent.iter().filter(|one| one.statement.height >= height);
@@ -284,7 +293,8 @@ fn read<D: Disk>(log: &FrameLog<D>, number: FrameNumber) -> Option<Vec<Certifica
     Some(decode(&log.read(number).ok()?))
 }
 
-/// The file has the certificates, then their SHA-256. Without it, only signatures in the newest segments are known.
+/// Reads the file with each member's latest certificate, which ends with a SHA-256 checksum. If the file is
+/// missing or damaged, only the signatures in the newest log segments are known.
 fn read_signers<D: Disk>(disk: &D) -> Vec<Certificate> {
     let read = || {
         let file = disk.open(SIGNERS).ok()?;
@@ -323,8 +333,7 @@ fn write<D: Disk>(
         };
         let is_last = first.is_none();
         if !is_last {
-            // More certificates arrive in this time, without waking the thread for each. A stop ends the
-            // pause early.
+            // Collect more certificates without waking the thread for each. A shutdown ends the pause early.
             let _ = stop.signal().recv_timeout(PACE);
         }
         let gathered: Vec<Certificate> = first.into_iter().chain(waiting.try_iter()).collect();
@@ -354,17 +363,19 @@ fn append<D: Disk>(
     let mut store = shared.lock().unwrap_or_else(PoisonError::into_inner);
     store.log.finish_commit(synced)?;
     if number.0 == 1 {
-        // A log counts as made once its first end is recorded.
+        // A new log counts as fully created only after its end has been recorded once.
         store.log.note_end()?;
     }
     store.frames.extend(group.iter().map(|one| (one.statement.height, number)));
     Ok(())
 }
 
-/// Certificates are small, and only a few a second are written.
+/// The segment size of the certificate log, in bytes. Segments are small because certificates are small and
+/// written only a few times a second.
 const CERTIFICATES_SEGMENT: u32 = 1 << 20;
 
-/// Opens the certificates in a node's folder. The receiver is for the thread that writes them.
+/// Opens the certificate store in a data directory. The returned receiver must be passed to the writer
+/// thread.
 pub(in crate::driver) fn open_certificates(
     folder: &Path,
     sync: bool,

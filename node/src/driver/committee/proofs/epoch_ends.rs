@@ -1,7 +1,7 @@
-//! Reads the certificates of the epochs' last blocks. No later one covers them, nobody signs them again, and each snapshot,
-//! archive and proof needs them.
+//! Reads the certificates of each epoch's last block. These certificates are irreplaceable: no later
+//! certificate covers them, nobody signs them again, and every snapshot, archive and proof needs them.
 //!
-//! Each has a second copy in `epochs/`, with its block.
+//! A second copy of each is kept in `epochs/`, together with its block.
 
 use std::path::{Path, PathBuf};
 
@@ -19,7 +19,7 @@ use crate::driver::storage::disk::NodeDisk;
 
 pub(in crate::driver) const EPOCHS: &str = "epochs";
 
-/// The record of the epoch that follows this block, if it ends one.
+/// Returns the record of the next epoch if `block` ends an epoch.
 pub(in crate::driver) fn next_record(block: &Block) -> Option<EpochRecord> {
     record_in_body(
         block.transactions.iter().map(Transaction::body),
@@ -28,7 +28,8 @@ pub(in crate::driver) fn next_record(block: &Block) -> Option<EpochRecord> {
     )
 }
 
-/// The ends in a folder's `epochs/` and `snapshots/`, as far as they follow from the genesis.
+/// Reads the proofs of committee changes from `epochs/` and `snapshots/`, keeping those that can be verified
+/// from the genesis.
 pub(in crate::driver) fn stored_ends(folder: &Path, genesis: &Genesis) -> Vec<Succession> {
     let files =
         |name| std::fs::read_dir(folder.join(name)).into_iter().flatten().flatten().map(|file| file.path());
@@ -48,7 +49,8 @@ pub(in crate::driver) fn stored_ends(folder: &Path, genesis: &Genesis) -> Vec<Su
     proven(genesis, files(EPOCHS).filter_map(read).chain(proofs.flat_map(|proof| proof.ends)).collect())
 }
 
-/// One end for each epoch from the first on, as far as they prove each other.
+/// Verifies proofs of committee changes starting from the genesis committee, and returns the longest valid
+/// sequence, with one proof per epoch.
 pub(in crate::driver) fn proven(genesis: &Genesis, mut ends: Vec<Succession>) -> Vec<Succession> {
     let Ok(Some(mut committee)) = first_committee(genesis) else { return Vec::new() };
     ends.sort_by_key(|end| end.next.epoch);
@@ -58,16 +60,17 @@ pub(in crate::driver) fn proven(genesis: &Genesis, mut ends: Vec<Succession>) ->
     ends
 }
 
-/// The first committee of a network.
+/// Returns the genesis committee, or `None` under proof of work.
 ///
 /// # Errors
-/// [`RecordError`], with the numbers.
+/// Returns a [`RecordError`] if the genesis does not describe a valid committee.
 pub(in crate::driver) fn first_committee(genesis: &Genesis) -> Result<Option<Committee>, RecordError> {
     EpochRecord::first(genesis).map(|record| Committee::new(genesis.hash(), record)).transpose()
 }
 
-/// The earlier epochs, for a node that lacks its first blocks. The certificate that proves its newest snapshot
-/// joins this node's own certificates. Without a whole proof, they are restored later.
+/// Returns the proofs of earlier committee changes for a node that lacks its earliest blocks, taken from its
+/// newest snapshot. Also adds that snapshot's certificate to the certificate store. If no snapshot has a
+/// valid proof, returns nothing, and the proofs are restored later.
 pub(in crate::driver) fn inherited(
     chain: &Chain,
     snapshots: &Snapshots<NodeDisk>,

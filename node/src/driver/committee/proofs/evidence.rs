@@ -1,12 +1,13 @@
-//! Evidence of members' faults, on disk: one file for each finding, in `evidence/`.
+//! Stores evidence of members' faults in `evidence/`, one file per finding.
 //!
-//! A contradiction is two statements signed by one member that no honest member would both sign. Anybody who
-//! knows the committee can check it. A divergence is the reason why this member stopped. Both are rare and
-//! are synced at once; a divergence is the last thing that a process writes. A dishonest member can
-//! contradict itself without end, so only the first few findings for each member and epoch are stored.
+//! A *contradiction* is a pair of statements signed by one member that no honest member would both sign.
+//! Anybody who knows the committee can verify it. A *divergence* records the disagreement with the committee
+//! that made this member stop, and is the last thing that the process writes. Both are rare, and are synced
+//! immediately. A Byzantine member can contradict itself endlessly, so only the first few findings per member
+//! and epoch are stored.
 //!
-//! One short proof for each liar also stays in memory, for nodes that ask ([`crate::driver::committee::changes::readiness`],
-//! [`crate::driver::committee::wire::evidence_sync`]).
+//! One short proof for each Byzantine member is also kept in memory, to be served to peers
+//! ([`crate::driver::committee::changes::readiness`], [`crate::driver::committee::wire::evidence_sync`]).
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,35 +21,37 @@ use synod_types::{Epoch, Height, Position, PublicKey, codec};
 use crate::driver::clock::Clock;
 use crate::rpc::types::{ContradictionView, DivergenceView, EvidenceView};
 
-/// How many findings of one member in one epoch are stored.
+/// The maximum number of evidence files stored per member and epoch.
 const OF_ONE_MEMBER: usize = 16;
-/// How many findings are read.
+/// The maximum number of evidence files that are read.
 const ALL: usize = 1_024;
-/// The largest file: two view changes with all their certificates, in hexadecimal.
+/// The maximum size of an evidence file, which fits two hex-encoded view changes with all their certificates.
 const FILE_LIMIT: u64 = 24 * 1024 * 1024;
 
-/// The longest proof that is told to others. Two votes or two attestations are much shorter.
+/// The maximum size of a proof of misbehaviour that is sent to peers. A pair of votes or attestations is much
+/// smaller.
 const TOLD_BYTES: usize = 64 * 1024;
-/// How many liars are told of.
+/// The maximum number of Byzantine members that are reported to peers.
 pub(in crate::driver) const TOLD: usize = 64;
 
-/// A member's contradiction, with the epoch whose committee can check it.
+/// Proof that a member signed conflicting statements, with the epoch whose committee can verify the proof.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(in crate::driver) struct Caught {
     pub(in crate::driver) epoch: Epoch,
     pub(in crate::driver) evidence: Evidence,
 }
 
-/// The folder. Clones share what is in memory.
+/// A handle to the `evidence/` directory. Clones share the in-memory cache.
 #[derive(Debug, Clone)]
 pub(in crate::driver) struct EvidenceFolder {
     path: PathBuf,
-    /// The shortest proof for each liar's key.
+    /// The shortest proof of misbehaviour for each Byzantine member's key.
     caught: Arc<Mutex<BTreeMap<PublicKey, Caught>>>,
 }
 
 impl EvidenceFolder {
-    /// The evidence folder in a node's folder. It is made for the first finding.
+    /// Opens the evidence store of the data directory `node`. The `evidence/` directory is created on the
+    /// first write.
     pub(in crate::driver) fn of(node: &Path) -> Self {
         let folder = Self { path: node.join("evidence"), caught: Arc::default() };
         let all = folder.all().unwrap_or_else(|error| {
@@ -78,17 +81,18 @@ impl EvidenceFolder {
         }
     }
 
-    /// One proof for each liar.
+    /// Returns one proof of misbehaviour for each known Byzantine member.
     pub(in crate::driver) fn caught(&self) -> Vec<Caught> {
         self.caught.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
 
-    /// Whether this member is known to have lied.
+    /// Returns true if this node has proof that the member with this key misbehaved.
     pub(in crate::driver) fn knows(&self, liar: &PublicKey) -> bool {
         self.caught.lock().unwrap_or_else(PoisonError::into_inner).contains_key(liar)
     }
 
-    /// Stores a contradiction, unless it is known or enough of its member are stored.
+    /// Stores proof of conflicting signatures, unless it is a duplicate or the limit for that member has been
+    /// reached.
     pub(in crate::driver) fn contradiction(
         &self,
         evidence: &Evidence,
@@ -121,7 +125,7 @@ impl EvidenceFolder {
         self.write(&format!("{of_member}{}.json", &evidence.id().to_string()[2..18]), &view)
     }
 
-    /// Stores why this member stopped, and returns the file's name.
+    /// Records the disagreement with the committee that makes this member stop, and returns the file's name.
     pub(in crate::driver) fn divergence(
         &self,
         position: Position,
@@ -141,7 +145,7 @@ impl EvidenceFolder {
         Ok(name)
     }
 
-    /// All findings, by name. A file that cannot be read is skipped with a warning in the log.
+    /// Returns all stored evidence, sorted by file name. Unreadable files are skipped with a warning.
     pub(in crate::driver) fn all(&self) -> io::Result<Vec<EvidenceView>> {
         let mut names = self.names()?;
         names.sort();
@@ -161,7 +165,7 @@ impl EvidenceFolder {
         Ok(serde_json::from_slice(&fs::read(path)?)?)
     }
 
-    /// The names of the findings' files.
+    /// Returns the names of the evidence files.
     pub(in crate::driver) fn names(&self) -> io::Result<Vec<String>> {
         let entries = match fs::read_dir(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -181,7 +185,7 @@ impl EvidenceFolder {
     }
 }
 
-/// The latest disagreement with the committee for which the node in this folder has stopped.
+/// Returns the latest recorded disagreement with the committee that stopped the node in this data directory.
 pub fn divergence(node: &Path) -> Option<DivergenceView> {
     let divergences = EvidenceFolder::of(node).all().ok()?.into_iter().filter_map(|view| match view {
         EvidenceView::Divergence(view) => Some(view),
@@ -236,7 +240,7 @@ mod tests {
         assert_eq!(read, evidence);
     }
 
-    /// A node keeps the evidence of earlier epochs, whatever ordered them.
+    /// A node keeps the evidence from earlier epochs, whichever consensus protocol they used.
     #[test]
     fn evidence_of_each_ordering_is_recognised_told_and_kept_after_a_switch() {
         let four = Four::new(1);

@@ -1,8 +1,9 @@
-//! Signed proofs: that a block is final, or that a member has lied.
+//! Stores and verifies signed proofs of finality and of members' misbehaviour.
 //!
-//! - [`certificates`]: their log. [`sealed_certificates`]: those in its old segments.
-//! - [`epoch_ends`]: the certificates that lead from one committee to the next. [`snapshot`]: the proof of a snapshot.
-//! - [`evidence`]: members' faults.
+//! - [`certificates`] is the certificate log, and [`sealed_certificates`] reads its old segments.
+//! - [`epoch_ends`] reads the certificates that link each committee to the next.
+//! - [`snapshot`] defines the finality proof of a snapshot.
+//! - [`evidence`] stores proofs of members' faults.
 
 pub(in crate::driver) mod certificates;
 pub(in crate::driver) mod epoch_ends;

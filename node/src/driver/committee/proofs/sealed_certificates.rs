@@ -1,4 +1,5 @@
-//! The certificates in sealed segments. A table has a row for each of them, sorted by height.
+//! Reads certificates from the sealed segments of the certificate log. Each segment has an index table with
+//! one row per certificate, sorted by height.
 
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::disk::Disk;
@@ -13,7 +14,7 @@ pub(in crate::driver) fn open_sealed<D: Disk>(
     SealedSegments::open(disk, options, Tables { extra_bytes: 0, contents, outlive_segments: false })
 }
 
-/// The certificates in a frame; none if it is malformed.
+/// Decodes the certificates in a log frame. Returns an empty list if the frame is malformed.
 pub(in crate::driver) fn decode(payload: &[u8]) -> Vec<Certificate> {
     codec::decode::<_, FRAME_LIMIT>(payload).unwrap_or_default()
 }
@@ -35,7 +36,7 @@ fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
     Some(Contents { rows, low, next, ..Contents::default() })
 }
 
-/// The lowest certificate from `height` on and below `end`. Damaged ones are left out.
+/// Returns the lowest sealed certificate in the height range `height..end`, skipping damaged certificates.
 pub(in crate::driver) fn lowest<D: Disk>(
     sealed: &SealedSegments<D>,
     height: Height,
@@ -43,7 +44,7 @@ pub(in crate::driver) fn lowest<D: Disk>(
 ) -> Option<Certificate> {
     let mut best = None;
     let mut segment = 0;
-    // Heights mostly ascend with the segments, so the first one that reaches the height is mostly the only one to read.
+    // Heights usually increase from segment to segment, so normally only the first matching segment is read.
     while let Some(summary) = sealed.summaries(|all| {
         all.iter()
             .find(|one| one.begin.segment >= segment && one.next > height.0 && one.low.max(height.0) < end)
@@ -75,7 +76,7 @@ fn read<D: Disk>(sealed: &SealedSegments<D>, summary: &Summary, row: &Row) -> Op
     decode(&sealed.read(summary.begin.segment, row.frame, row.sector).ok()?).into_iter().nth(row.at as usize)
 }
 
-/// All certificates of a segment that can be read.
+/// Returns all readable certificates in a sealed segment.
 pub(in crate::driver) fn all_in<D: Disk>(sealed: &SealedSegments<D>, summary: &Summary) -> Vec<Certificate> {
     let mut frames = sealed.rows(summary, 0..summary.rows).unwrap_or_default();
     frames.retain(|row| row.at == 0);
@@ -84,5 +85,5 @@ pub(in crate::driver) fn all_in<D: Disk>(sealed: &SealedSegments<D>, summary: &S
     payloads.flat_map(|payload| decode(&payload)).collect()
 }
 
-/// The largest frame.
+/// The maximum size of a frame in the certificate log, in bytes.
 pub(in crate::driver) const FRAME_LIMIT: usize = 8 * 1024 * 1024;

@@ -6,33 +6,33 @@ use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::{Certificate, EpochRecord, Succession, succession};
 use synod_types::{BlockHash, Genesis, Header, Height, codec};
 
-/// The largest encoding. It has room for thousands of epochs.
+/// The maximum encoded size of a snapshot's finality proof, which is enough for thousands of epochs.
 const PROOF_LIMIT: usize = 4 * 1024 * 1024;
-/// The most headers between the snapshot's block and the certified one.
+/// The maximum number of headers between the snapshot's block and the certified block.
 pub(in crate::driver) const LINKS: u64 = 1_024;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::driver) struct Proof {
-    /// The ends of all epochs before the certificate's, oldest first.
+    /// The proofs of all committee changes before the certificate's epoch, oldest first.
     pub(in crate::driver) ends: Vec<Succession>,
-    /// The certificate of the block itself, or of one above it.
+    /// The certificate of the snapshot's block or of a descendant.
     pub(in crate::driver) certificate: Certificate,
-    /// The headers above the block, up to the certified one, lowest first.
+    /// The headers after the snapshot's block up to the certified block, in ascending order.
     pub(in crate::driver) headers: Vec<Header>,
 }
 
 impl Proof {
-    /// The canonical bytes.
+    /// Returns the proof's canonical encoding.
     pub(in crate::driver) fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// Reads canonical bytes.
+    /// Decodes a proof from its canonical encoding.
     pub(in crate::driver) fn from_bytes(bytes: &[u8]) -> Option<Self> {
         codec::decode::<Self, PROOF_LIMIT>(bytes).ok()
     }
 
-    /// Whether this network's committees made this block final.
+    /// Returns true if the proof shows that the given block is final on the network of `genesis`.
     pub(in crate::driver) fn proves(&self, genesis: &Genesis, height: Height, hash: BlockHash) -> bool {
         let Some(first) = EpochRecord::first(genesis) else { return false };
         let certified = self.certificate.statement;

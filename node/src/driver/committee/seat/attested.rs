@@ -1,17 +1,18 @@
-//! The blocks that this process attests, as ranges.
+//! Tracks the ranges of blocks that this process has attested.
 //!
-//! A member attests the blocks that its ordering decides, and skips those that it fetches. Each block is recorded before its
-//! attestation is signed, so no certificate can show a signature of this process outside these ranges.
+//! A member attests the blocks that it decides through consensus, but not those that it fetches from peers.
+//! Each block is recorded before its attestation is signed, so no certificate can contain a signature by this
+//! process outside these ranges.
 
 use std::ops::RangeInclusive;
 
 use super::is_mutant;
 use super::rule::Place;
 
-/// The maximum number of ranges. Each catch-up and each epoch begins a new one.
+/// The maximum number of ranges of attested blocks. Each catch-up and each epoch starts a new range.
 const RANGE_LIMIT: usize = 1_024;
 
-/// Disjoint ranges of blocks, in ascending order.
+/// The disjoint ranges of blocks that this process has attested, in ascending order.
 #[derive(Debug, Default)]
 pub(super) struct AttestedRanges(Vec<RangeInclusive<Place>>);
 
@@ -20,13 +21,14 @@ impl AttestedRanges {
     pub(super) fn record(&mut self, place: Place) {
         let is_full = self.0.len() >= RANGE_LIMIT;
         match self.0.last_mut() {
-            // Closing a gap can only hide evidence. The oldest gaps stay, because a restored copy shows there.
+            // Merging ranges can hide evidence, but cannot cause a false alarm. Keep the oldest gaps, because
+            // they reveal a restored backup.
             Some(last) if is_full || continues(*last.end(), place) => *last = *last.start()..=place,
             _ => self.0.push(place..=place),
         }
     }
 
-    /// Whether this process may have attested the block.
+    /// Returns true if this process may have attested the block at `place`.
     pub(super) fn contains(&self, place: Place) -> bool {
         let index = self.0.partition_point(|range| *range.end() < place);
         self.0

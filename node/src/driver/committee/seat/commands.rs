@@ -1,4 +1,5 @@
-//! What an operator's commands do to a member's folder. Only they make a journal; a node never does.
+//! Implements the operator commands that create or inspect a member's vote journal. Only these commands
+//! create a journal; a running node never does.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -16,25 +17,26 @@ use crate::driver::error::NodeError;
 use crate::driver::storage::disk::NodeDisk;
 use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, VALIDATOR_KEY_FILE};
 
-/// The vote journal in a member's folder.
+/// The state of the vote journal in a member's data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberMemory {
-    /// There is none, or it does not name its owner.
+    /// There is no vote journal, or the journal does not record its owner.
     Missing,
-    /// It belongs to this incarnation.
+    /// The vote journal belongs to this incarnation (rejoin count) of the member.
     Of(u32),
-    /// A running node uses it.
+    /// A running node has locked the vote journal.
     InUse,
 }
 
-/// Why a member cannot rejoin with a folder.
+/// The reason why a data directory cannot be prepared for rejoining the committee.
 #[derive(Debug)]
 pub enum RejoinError {
-    /// It can vote with the journal that it has.
+    /// The member does not need to rejoin, because it can vote with its existing journal.
     HasMemory,
-    /// The node would not find the member's key. It may be in this other file.
+    /// The member's key is not where the node expects it. The path, if any, is another file that holds the
+    /// key.
     NoKey(Option<PathBuf>),
-    /// The folder cannot be read or written.
+    /// The data directory cannot be read or written.
     Folder(NodeError),
 }
 
@@ -44,33 +46,37 @@ impl From<NodeError> for RejoinError {
     }
 }
 
-/// Makes the empty vote journal of a key that was just created, and has never signed. No other key votes with it.
+/// Creates an empty vote journal for a newly generated key that has never signed anything. No other key can
+/// vote with this journal.
 pub fn begin_seat(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
     begin_seat_in(folder, key, Epoch(0))
 }
 
-/// The same for a key that is no member now. A quorum must have confirmed that `first_epoch` has not begun.
+/// Creates an empty vote journal, valid from `first_epoch`, for a key that is not currently a member. A
+/// quorum must have confirmed that `first_epoch` has not begun.
 pub fn begin_seat_in(folder: &Path, key: &PublicKey, first_epoch: Epoch) -> Result<(), NodeError> {
     files::make(folder, MadeFor { seat: Seat { key: address_of(key), incarnation: 0 }, first_epoch })
 }
 
-/// Begins an empty vote journal in a member's folder, for this incarnation of the key that the node finds there.
+/// Creates an empty vote journal for the given incarnation of whichever validator key the node finds in the
+/// data directory.
 #[deprecated(since = "0.4.0", note = "`begin_seat` and `synod validator rejoin` bind the journal to its key")]
 pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
     Stored::open(&folder.join(VOTES), true)?.begin(Owner { incarnation, epoch: None }).map(drop)
 }
 
-/// Lets the journal go on under a key that was just created. It does nothing in a folder without a journal.
+/// Allows the vote journal to continue under a newly generated key, for key rotation. Does nothing if the
+/// data directory has no journal.
 pub fn note_next_key(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
     if has_votes(folder) { files::note_next(folder, address_of(key)) } else { Ok(()) }
 }
 
-/// Whether a folder has a journal that may count.
+/// Returns true if the data directory has a vote journal that is not known to be unusable.
 pub fn has_votes(folder: &Path) -> bool {
     files::read_notes(folder).is_ok()
 }
 
-/// Reads whose vote journal a member's folder holds.
+/// Returns the state and owner of the vote journal in a data directory.
 pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     let votes = folder.join(VOTES);
     if !votes.is_dir() {
@@ -83,8 +89,8 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     Ok(owner.map_or(MemberMemory::Missing, |owner| MemberMemory::Of(owner.incarnation)))
 }
 
-/// Whether `synod init` may complete a directory around its existing vote journal. The journal must be unused, as
-/// `synod validator key` makes it, or name this genesis.
+/// Returns true if `synod init` may initialise a directory that already has a vote journal. The journal must
+/// either be unused, as `synod validator key` creates it, or belong to this genesis.
 pub fn journal_fits_genesis(folder: &Path, genesis: B256) -> Result<bool, NodeError> {
     let Ok(notes) = files::read_notes(folder) else { return Ok(false) };
     let stored = Stored::open_if_whole(&folder.join(VOTES), true)?;
@@ -93,8 +99,8 @@ pub fn journal_fits_genesis(folder: &Path, genesis: B256) -> Result<bool, NodeEr
     Ok(is_unused || notes.genesis == Some(genesis))
 }
 
-/// Makes the journal with which `member` votes after `epoch`, and returns its incarnation. A quorum must have confirmed
-/// that `epoch` is the present one.
+/// Creates the vote journal that a rejoining `member` will use after `epoch`, and returns its new incarnation
+/// number. A quorum must have confirmed that `epoch` is the current epoch.
 pub fn prepare_rejoin(
     folder: &Path,
     member: &Member,
@@ -139,7 +145,8 @@ fn is_in_use(votes: &Path) -> bool {
     votes.is_dir() && matches!(NodeDisk::open(votes, true), Err(DiskError::Locked { .. }))
 }
 
-/// Looks among the folder's former keys. The release 0.3.0 also put a next key aside with an outdated journal.
+/// Searches the data directory's former key files for `key`. Also searches outdated journals, because release
+/// 0.3.0 moved the next validator key aside with them.
 fn find_key(folder: &Path, key: Address) -> Option<PathBuf> {
     let mut places =
         std::fs::read_dir(folder).ok()?.flatten().filter_map(|entry| match entry.file_name().to_str()? {

@@ -1,7 +1,8 @@
-//! The folder `votes/` as a whole: its notes, and how it is made and put aside.
+//! Manages the `votes/` directory: creates it, moves it aside, and reads and writes its metadata files
+//! (*notes*).
 //!
-//! The notes are files beside the journal, so that a command can write one while the node runs, and older releases still
-//! read the journal.
+//! The notes are separate from the journal, so that a command can write them while the node is running, and
+//! older releases can still read the journal.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -21,16 +22,17 @@ use crate::driver::storage::disk::rename_durably;
 use crate::files::{self, FileError};
 use crate::rpc::types::NoVote;
 
-/// Where a journal goes that must never be used again.
+/// The directory to which a vote journal is moved when it must never be used again.
 pub(super) const OUTDATED: &str = "votes.outdated";
-/// A new journal, until it is whole.
+/// The temporary directory in which a new vote journal is created.
 const DRAFT: &str = "votes.new";
 pub(super) const SEAT_NOTE: &str = "seat.json";
 pub(super) const NEXT_NOTE: &str = "next.json";
 pub(super) const NETWORK_NOTE: &str = "network.json";
 const NOTE_LIMIT: usize = 1024;
 
-/// The genesis hash of a journal. The checksum tells a damaged note from that of another network.
+/// The contents of `network.json`: the genesis hash that the vote journal belongs to. The checksum
+/// distinguishes a damaged file from another network's file.
 #[derive(PartialEq, Serialize, Deserialize)]
 struct NetworkNote {
     genesis: B256,
@@ -43,7 +45,7 @@ impl NetworkNote {
     }
 }
 
-/// The notes in a node's `votes/`, or why it has no journal that could count.
+/// Reads the metadata files in `votes/`, or returns the reason why the node has no usable vote journal.
 pub(super) fn read_notes(folder: &Path) -> Result<Notes, NoVote> {
     let votes = folder.join(VOTES);
     if has_lied(folder) {
@@ -71,7 +73,7 @@ pub(super) fn note_next(folder: &Path, key: Address) -> Result<(), NodeError> {
     write(&folder.join(VOTES).join(NEXT_NOTE), &key)
 }
 
-/// Makes an empty journal, and puts an earlier one aside. The node sees it whole, or not at all.
+/// Atomically creates an empty vote journal, moving any existing journal aside.
 pub(super) fn make(folder: &Path, made_for: MadeFor) -> Result<(), NodeError> {
     let draft = folder.join(DRAFT);
     let votes = folder.join(VOTES);
@@ -87,7 +89,7 @@ pub(super) fn make(folder: &Path, made_for: MadeFor) -> Result<(), NodeError> {
     rename_durably(&draft, &votes)
 }
 
-/// Makes sure that this member never votes with its journal again.
+/// Renames `votes/`, so that this member never votes with that journal again.
 pub(super) fn put_aside(folder: &Path) -> Result<(), NodeError> {
     let mut aside = folder.join(OUTDATED);
     for number in 2u64.. {
@@ -100,7 +102,8 @@ pub(super) fn put_aside(folder: &Path) -> Result<(), NodeError> {
     rename_durably(&folder.join(VOTES), &aside)
 }
 
-/// A damaged note counts as absent, so that it does not cost an intact member its vote.
+/// Reads the genesis hash that the vote journal belongs to. A damaged metadata file is treated as absent, so
+/// that it does not stop an otherwise intact member from voting.
 fn read_genesis(votes: &Path) -> Option<B256> {
     let note: NetworkNote = read(&votes.join(NETWORK_NOTE)).ok()??;
     (note == NetworkNote::of(note.genesis)).then_some(note.genesis)

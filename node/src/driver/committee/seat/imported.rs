@@ -1,7 +1,9 @@
-//! Judges the certificates of an archive before its blocks are imported (GEN-3).
+//! Checks an archive's certificates for proof that the data directory was restored from an outdated backup
+//! (GEN-3).
 //!
-//! After an import, the data directory has the blocks that a restored copy lacked, and no peer could expose the copy any
-//! more. So the import applies the rule of a starting node first, with the same exemptions.
+//! After an import, the directory contains the blocks that the backup lacked, so peers could no longer reveal
+//! that it is outdated. The import therefore first applies the same check as a starting node, with the same
+//! exemptions.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -28,16 +30,17 @@ pub(in crate::driver) struct LatestSignatures(BTreeMap<PublicKey, Place>);
 
 /// The end of a data directory's chain before an import.
 pub(in crate::driver) struct ChainEnd {
-    /// The committee of the next block.
+    /// The committee responsible for the next block.
     pub(in crate::driver) committee: Committee,
-    /// The highest block that the directory has, or has a certificate for.
+    /// The greatest height for which the data directory has a block or a certificate.
     pub(in crate::driver) height: Height,
     /// The time of the last block.
     pub(in crate::driver) time: UnixMillis,
 }
 
 impl LatestSignatures {
-    /// Records the signers of the next higher certificate. The caller verifies it before calling [`Self::judge`].
+    /// Records a certificate's signers. Certificates must be passed in ascending order, and must be verified
+    /// before [`Self::judge`] is called.
     pub(in crate::driver) fn record(&mut self, committee: &Committee, certificate: &Certificate) {
         for (index, member) in committee.indexes().zip(&committee.record().members) {
             if certificate.signatures.has(index) {
@@ -46,10 +49,11 @@ impl LatestSignatures {
         }
     }
 
-    /// Puts the directory's vote journal aside if the signatures prove it outdated, and returns whether they do.
+    /// Moves the vote journal aside if the recorded signatures prove that it is outdated, and returns true in
+    /// that case.
     ///
     /// # Errors
-    /// The disk failed, or a validator key cannot be read.
+    /// Fails on an I/O error, or if a validator key cannot be read.
     pub(in crate::driver) fn judge(&self, folder: &Path, end: &ChainEnd) -> Result<bool, NodeError> {
         let Ok(notes) = files::read_notes(folder) else { return Ok(false) };
         let Some(stored) = Stored::open_if_whole(&folder.join(VOTES), true)? else { return Ok(false) };
@@ -77,8 +81,8 @@ impl LatestSignatures {
     }
 }
 
-/// The highest block that a journal of the committee's epoch knows of. Only the protocol can read its records, so they are
-/// replayed into a replica that has no key and never runs.
+/// Returns the greatest height mentioned in a vote journal of the committee's epoch. Only the protocol can
+/// interpret the records, so they are replayed into a replica that has no key and never runs.
 fn highest_voted(stored: Stored, owner: Owner, committee: &Committee) -> Result<Height, NodeError> {
     let (journal, records) = stored.resume(owner);
     let config = Config::new(committee.clone(), None, Arc::new(AlreadyChecked), &Limits::default())?;
@@ -89,7 +93,8 @@ fn highest_voted(stored: Stored, owner: Owner, committee: &Committee) -> Result<
     Ok(replica.protocol().highest_known())
 }
 
-/// The validity of a journal's payloads, which were checked before they were written.
+/// A payload validator that accepts everything, because the payloads in a vote journal were validated before
+/// they were written.
 #[derive(Debug)]
 struct AlreadyChecked;
 

@@ -1,9 +1,10 @@
-//! Asks peers whether this member's folder is an older copy (GEN-3).
+//! Queries peers to detect whether this member's data directory was restored from an outdated backup (GEN-3).
 //!
-//! A member that was restored from a backup has forgotten promises, and could fork the chain. So from each start on, a node
-//! asks every peer that connects for the certificates that the members have signed last. It signs nothing until enough
-//! other members have answered, or their time is up. Later responses are judged, too, and so is every certificate that
-//! the ordering adopts, before the node fetches its blocks.
+//! A restored member has forgotten some of its votes, and could fork the chain. After every start, the node
+//! therefore runs an *inquiry*: it requests from each connecting peer the latest certificate that each member
+//! has signed. The node signs nothing until enough other members have responded or a timeout has passed.
+//! Later responses are checked too, as is every certificate that the protocol adopts, before the node fetches
+//! its blocks.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,23 +21,24 @@ use crate::driver::committee::questions::ask_signed;
 use crate::driver::stop::Stop;
 use crate::network::{Network, PeerName, RequestError};
 
-/// How long a member waits for answers at most, ...
+/// The longest time that a starting member waits for peers' certificates before it begins to vote.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// ... and for the other members once enough have answered.
+/// How long a starting member waits for the remaining members after a quorum has responded.
 const GRACE: Duration = Duration::from_millis(200);
-/// How often it looks for new peers meanwhile, ...
+/// The interval at which the node checks for new peers to query during startup.
 const TICK: Duration = Duration::from_millis(10);
-/// ... and afterwards.
+/// The interval at which the node checks for new peers to query after startup.
 const LATER_TICK: Duration = Duration::from_millis(100);
-/// Strangers can send many signatures to check. After the start, the node rests this many times as long as a check took.
+/// After startup, the node sleeps for this multiple of the time spent verifying a response. This limits the
+/// CPU time that untrusted peers can consume.
 const REST: u32 = 10;
 
-/// The end of the wait for answers.
+/// A latch that opens when the startup check for a restored backup has finished.
 #[derive(Clone)]
 pub(in crate::driver) struct Inquired(Receiver<()>);
 
 impl Inquired {
-    /// The wait ends when the sender is dropped.
+    /// Creates the latch, which opens when the returned sender is dropped.
     pub(in crate::driver) fn new() -> (Sender<()>, Self) {
         let (sender, receiver) = crossbeam_channel::bounded(0);
         (sender, Self(receiver))
@@ -48,7 +50,8 @@ impl Inquired {
     }
 }
 
-/// Collects certificates, and stops the node's voting when one proves a restored copy.
+/// Collects certificates from peers, and stops the node from voting if they prove that its data directory is
+/// an outdated backup.
 #[derive(Clone)]
 pub(in crate::driver) struct Inquiry {
     pub(in crate::driver) seat: OwnSeat,
@@ -65,7 +68,8 @@ struct Questions {
 }
 
 impl Inquiry {
-    /// Runs until the node stops. `waiting` is the sender of [`Inquired`].
+    /// Queries peers until the node stops. Drops `waiting`, the sender of [`Inquired`], once the node may
+    /// sign.
     pub(in crate::driver) async fn run(self, waiting: Sender<()>) {
         let mut questions = Questions::default();
         let mut until = Instant::now() + PATIENCE;
@@ -77,6 +81,8 @@ impl Inquiry {
             self.seat.end_inquiry();
         }
         self.note_responses(&questions.answered);
+        // The node may sign from here on. Keep querying, because a peer that connects later can still reveal
+        // a restored backup.
         drop(waiting);
         while !self.stop.is_stopping() {
             let busy = self.ask_peers(&mut questions, LATER_TICK).await;
@@ -86,7 +92,8 @@ impl Inquiry {
         self.seat.0.late_members.release();
     }
 
-    /// Blocks a voting node while a member that has connected late has not responded. Returns whether the node may continue.
+    /// Blocks a voting node until all connected members have responded to the check for a restored backup.
+    /// Returns false if the node must not continue.
     pub(in crate::driver) fn wait_for_late_members(&self) -> bool {
         let has_waited = self.seat.0.late_members.wait_for(|| {
             let current = self.now.current();
@@ -120,7 +127,7 @@ impl Inquiry {
         }
     }
 
-    /// Records a block that the ordering has decided. A voting member attests it once it is durable.
+    /// Records a block decided by consensus, which a voting member will attest once the block is durable.
     pub(in crate::driver) fn note_decided(&self, position: Position) {
         let current = self.now.current();
         if current.config.signer().is_some() {
@@ -129,15 +136,17 @@ impl Inquiry {
         }
     }
 
-    /// Judges a certificate that the ordering has verified. Returns whether the node may continue.
+    /// Checks whether a certificate verified by the protocol reveals that the data directory is an outdated
+    /// backup. Returns true if the node may continue.
     pub(in crate::driver) fn judge_adopted(&self, certificate: &Certificate) -> bool {
         let has_own_signature =
             self.now.current().config.me().is_some_and(|me| certificate.signatures.has(me));
         !has_own_signature || self.judge(std::slice::from_ref(certificate))
     }
 
-    /// How long further answers are worth waiting for. A quorum of the *other* members includes an honest signer of each
-    /// certificate that this member has signed.
+    /// Returns how much longer to wait for responses, given the peers that have responded. A quorum of the
+    /// *other* members is enough, because it includes an honest signer of every certificate that this member
+    /// has signed.
     fn patience(&self, answered: &BTreeSet<PeerName>) -> Duration {
         let current = self.now.current();
         let committee = current.committee();
@@ -150,7 +159,8 @@ impl Inquiry {
         }
     }
 
-    /// Asks the peers that have connected, and judges an answer that arrives within `tick`. Returns how long that took.
+    /// Queries newly connected peers, and processes one response if it arrives within `tick`. Returns the
+    /// processing time.
     async fn ask_peers(&self, questions: &mut Questions, tick: Duration) -> Duration {
         let Questions { asked, answered, open } = questions;
         let peers: BTreeSet<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
@@ -186,7 +196,8 @@ impl Inquiry {
         }
     }
 
-    /// Restarts the node as a follower if the certificates prove a restored copy. Returns whether the node may continue.
+    /// Restarts the node as a follower if the certificates prove that its data directory is an outdated
+    /// backup. Returns true if the node may continue.
     fn judge(&self, certificates: &[Certificate]) -> bool {
         match self.seat.hear(certificates, self.now.current().committee().genesis()) {
             Ok(false) => return true,

@@ -1,9 +1,10 @@
-//! This node's validator key, and the one that may replace it.
+//! Manages this node's validator key and its rotation.
 //!
-//! `synod validator key --next` puts `validator.next.key` into the folder of a running node, which opens it with its
-//! password. When an epoch begins whose committee has that key instead of the present one, the node changes over
-//! before its first vote. The old key stays in the folder under another name, because its account holds the tips.
-//! A key alone gives no vote ([`crate::driver::committee::seat`]).
+//! `synod validator key --next` writes `validator.next.key` to the data directory of a running node, which
+//! decrypts the file with its password. When an epoch begins whose committee lists that key instead of the
+//! current key, the node switches before its first vote. The old key is kept under another name, because its
+//! account holds the tips earned so far. A key alone is not enough to vote: the node also needs the key's
+//! vote journal ([`crate::driver::committee::seat`]).
 
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
@@ -21,10 +22,10 @@ use crate::driver::storage::disk::rename_durably;
 use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, Password, VALIDATOR_KEY_FILE};
 use crate::network::Network;
 
-/// How often the node looks for a next key.
+/// The interval at which the node checks for a new `validator.next.key` file.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// The keys. Clones share them.
+/// This node's current validator key and its replacement, if any. Clones share their state.
 #[derive(Clone, Default)]
 pub(in crate::driver) struct OwnKeys(Arc<Inner>);
 
@@ -34,8 +35,9 @@ struct Inner {
     testnet: bool,
     password: Option<Password>,
     keys: Mutex<Keys>,
-    /// The time, length and owner of the next key's file, as last read. The owner changes after `sudo` has written the
-    /// file. The mutex stays locked while the file is decrypted.
+    /// The modification time, length and owner of `validator.next.key` when it was last read. The owner is
+    /// tracked because it changes after `sudo` has written the file. The mutex is held while the file is
+    /// decrypted.
     read_at: Mutex<Option<(SystemTime, u64, u32)>>,
 }
 
@@ -46,7 +48,7 @@ struct Keys {
 }
 
 impl OwnKeys {
-    /// Opens the keys in a node's folder.
+    /// Reads and decrypts the validator keys in a data directory.
     pub(in crate::driver) fn open(
         folder: PathBuf,
         testnet: bool,
@@ -60,7 +62,7 @@ impl OwnKeys {
         Ok(own)
     }
 
-    /// A key that is open already.
+    /// Wraps a validator key that is already decrypted.
     pub(in crate::driver) fn of(key: SecretKey) -> Self {
         Self(Arc::new(Inner {
             keys: Mutex::new(Keys { present: Some(key), next: None }),
@@ -80,19 +82,19 @@ impl OwnKeys {
         self.keys().present.as_ref().map(SecretKey::public)
     }
 
-    /// The present key and the next one.
+    /// Returns the current validator key followed by its replacement, omitting any that is missing.
     pub(in crate::driver) fn all(&self) -> Vec<SecretKey> {
         let keys = self.keys();
         keys.present.iter().chain(&keys.next).cloned().collect()
     }
 
-    /// The addresses of the present key and the next one.
+    /// Returns the addresses of the current validator key and its replacement.
     pub(in crate::driver) fn addresses(&self) -> [Option<Address>; 2] {
         let keys = self.keys();
         [&keys.present, &keys.next].map(|key| key.as_ref().map(|key| address_of(&key.public())))
     }
 
-    /// Reads the next key again if its file has changed.
+    /// Reloads `validator.next.key` if the file has changed.
     pub(super) fn read_next(&self) {
         let Inner { folder, testnet, password, read_at, .. } = &*self.0;
         let mut read_at = read_at.lock().unwrap_or_else(PoisonError::into_inner);
@@ -107,12 +109,13 @@ impl OwnKeys {
             next.inspect_err(|error| tracing::error!(%error, "the next key cannot be used")).ok().flatten();
     }
 
-    /// Looks for a next key until the node stops, and proves the keys to peers whenever they change.
+    /// Polls for `validator.next.key` until the node stops, and sends peers a new proof of possession
+    /// whenever the keys change.
     pub(in crate::driver) async fn watch(self, network: Network, stop: Stop) {
         let mut proven = Vec::new();
         while tokio::time::timeout(PAUSE, stop.stopped()).await.is_err() {
             let keys = self.clone();
-            // It fails only while the runtime shuts down.
+            // The task fails only while the runtime is shutting down.
             let _ = tokio::task::spawn_blocking(move || keys.read_next()).await;
             let all = self.all();
             let public: Vec<PublicKey> = all.iter().map(SecretKey::public).collect();
@@ -122,16 +125,17 @@ impl OwnKeys {
         }
     }
 
-    /// The key that is a member's. If both are, it is the present one.
+    /// Returns this node's key that belongs to a member in `record`, preferring the current key to its
+    /// replacement.
     pub(in crate::driver) fn member_key(&self, record: &EpochRecord) -> Option<SecretKey> {
         self.read_next();
         self.all().into_iter().find(|key| record.find(&key.public()).is_some())
     }
 
-    /// Moves `key` to `validator.key`, if it is the next one.
+    /// Completes a key rotation by moving `key` to `validator.key`, unless it is already the current key.
     ///
     /// # Errors
-    /// The disk failed.
+    /// Fails if the key files cannot be renamed.
     pub(super) fn make_present(&self, key: &SecretKey) -> Result<(), NodeError> {
         if self.public() == Some(key.public()) {
             return Ok(());

@@ -1,8 +1,9 @@
-//! Holds the ordering back when a member connects after the inquiry at startup has timed out.
+//! Pauses consensus when a member connects after the startup check for a restored backup has timed out.
 //!
-//! Such a member can help a restored node to decide the missing blocks again within milliseconds. The node would sign them a
-//! second time, and its old signatures would prove nothing any more. So the member's certificates are judged first. All
-//! waits share one budget, which bounds the delay that a Byzantine member can cause by not responding.
+//! Such a member can help a restored node to decide the missing blocks again within milliseconds. The node
+//! would sign them a second time, and its old signatures would no longer prove that it was restored. The
+//! member's certificates are therefore checked first. All waits share one time budget, which bounds the delay
+//! that a Byzantine member can cause by not responding.
 
 use std::collections::BTreeSet;
 use std::sync::{Condvar, Mutex, PoisonError};
@@ -11,12 +12,13 @@ use std::time::{Duration, Instant};
 use super::lock;
 use crate::network::PeerName;
 
-/// How long the ordering may be held back in the life of a process.
+/// The total time for which consensus may be paused to wait for late members, over the life of the process.
 const WAIT_BUDGET: Duration = Duration::from_secs(5);
-/// The maximum number of peers that are remembered. A member can change its peer id at will.
+/// The maximum number of responding peers that are remembered. A limit is needed because a member can change
+/// its peer ID at will.
 const PEER_LIMIT: usize = 1_024;
 
-/// The members whose responses have been judged.
+/// Tracks which members have responded to the check for a restored backup.
 #[derive(Default)]
 pub(super) struct LateMembers {
     state: Mutex<State>,
@@ -31,7 +33,7 @@ struct State {
 }
 
 impl LateMembers {
-    /// Records members whose responses have been judged.
+    /// Records members whose responses have been processed.
     pub(super) fn note_responses(&self, members: impl Iterator<Item = PeerName>) {
         let mut state = lock(&self.state);
         if state.responded.len() < PEER_LIMIT {
@@ -40,7 +42,7 @@ impl LateMembers {
         self.changed.notify_all();
     }
 
-    /// Ends all waits for good, because enough members have responded or the node is stopping.
+    /// Permanently ends all waiting, because enough members have responded or the node is stopping.
     pub(super) fn release(&self) {
         lock(&self.state).is_released = true;
         self.changed.notify_all();

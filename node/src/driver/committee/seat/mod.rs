@@ -1,11 +1,16 @@
-//! This node's seat in the committee: a key and an incarnation, and the journal that lets it sign for them (GEN-3).
+//! Manages this node's *seat* in the committee: its validator key and incarnation, and the vote journal that
+//! allows it to sign with them (GEN-3).
 //!
-//! - `rule`: whether the node may sign. The start, each new epoch, readiness, the commands and the doctor all go by it.
-//! - `keys`: the present and the next one. `vote_journal`: the promises. `voided`: the journal of a member that has lied.
-//! - `files`: the notes in `votes/`. `commands`: what operators' commands do to a folder.
-//! - `inquiry`: asks peers for this member's signatures. `late_members`: waits for members that connect late.
-//! - `attested`: the blocks that this process attests. `imported`: judges the certificates of an archive.
-//! - `model`: a seeded operator who makes backups, restores them, and changes keys, on this code.
+//! - `rule` decides whether the node may sign. Startup, epoch changes, readiness checks, operator commands
+//!   and `synod doctor` all use it.
+//! - `keys` holds the current validator key and its replacement.
+//! - `vote_journal` stores the durable voting state, and `files` manages its metadata in `votes/`.
+//! - `voided` quarantines the journal of a deliberately Byzantine member.
+//! - `commands` implements the operator commands that change the journal.
+//! - `inquiry` queries peers for this member's signatures, and `late_members` waits for members that connect
+//!   late.
+//! - `attested` tracks the blocks that this process attests, and `imported` checks an archive's certificates.
+//! - `model` tests this code with a simulated operator who makes backups, restores them and rotates keys.
 
 mod attested;
 pub(in crate::driver) mod commands;
@@ -40,17 +45,17 @@ use self::vote_journal::{Owner, Stored, VOTES, VoteJournal};
 use crate::driver::error::NodeError;
 use crate::rpc::types::NoVote;
 
-/// The seat. Clones share it.
+/// This node's right to vote: its validator keys and the state of its vote journal. Clones share their state.
 #[derive(Clone, Default)]
 pub(in crate::driver) struct OwnSeat(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    /// The folder with `votes/`.
+    /// The directory that contains `votes/`.
     folder: PathBuf,
     sync: bool,
     keys: OwnKeys,
-    /// It stays locked while an epoch begins.
+    /// The known state of the vote journal. The lock is held while an epoch is being opened.
     state: Mutex<State>,
     attested: Mutex<AttestedRanges>,
     late_members: LateMembers,
@@ -59,38 +64,43 @@ struct Inner {
 
 #[derive(Default)]
 struct State {
-    /// The journal, as the present epoch's beginning left it.
+    /// The vote journal's metadata as of the start of the current epoch.
     memory: Option<Memory>,
-    /// The note, if any, of a journal that could not be read then.
+    /// Set if the vote journal was unusable at the start of the epoch. The inner value is its `seat.json`
+    /// metadata, if any.
     unusable: Option<Option<MadeFor>>,
-    /// The baseline of the journal in `memory`. It changes only when another journal takes that one's place.
+    /// The data directory's progress when the vote journal was first read. It changes only if the journal is
+    /// replaced.
     baseline: Baseline,
-    /// The present epoch, if the node votes in it.
+    /// The current epoch, if the node votes in it.
     seated: Option<Epoch>,
     is_inquiring: bool,
-    /// As in [`Facts`].
+    /// For each of this node's keys, the latest attestation seen that this process did not make. See
+    /// [`Facts`].
     shown: BTreeMap<Address, Place>,
 }
 
-/// The journal with which a node begins an epoch.
+/// The opened vote journal and signer with which a node begins an epoch.
 pub(in crate::driver) struct Opened {
     pub(in crate::driver) journal: VoteJournal,
-    /// The promises of this epoch.
+    /// The voting records that the journal already holds for this epoch.
     pub(in crate::driver) records: Vec<Record>,
-    /// Signs this node's votes, if it may vote.
+    /// The signer for this node's votes, or `None` if the node may not vote.
     pub(in crate::driver) signer: Option<Signer>,
-    /// The journal's owner until now, if the node votes.
+    /// The incarnation and epoch that the journal recorded before it was opened. `None` if the node does not
+    /// vote.
     pub(in crate::driver) found: Option<Owner>,
 }
 
 /// Whether a node would vote with one of its keys in the next epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::driver) enum Offer {
-    /// It has no journal for the key.
+    /// The node has no vote journal for the key.
     None,
-    /// It has a journal whose incarnation an older release does not tell.
+    /// The node has a vote journal, but its incarnation is unknown because an older release does not report
+    /// it.
     Unknown,
-    /// It would, if the committee gives the key this incarnation.
+    /// The node would vote if the committee lists the key with this incarnation number.
     Incarnation(u32),
 }
 
@@ -99,11 +109,12 @@ impl OwnSeat {
         Self(Arc::new(Inner { folder, sync, keys, ..Inner::default() }))
     }
 
-    /// Opens this node's promises in the committee's epoch, or a follower's journal. The last one must be closed. If only
-    /// the next key is a member's, it becomes the present one. After a crash in here, the next start does the same again.
+    /// Opens this node's vote journal for the committee's epoch, or a follower's journal if the node may not
+    /// vote. The previous journal must already be closed. If only the replacement key belongs to a member, it
+    /// becomes the current key. After a crash, the next start safely repeats these steps.
     ///
     /// # Errors
-    /// The disk failed, or a member's journal is damaged.
+    /// Fails if the journal or the key files cannot be read or written.
     pub(in crate::driver) fn enter(&self, committee: &Committee) -> Result<Opened, NodeError> {
         let Inner { folder, sync, keys, .. } = &*self.0;
         let key = keys.member_key(committee.record());
@@ -120,7 +131,8 @@ impl OwnSeat {
         })
     }
 
-    /// Begins the inquiry, after the start has entered its epoch. `height` is that of the [`Baseline`].
+    /// Starts the check for a restored backup, after startup has opened its epoch. `height` becomes the
+    /// height of the [`Baseline`].
     pub(in crate::driver) fn begin_inquiry(&self, height: Option<Height>) {
         let mut state = lock(&self.0.state);
         state.baseline.height = height;
@@ -137,7 +149,7 @@ impl OwnSeat {
         lock(&self.0.attested).record((epoch, height));
     }
 
-    /// Records the stored blocks without a certificate, which the ordering attests when it begins.
+    /// Records the stored but uncertified blocks, which the protocol attests when it starts.
     pub(super) fn will_attest_again(&self, committee: &Committee, history: &History) {
         let tip = committee.record().base.0.saturating_add(history.executed.0);
         for depth in (0..history.uncertified.len() as u64).rev() {
@@ -145,11 +157,11 @@ impl OwnSeat {
         }
     }
 
-    /// Judges certificates from any source, and puts the journal aside if they prove it outdated. Returns whether the
-    /// node has lost its vote by that, and must start again.
+    /// Checks certificates from any source, and moves the vote journal aside if they prove that it is
+    /// outdated. Returns true if the node has thereby lost its vote and must restart.
     ///
     /// # Errors
-    /// The disk failed.
+    /// Fails if the journal cannot be moved.
     pub(super) fn hear(&self, shown: &[Certificate], genesis: B256) -> Result<bool, NodeError> {
         let mut unexplained: Vec<&Certificate> =
             shown.iter().filter(|one| !lock(&self.0.attested).contains(place_of(one))).collect();
@@ -172,7 +184,8 @@ impl OwnSeat {
         for (key, place) in own {
             state.shown.entry(key).and_modify(|known| *known = place.max(*known)).or_insert(place);
         }
-        // A journal that has appeared since the epoch began is unread. It is judged when the next one begins.
+        // A journal created since the epoch began has not been read yet. It is checked when the next epoch
+        // begins.
         let notes = files::read_notes(&self.0.folder).map(|notes| notes.made_for);
         let is_read = state.memory.is_some_and(|known| Ok(known.notes.made_for) == notes);
         let is_outdated = self.facts(&state).is_some_and(|facts| facts.is_outdated(state.seated));
@@ -183,7 +196,7 @@ impl OwnSeat {
         Ok(state.seated.is_some())
     }
 
-    /// The present key and the next one, and whether the node would vote with each in an epoch that has not begun.
+    /// Returns this node's validator keys, and whether it could vote with each of them in a future epoch.
     pub(super) fn offers(&self) -> Vec<(SecretKey, Offer)> {
         let state = lock(&self.0.state);
         let facts = self.facts(&state);
@@ -197,17 +210,17 @@ impl OwnSeat {
         self.0.keys.all().iter().map(|key| (key.clone(), offer(key))).collect()
     }
 
-    /// Whether the node has a member's key and a journal.
+    /// Returns true if the node has both a member's key and a vote journal.
     pub(super) fn might_vote(&self, committee: &Committee) -> bool {
         self.0.keys.member_key(committee.record()).is_some() && commands::has_votes(&self.0.folder)
     }
 
-    /// Why the node does not vote in the present epoch.
+    /// Returns the reason why the node does not vote in the current epoch.
     pub(super) fn no_vote(&self) -> Option<NoVote> {
         *lock(&self.0.no_vote)
     }
 
-    /// The member's own journal, or the reason why it does not count.
+    /// Opens the member's vote journal, or returns the reason why the node may not vote with it.
     fn open_votes(
         &self,
         state: &mut State,
@@ -215,7 +228,8 @@ impl OwnSeat {
         signer: Option<Signer>,
     ) -> Result<Result<Opened, NoVote>, NodeError> {
         let Some(signer) = signer else {
-            // The journal is read all the same, since the node may be added. A follower bears a damaged one.
+            // Read the journal anyway, because the node may be added to the committee later. A follower
+            // tolerates a damaged journal.
             if let Ok(Ok((_, facts))) = self.read_votes(state, committee.genesis())
                 && facts.present.is_some()
             {
@@ -246,7 +260,8 @@ impl OwnSeat {
         let Memory { owner: found, mut notes } = facts.memory;
         let owner = Owner { incarnation: seat.incarnation, epoch: Some(epoch) };
         if facts.journal_key() != Some(seat.key) && notes.next != Some(seat.key) {
-            // Once the journal names this epoch, nothing else shows that it is older than the key's first vote.
+            // Record the key first: once the journal names this epoch, nothing else shows that the journal
+            // predates the key's first vote.
             files::note_next(&self.0.folder, seat.key)?;
         }
         let (journal, records) = if found.epoch == owner.epoch {
@@ -280,7 +295,7 @@ impl OwnSeat {
         if Memory::new(owner, notes).is_of_other_network(genesis) {
             return Ok(Err(NoVote::OtherNetwork));
         }
-        // The note is durable before the journal begins an epoch of this network.
+        // The genesis hash must be durable before the journal begins an epoch of this network.
         if notes.genesis != Some(genesis) {
             files::note_genesis(&self.0.folder, genesis)?;
         }
@@ -294,7 +309,8 @@ impl OwnSeat {
         Ok(Ok((stored, self.facts_of(state, Memory::new(owner, notes)))))
     }
 
-    /// A journal without a note belongs to the key in `validator.key`. So it gets one before another key can move there.
+    /// Writes `seat.json` for a vote journal that lacks it. Such a journal implicitly belongs to the key in
+    /// `validator.key`, which must be recorded before a key rotation replaces that file.
     fn bind(&self, state: &mut State, facts: &Facts) -> Result<(), NodeError> {
         let Memory { owner, mut notes } = facts.memory;
         if notes.made_for.is_some() || facts.memory.is_of_unknown_rejoin() {
@@ -311,13 +327,15 @@ impl OwnSeat {
 
     fn put_aside(&self, state: &mut State) -> Result<(), NodeError> {
         tracing::error!(
-            "THIS FOLDER IS AN OLDER COPY: this member has signed a block that the folder never had"
+            "THIS DATA DIRECTORY IS AN OLDER COPY: this member has signed a block that the directory \
+             never contained"
         );
         state.memory = None;
         files::put_aside(&self.0.folder)
     }
 
-    /// The facts at this moment. Commands may have changed the folder, so the notes are read again; the journal is not.
+    /// Collects the current inputs for deciding whether the node may vote. The journal's metadata files are
+    /// re-read, because an operator command may have changed them; the journal itself is not.
     fn facts(&self, state: &State) -> Option<Facts> {
         let notes = files::read_notes(&self.0.folder).ok()?;
         if let Some(known) = state.memory.filter(|known| known.notes.made_for == notes.made_for) {
@@ -345,12 +363,13 @@ fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
     shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Whether the model runs with this deliberate bug.
+/// Returns true if a test has enabled the deliberate bug (mutant) `name`.
 fn is_mutant(name: &str) -> bool {
     cfg!(test) && synod_types::mutant::active(name)
 }
 
-/// Stands before each write to keys and journals. The model kills a node or a command here.
+/// A fault injection point, called before each write to key files and vote journals. The model test simulates
+/// crashes here.
 pub(super) fn before_write() -> Result<(), NodeError> {
     #[cfg(test)]
     model::may_write()?;

@@ -1,4 +1,5 @@
-//! What the model leaves out: folders of 0.3.0, forged signatures, lost blocks, late answers and damage.
+//! Tests the cases that the model omits: data directories from 0.3.0, forged signatures, lost blocks, late
+//! responses and damaged files.
 #![allow(clippy::unwrap_used, deprecated)]
 
 use std::fs;

@@ -1,8 +1,8 @@
-//! The vote journal of a member that has lied.
+//! Quarantines the vote journal of a member that behaves Byzantine on purpose in a test network.
 //!
-//! A member must never vote as an honest one with the journal of its lies. So before it says anything false, `votes/`
-//! moves to `lies/`. An ordinary start finds no journal, and follows without a vote until the member rejoins
-//! ([`crate::driver::committee::seat`], GEN-3).
+//! A journal that was used for Byzantine behaviour must never be used for honest voting. Before the member
+//! sends anything false, `votes/` is therefore moved into `lies/`. A normal start then finds no journal, and
+//! the node runs as a follower until the member rejoins ([`crate::driver::committee::seat`], GEN-3).
 
 use std::fs;
 use std::io;
@@ -15,14 +15,14 @@ use super::vote_journal::VOTES;
 use crate::driver::error::NodeError;
 use crate::driver::storage::disk::NodeDisk;
 
-/// The folder, in a node's folder, for what a lying member keeps.
+/// The subdirectory of the data directory that holds a deliberately Byzantine member's files.
 const LIES: &str = "lies";
 
-/// Moves a member's vote journal to where only a lying member uses it, and returns that folder. A member that has lied
-/// before goes on with the journal that is there.
+/// Moves a member's vote journal into `lies/`, which is used only in Byzantine test mode, and returns that
+/// directory. If there is no journal to move, the journal already in `lies/` is kept.
 ///
 /// # Errors
-/// The disk failed.
+/// Fails on an I/O error.
 pub fn void_votes(node: &Path) -> Result<PathBuf, NodeError> {
     let lies = node.join(LIES);
     move_votes(node, &lies)
@@ -41,16 +41,18 @@ fn move_votes(node: &Path, lies: &Path) -> io::Result<()> {
         fs::remove_dir_all(&moved)?;
     }
     fs::rename(&votes, &moved)?;
-    // The move must survive a power cut before the first lie does.
+    // The move must be durable before the first false message is sent.
     [lies, node].into_iter().try_for_each(sync_folder)
 }
 
-/// Whether the member in this folder has lied, and has not rejoined since.
+/// Returns true if the member in this data directory has run in Byzantine test mode and has not rejoined
+/// since.
 pub fn has_lied(node: &Path) -> bool {
     node.join(LIES).join(VOTES).is_dir() && !node.join(VOTES).is_dir()
 }
 
-/// Whether the member in this folder lies now: a running process uses the journal of its lies.
+/// Returns true if the member in this data directory is running in Byzantine test mode, that is, a process
+/// has locked the journal in `lies/`.
 pub fn is_lying(node: &Path) -> bool {
     let votes = node.join(LIES).join(VOTES);
     votes.is_dir() && matches!(NodeDisk::open(&votes, true), Err(DiskError::Locked { .. }))

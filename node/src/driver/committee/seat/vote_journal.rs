@@ -1,12 +1,13 @@
-//! A member's vote journal: its promises, by epoch and incarnation. Commands and hints call it the member's
-//! memory.
+//! Implements the vote journal, a member's durable voting state for one epoch and incarnation.
 //!
-//! `votes/` is one journal. Its first record names the owner: an incarnation, and the epoch of the promises
-//! after it. A new epoch begins with a frame that replaces all earlier ones, since no promise outlives its
-//! epoch. Whether a node may vote with it is decided in [`crate::driver::committee::seat`].
+//! The journal is stored in `votes/`. Its first record identifies the *owner*: an incarnation, and the epoch
+//! of the records that follow. A new epoch begins with a frame that supersedes all earlier frames, since no
+//! vote outlives its epoch. [`crate::driver::committee::seat`] decides whether a node may vote with the
+//! journal.
 //!
-//! The journal is trimmed in the same way: the owner and the live promises are written again. If they need several frames of
-//! the log, a crash may leave only the first ones. So they replace the earlier records only with their last record.
+//! The journal is trimmed in the same way, by rewriting the owner and the live records. If these need several
+//! frames, a crash may leave only the first few. The copies therefore supersede the earlier records only once
+//! a final marker is written.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,60 +25,61 @@ use crate::driver::ordering::RecordJournal;
 use crate::driver::storage::disk::{NodeDisk, failed, open_disk};
 use crate::driver::storage::records::DiskRecords;
 
-/// A member's journal in its folder.
+/// The name of the vote journal's directory within the data directory.
 pub(in crate::driver) const VOTES: &str = "votes";
-/// The journal of a node without a vote. Nothing depends on it.
+/// The name of the directory for a non-voting node's journal, which can safely be discarded.
 const FOLLOWER: &str = "follower";
 
-/// The owner of a journal.
+/// The header record of a vote journal, which identifies the member's incarnation and the epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::driver) struct Owner {
     pub(super) incarnation: u32,
-    /// The epoch of the promises that follow. `None` before the first epoch.
+    /// The epoch of the voting records that follow, or `None` if the journal has not been used yet.
     pub(in crate::driver) epoch: Option<Epoch>,
 }
 
-/// A record of the journal.
+/// A record in the vote journal.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 enum Kept {
-    /// Replaces all earlier records.
+    /// A new journal header, which supersedes all earlier records.
     Owner(Owner),
     Said(Record),
-    /// A live promise that is written again. It counts only if a [`Kept::Copied`] follows.
+    /// A live record that was rewritten during trimming. It takes effect only if a [`Kept::Copied`] follows.
     Copy(Record),
-    /// So many copies right before this record replace all earlier records.
+    /// The marker that completes a trim: the given number of preceding copies supersede all earlier records.
     Copied(Owner, u64),
 }
 
-/// The open journal of one epoch.
+/// The open vote journal of one epoch.
 #[derive(Debug)]
 pub(in crate::driver) struct VoteJournal {
     log: DiskRecords<NodeDisk, Kept>,
     owner: Owner,
-    /// Where the durations of its syncs are noted.
+    /// Records how long the journal's syncs take.
     pub(in crate::driver) syncs: SyncTimes,
 }
 
-/// A journal as it was found on disk.
+/// A vote journal as read from disk, before it is resumed or reset for a new epoch.
 pub(super) struct Stored {
     log: DiskRecords<NodeDisk, Kept>,
-    /// The records from the last owner on.
+    /// The live records, starting with the latest `Owner` header.
     records: Vec<Kept>,
 }
 
 impl Stored {
-    /// Opens and locks the journal at `path`. A missing one is made, without an owner.
+    /// Opens and locks the vote journal at `path`. If none exists, creates an empty journal without an owner.
     pub(in crate::driver) fn open(path: &Path, sync: bool) -> Result<Self, NodeError> {
         let (log, records) =
             DiskRecords::open(open_disk(path, sync)?, LogOptions::votes(Salt(random()?)), |all| all)?;
         Ok(Self { log, records: newest(records) })
     }
 
-    /// The same; `None` if it is damaged. It then counts as missing, and stays until a rejoin puts it aside (GEN-3).
+    /// Opens the vote journal at `path`, or returns `None` if it is damaged. A damaged journal is treated as
+    /// missing, and stays in place until a rejoin moves it aside (GEN-3).
     pub(super) fn open_if_whole(path: &Path, sync: bool) -> Result<Option<Self>, NodeError> {
         match Self::open(path, sync) {
             Err(NodeError::Records(error)) if error.is_damage() => {
-                tracing::error!(path = %path.display(), "this journal of votes is damaged, and is not used");
+                tracing::error!(path = %path.display(), "this vote journal is damaged, and is not used");
                 Ok(None)
             }
             opened => opened.map(Some),
@@ -91,7 +93,7 @@ impl Stored {
         }
     }
 
-    /// Goes on in the journal's epoch, and returns the promises of that epoch.
+    /// Resumes the journal's current epoch, and returns the voting records of that epoch.
     pub(in crate::driver) fn resume(self, owner: Owner) -> (VoteJournal, Vec<Record>) {
         let said = |kept| match kept {
             Kept::Said(record) => Some(record),
@@ -101,7 +103,7 @@ impl Stored {
         (journal, self.records.into_iter().filter_map(said).collect())
     }
 
-    /// Writes a new owner, and removes everything before it.
+    /// Resets the journal by writing a new `Owner` header, which discards all earlier records.
     pub(in crate::driver) fn begin(mut self, owner: Owner) -> Result<VoteJournal, NodeError> {
         before_write()?;
         let number = self.log.durable_through().next();
@@ -111,7 +113,7 @@ impl Stored {
     }
 }
 
-/// The last owner, and its promises.
+/// Replays the journal's records, and returns the latest `Owner` header followed by the live voting records.
 fn newest(records: Vec<Kept>) -> Vec<Kept> {
     let mut live = Vec::new();
     let mut copies = Vec::new();
@@ -140,7 +142,7 @@ impl VoteJournal {
         frame.records.iter().cloned().map(Kept::Copy).chain([end]).collect()
     }
 
-    /// An empty journal for a node without a vote, in its folder.
+    /// Creates an empty journal for a non-voting node in its data directory.
     pub(super) fn of_follower(folder: &Path, sync: bool, epoch: Epoch) -> Result<Self, NodeError> {
         let path = folder.join(FOLLOWER);
         let anew =
@@ -167,7 +169,7 @@ impl RecordJournal<Record> for VoteJournal {
     }
 }
 
-/// The durations of the journal's last two syncs. Clones share them.
+/// The durations of the vote journal's last two syncs. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver) struct SyncTimes(Arc<Mutex<[Duration; 2]>>);
 
@@ -177,7 +179,7 @@ impl SyncTimes {
         *last = [last[1], took];
     }
 
-    /// The shorter of the two, so that a single slow sync changes nothing.
+    /// Returns the shorter of the last two sync durations, so that a single slow sync is ignored.
     pub(in crate::driver) fn usual_ms(&self) -> u64 {
         let [earlier, later] = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         u64::try_from(earlier.min(later).as_millis()).unwrap_or(u64::MAX)

@@ -1,8 +1,9 @@
-//! Asks peers which members they caught in a lie, and stores the proofs that hold.
+//! Polls peers for evidence against Byzantine members, and stores the valid proofs.
 //!
-//! A lie is often seen by one member only. With this, all nodes know the liar within seconds, and the proof outlives the
-//! member that found it. A peer's answer has one proof for each liar ([`crate::driver::committee::changes::readiness`]).
-//! Further proofs against a known liar are ignored.
+//! Often only one member witnesses a fault. Polling spreads the proof to all nodes within seconds, so that it
+//! outlives the member that found it. A peer's response has one proof per Byzantine member
+//! ([`crate::driver::committee::changes::readiness`]). Further proofs against a member that is already known
+//! to be Byzantine are ignored.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,12 +20,12 @@ use crate::driver::committee::proofs::evidence::{Caught, EvidenceFolder};
 use crate::driver::stop::Stop;
 use crate::network::Network;
 
-/// The pause between two questions to one peer.
+/// The interval between evidence requests to each peer.
 const PAUSE: Duration = Duration::from_secs(5);
-/// How many proofs are remembered, so that none is checked again after each question.
+/// The maximum number of remembered proof IDs, which keep proofs from being verified again after every poll.
 const JUDGED: usize = 4_096;
 
-/// The task that asks peers for evidence.
+/// The task that polls peers for evidence of members' misbehaviour.
 pub(in crate::driver) struct EvidenceSync {
     pub(in crate::driver) now: Now,
     pub(in crate::driver) epochs: Epochs,
@@ -60,7 +61,7 @@ impl EvidenceSync {
         }
     }
 
-    /// The answers of all connected peers. Each is asked only once at a time.
+    /// Sends one request to each connected peer, and returns all proofs of misbehaviour in the responses.
     async fn ask(&self) -> Vec<Caught> {
         let mut answers = JoinSet::new();
         for peer in self.network.peers() {
@@ -70,8 +71,8 @@ impl EvidenceSync {
         answers.join_all().await.into_iter().flatten().flat_map(|told| told.caught).collect()
     }
 
-    /// Stores the proofs that hold, and returns which ones were judged. A proof of an epoch that is unknown here is judged
-    /// when this node has come that far.
+    /// Verifies proofs of misbehaviour, stores the valid proofs, and returns the IDs of all that were
+    /// processed. A proof from an unknown epoch is deferred until this node reaches that epoch.
     fn take(&self, news: Vec<Caught>) -> Vec<B256> {
         let genesis = self.now.current().committee().genesis();
         let committees = self.epochs.committees(genesis, news.iter().map(|caught| caught.epoch));
@@ -86,7 +87,7 @@ impl EvidenceSync {
             let Some(proves) = proves(&evidence, committee) else { continue };
             tracing::error!(
                 member = %evidence.member, %epoch, %proves,
-                "ANOTHER NODE CAUGHT A MEMBER IN A LIE: `synod chain evidence` shows the proof"
+                "ANOTHER NODE CAUGHT A BYZANTINE MEMBER: `synod chain evidence` shows the proof"
             );
             if let Err(error) = self.kept.contradiction(&evidence, proves, committee, self.epochs.tip()) {
                 tracing::error!(%error, ?evidence, "evidence/ cannot be written");

@@ -1,10 +1,11 @@
-//! Between the network and a committee's ordering: turns bytes into checked messages, and effects into bytes.
+//! Connects the network to the committee's consensus protocol: decodes and verifies incoming messages, and
+//! encodes outgoing messages.
 //!
-//! Reading has a thread of its own, which checks signatures; each sender's messages keep their order. The
-//! checks of a payload's transactions are spread over the pool's threads. A member's short messages are
-//! checked by the task that reads them from the stream, unless this thread still has earlier messages of that
-//! member. Fewer thread hand-offs make payments final sooner. Votes go directly from member to member, and
-//! are never gossiped (P2P-4).
+//! The `wire` thread reads messages and verifies their signatures, preserving each sender's order. A
+//! payload's transactions are verified on the mempool's verifier threads. As a fast path, a member's short
+//! messages are verified by the network task that reads them, unless the `wire` thread still has earlier
+//! messages from that member. Avoiding the thread hand-off makes payments final sooner. Votes are sent
+//! directly between members, and are never gossiped (P2P-4).
 
 pub(in crate::driver) mod evidence_sync;
 pub(in crate::driver) mod outlet;
@@ -40,82 +41,86 @@ use crate::network::{
     Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Reply, Subject, Topic, Verdict,
 };
 
-/// The largest direct message.
+/// The maximum size of a direct message between nodes, in bytes.
 const WIRE_LIMIT: usize = MESSAGE_LIMIT + 1024;
 
-/// The longest message that is decoded where it is read from its stream.
+/// The maximum size of a message that the network task decodes itself, bypassing the `wire` thread.
 const SHORT: usize = 4 * 1024;
-/// The same for a message with a payload, which then has fewer than ten transactions to check.
+/// The maximum size of a message with a payload that bypasses the `wire` thread. Such a payload has fewer
+/// than ten transactions to verify.
 const SHORT_WITH_BODY: usize = 1024;
 
-/// The pause before the same peer is sent another certificate that it lacks.
+/// The minimum interval between certificates sent to the same lagging peer.
 const SHOWING_PAUSE: Duration = Duration::from_millis(250);
-/// How often this node tells its peers where it is.
+/// The interval at which this node announces its epoch and height to its peers.
 const SAYING_PAUSE: Duration = Duration::from_secs(2);
-/// A gossiped batch of this many bytes is large.
+/// The size from which a transaction batch is not relayed if its sender is connected to all members, to save
+/// bandwidth.
 const LARGE_BATCH: usize = 16 * 1024;
-/// A peer that is not a member.
+/// The placeholder sender ID for messages from a peer that is not a committee member.
 const STRANGER: Peer = Peer(u64::MAX);
 
-/// Messages that go directly from node to node.
+/// A message that is sent directly from one node to another, rather than by gossip.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 enum Wire {
-    /// Which member the sender is.
+    /// Proves which committee member the sender is.
     Introduction(Introduction),
-    /// A message of the protocol.
+    /// A message of the consensus protocol.
     Ordering {
-        /// The sender's epoch. Most signatures in the message cover it, too.
+        /// The sender's epoch. Most signatures in the message also cover the epoch.
         epoch: Epoch,
         message: Message,
     },
-    /// Where the sender is. A peer that is further ahead answers with the next certificate that the sender
-    /// can check.
+    /// Announces the sender's epoch and height. A peer that is further ahead responds with the next
+    /// certificate that the sender can verify.
     Where {
         epoch: Epoch,
-        /// The height of its tip.
+        /// The height of the sender's chain tip.
         height: Height,
     },
-    /// Transactions that were submitted at the sender and wait there. A node under load sends them to the proposer
-    /// (`intake::direct`). Members of the first release need all of them so; others ask for them (`intake::pool_sync`).
+    /// Pending transactions that clients submitted to the sender. A node under load sends them straight to
+    /// the proposer (`intake::direct`). Members running the first release must also have them pushed this
+    /// way, while later releases request them (`intake::pool_sync`).
     Waiting(Vec<Bytes>),
-    /// What the sender says about itself. Older releases cannot read this, or the variants below.
+    /// The sender's self-reported timing and connectivity. Older releases cannot decode this variant or the
+    /// following variants.
     Claims(Claims),
-    /// The transaction whose turn it is in the sender's pool, for the leader.
+    /// Asks the leader to prioritise this transaction, which is next in line in the sending member's mempool.
     Urge(Bytes),
 }
 
-/// The reading side.
+/// The state of the `wire` thread, which decodes, verifies and dispatches messages from peers.
 pub(in crate::driver) struct Reader<T, K> {
     pub(in crate::driver) events: NetworkEvents,
-    /// For verdicts and demerits.
+    /// The network handle, used to send replies, validate gossip and penalise peers.
     pub(in crate::driver) network: Network,
-    /// The committee, its peers, and the queue into ordering.
+    /// The current epoch's committee, its members' peer IDs, and the ordering thread's input queue.
     pub(in crate::driver) now: Now,
-    /// The earlier committees and the certificates.
+    /// The history of earlier committees and their certificates.
     pub(in crate::driver) epochs: K,
-    /// When each peer was last sent something that it lacks, and its epoch then.
+    /// Each peer's epoch and the time when it was last sent a catch-up message, for rate limiting.
     pub(in crate::driver) shown: BTreeMap<PeerName, (Epoch, Instant)>,
     /// The members' addresses.
     pub(in crate::driver) contacts: Contacts,
-    /// This node's keys, and whether it could vote with them.
+    /// This node's validator keys, and whether it could vote with them.
     pub(in crate::driver) seat: OwnSeat,
-    /// What this node says before a change of the rules.
+    /// Reports this node's supported chain rules and followers before a rule change.
     pub(in crate::driver) outlook: Outlook,
-    /// The members that were caught in a lie.
+    /// The stored evidence against Byzantine members.
     pub(in crate::driver) kept: EvidenceFolder,
     /// The heights that peers reported.
     pub(in crate::driver) heights: PeerTable,
-    /// Where messages about transactions go.
+    /// The handler for transaction gossip and mempool requests.
     pub(in crate::driver) transactions: T,
-    /// Questions about blocks.
+    /// Forwards peers' block and snapshot requests to the `serving` thread.
     pub(in crate::driver) questions: Sender<(PeerName, Question, Reply)>,
 }
 
 impl<T: TransactionHandler, K: Known> Reader<T, K> {
-    /// Starts the thread. It ends when the network does.
+    /// Starts the `wire` thread, which runs until the network shuts down.
     ///
     /// # Errors
-    /// The system has no thread left.
+    /// Fails if the thread cannot be spawned.
     pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
         let now = self.now.clone();
         let heights = self.heights.clone();
@@ -182,7 +187,7 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                         reply.send(Bytes::from(codec::encode(&stand(&self.now, &self.epochs))));
                     }
                     Some(question) => {
-                        // When the queue is full, the question is refused, and the peer asks another node.
+                        // If the queue is full, reject the request, so that the peer tries another node.
                         if let Err(
                             TrySendError::Full((.., reply)) | TrySendError::Disconnected((.., reply)),
                         ) = self.questions.try_send((from, question, reply))
@@ -196,7 +201,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         }
     }
 
-    /// Sends an answer. Without one, the question was malformed.
+    /// Sends a response. `None` means that the request was malformed, so it is rejected and the peer is
+    /// penalised.
     fn answer(&self, from: PeerName, reply: Reply, answer: Option<Bytes>) {
         let Some(answer) = answer else {
             reply.refuse();
@@ -205,11 +211,13 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         reply.send(answer);
     }
 
-    /// Whether all peers of this node have a gossiped batch without its help. If a member lies about that, its peers fetch
-    /// the batch from each other's pools.
+    /// Returns true if a gossiped transaction batch need not be relayed, because its sender is connected to
+    /// all of this node's peers. If a member claims this falsely, the peers still fetch the batch from each
+    /// other's mempools.
     ///
-    /// Where the network is just the committee, a batch's origin has sent it to all. Elsewhere the sender may only have passed
-    /// it on to a few. That is accepted for a large batch, which would take the room of the payloads on narrow links.
+    /// If the network consists only of the committee, a batch's origin has sent it to everyone. Otherwise the
+    /// sender may have relayed it to only a few peers. That risk is accepted for large batches, which would
+    /// compete with payloads for bandwidth on slow links.
     fn is_everywhere(&self, from: PeerName, bytes: usize) -> bool {
         let current = self.now.current();
         let members = &current.members;
@@ -229,7 +237,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         }
     }
 
-    /// Sends a certificate as its epoch's ordering does. The peer may still be in that epoch, with an older release.
+    /// Sends a certificate in the message format of its epoch's protocol, because the peer may still be in
+    /// that epoch and run an older release.
     fn show(&self, peer: PeerName, certificate: Certificate) {
         let epoch = certificate.statement.position.epoch;
         let current = self.now.current();
@@ -274,15 +283,16 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         }
     }
 
-    /// A certificate proves itself, so a follower takes it from any peer.
+    /// Handles a received certificate. Certificates are self-authenticating, so they are accepted from any
+    /// peer.
     fn certified(&self, from: PeerName, message: Message, current: &Current) {
         let Some(certificate) = message.as_certified() else { return };
         let height = certificate.statement.height;
         if self.heights.height(from).is_none_or(|told| told < height) {
             self.heights.told_height(from, height);
         }
-        // A certificate of a later epoch does not count here: a node that has lost its blocks comes through
-        // all epochs again.
+        // Ignore stored certificates of later epochs: a node that has lost its blocks passes through all
+        // epochs again.
         let newest = self.epochs.newest().filter(|newest| newest.statement.position.epoch == current.epoch());
         let is_known = newest.is_some_and(|newest| newest.statement.height >= height);
         if is_known {
@@ -317,7 +327,7 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         }
     }
 
-    /// A peer is in another epoch, so one of the two lags.
+    /// Handles a message from a peer in a different epoch, by helping whichever node is behind to catch up.
     fn elsewhere(&mut self, from: PeerName, epoch: Epoch, current: &Current) {
         if epoch < current.epoch() {
             self.lead_on(from, epoch);
@@ -341,8 +351,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         }
     }
 
-    /// Sends a lagging peer the certificate that ends its epoch, and this node's height. With that, the peer
-    /// may choose a snapshot instead of following every epoch.
+    /// Sends a lagging peer the certificate that ends its epoch, and this node's height. The height lets the
+    /// peer choose a snapshot instead of following every epoch.
     fn lead_on(&mut self, peer: PeerName, epoch: Epoch) {
         if self.may_show(peer, epoch)
             && let Some(end) = self.epochs.end_of(epoch)
@@ -354,8 +364,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         }
     }
 
-    /// Limits how often a peer is sent certificates: once for each epoch that it reaches, then a few times a
-    /// second.
+    /// Rate-limits the certificates sent to a peer: one is allowed immediately for each epoch that the peer
+    /// reaches, and then a few per second.
     fn may_show(&mut self, peer: PeerName, epoch: Epoch) -> bool {
         let now = Instant::now();
         let last = self.shown.get(&peer);
@@ -368,9 +378,9 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
     }
 }
 
-/// Takes a member's vote, the proposal of a lone payment, or another short message. Nothing here waits for
-/// another thread's work or for room. Messages that find no room or fail a check go to the reading thread,
-/// which slows the sender down or blames it.
+/// Handles a member's vote, single-payment proposal or other short message on the network task, without
+/// blocking. Returns `None` if the message is not eligible, fails a check or finds the queue full. The `wire`
+/// thread then handles it, and applies backpressure or penalises the sender.
 fn take_vote(now: &Now, heights: &PeerTable, from: PeerName, data: &[u8]) -> Option<()> {
     let current = now.current();
     let data = Some(data).filter(|data| data.len() <= SHORT)?;
@@ -388,7 +398,7 @@ fn take_vote(now: &Now, heights: &PeerTable, from: PeerName, data: &[u8]) -> Opt
     Some(())
 }
 
-/// Records how far a member has executed, if the message says so.
+/// Records the height that a member has executed, if the message contains it.
 fn note_height(heights: &PeerTable, current: &Current, from: PeerName, message: &Message) {
     if let Some(executed) = message.executed() {
         let base = current.committee().record().base.0;
@@ -405,16 +415,17 @@ fn check_and_hand_on(current: &Current, from: Peer, message: Message) -> Result<
     Ok(())
 }
 
-/// The writing side: sends what ordering asks for.
+/// Encodes the consensus protocol's outgoing messages and sends them to peers.
 #[derive(Clone)]
 pub(in crate::driver) struct Writer {
     pub(in crate::driver) network: Network,
-    /// The epoch, and the peers of its members.
+    /// The current epoch and its members' peer IDs.
     pub(in crate::driver) now: Now,
 }
 
 impl Writer {
-    /// Sends to one member. The message is lost if the member is not connected or its queue is full.
+    /// Sends a consensus message to one member. The message is dropped if the member is not connected or its
+    /// queue is full.
     pub(in crate::driver) fn send(&self, to: Peer, message: Message) {
         let current = self.now.current();
         let member = u8::try_from(to.0).ok().map(MemberIndex);
@@ -423,7 +434,7 @@ impl Writer {
         }
     }
 
-    /// Sends to every other member.
+    /// Sends a consensus message to all other connected members.
     pub(in crate::driver) fn broadcast(&self, message: Message) {
         let current = self.now.current();
         self.post(&current.members.peers(), current.epoch(), message);
@@ -441,7 +452,7 @@ impl Writer {
         }
     }
 
-    /// Tells the other members about this one.
+    /// Sends this member's timing and connectivity status to the other members.
     pub(super) fn claim(&self, claims: Claims) {
         let bytes = Bytes::from(codec::encode(&Wire::Claims(claims)));
         for peer in self.now.current().members.peers() {
@@ -449,7 +460,8 @@ impl Writer {
         }
     }
 
-    /// Asks the leader to serve a transaction first. One of an older release only takes it into its pool.
+    /// Asks the leader to prioritise a transaction. A leader with an older release only adds the transaction
+    /// to its mempool.
     pub(super) fn urge(&self, leader: MemberIndex, transaction: Bytes) {
         let Some(peer) = self.now.current().members.peer(leader) else { return };
         if !self.network.send_new(peer, codec::encode(&Wire::Urge(transaction.clone())).into()) {
@@ -457,7 +469,7 @@ impl Writer {
         }
     }
 
-    /// Tells followers that blocks are certified, so that they fetch them.
+    /// Sends a new certificate to the connected followers, so that they fetch the certified blocks.
     pub(super) fn tell_followers(&self, certificate: &Certificate) {
         let current = self.now.current();
         let epoch = certificate.statement.position.epoch;
@@ -469,7 +481,7 @@ impl Writer {
         }
     }
 
-    /// Tells every peer where this node is, and which member it is.
+    /// Announces this node's epoch, height and proof of membership to every peer.
     pub(super) fn say_where(&self, height: Height) {
         let current = self.now.current();
         let signer = current.config.signer();
@@ -483,8 +495,8 @@ impl Writer {
         }
     }
 
-    /// Repeats this at regular intervals (GEN-8). A message may be lost, or arrive while an epoch begins, and
-    /// no node must stay behind because of that.
+    /// Periodically announces this node's epoch and height (GEN-8). Without the repetition, a message that is
+    /// lost or arrives during an epoch change could leave a node behind.
     pub(in crate::driver) async fn keep_saying(self, chain: Arc<Chain>, stop: Stop) {
         let mut ticks = tokio::time::interval(SAYING_PAUSE);
         while !stop.is_stopping() {
@@ -504,12 +516,13 @@ impl Writer {
     }
 }
 
-/// Waiting transactions, as a message for one peer.
+/// Encodes a batch of pending transactions as a direct message.
 pub(in crate::driver) fn waiting_message(batch: Vec<Bytes>) -> Bytes {
     codec::encode(&Wire::Waiting(batch)).into()
 }
 
-/// The message to which a peer in a later epoch answers with the certificate that ended this one.
+/// Encodes a status announcement that prompts a peer in a later epoch to send the certificate that ended
+/// `epoch`.
 pub(in crate::driver) fn question_for_end(epoch: Epoch, height: Height) -> Vec<u8> {
     codec::encode(&Wire::Where { epoch, height })
 }

@@ -1,4 +1,5 @@
-//! Carries out the effects of a committee's ordering.
+//! Performs the effects that the committee's consensus protocol requests, such as sending messages and
+//! appending blocks.
 
 use std::sync::Arc;
 
@@ -20,24 +21,26 @@ use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
 
 pub(in crate::driver) struct CommitteeOutlet {
-    /// Sends to members.
+    /// Sends consensus messages to the other members.
     pub(in crate::driver) writer: Writer,
-    /// Commands for the ledger's thread.
+    /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<Command<Task>>,
-    /// The certificates to fetch blocks up to.
+    /// Passes certificates to the `fetch` thread, which downloads the blocks up to them.
     pub(in crate::driver) fetches: Sender<Certificate>,
     pub(in crate::driver) chain: Arc<Chain>,
     pub(in crate::driver) certificates: Certificates<NodeDisk>,
     pub(in crate::driver) pool: Arc<SharedPool>,
     pub(in crate::driver) demand: Arc<DemandReport>,
     pub(in crate::driver) route: Arc<Route>,
-    /// Where evidence of members' faults is stored.
+    /// The store for evidence of members' faults.
     pub(in crate::driver) kept: EvidenceFolder,
-    /// Detects a restored copy. A test network's Byzantine member has no inquiry.
+    /// Detects a data directory restored from an outdated backup. `None` for a deliberately Byzantine member
+    /// of a test network.
     pub(in crate::driver) inquiry: Option<Inquiry>,
-    /// Whether a certificate has proven a restored copy. The node is restarting then, and sends nothing more.
+    /// True once a certificate has proved that the data directory is an outdated backup. The node is then
+    /// restarting, and sends nothing more.
     pub(in crate::driver) is_silenced: bool,
-    /// Ends the node.
+    /// The node's shutdown handle.
     pub(in crate::driver) stop: Stop,
 }
 
@@ -70,8 +73,11 @@ impl Outlet<Agreement> for CommitteeOutlet {
             Effect::Tell(event) => self.tell(event),
             // A committee's chain never rewinds.
             Effect::Rewind { .. } | Effect::Load { .. } | Effect::Cancel => {
-                self.stop
-                    .fail("ordering asked for something that committees never do: this is a bug".to_owned());
+                self.stop.fail(
+                    "the consensus protocol requested an effect that committees do not support: this \
+                         is a bug"
+                        .to_owned(),
+                );
             }
         }
         Ok(())
@@ -79,7 +85,8 @@ impl Outlet<Agreement> for CommitteeOutlet {
 }
 
 impl CommitteeOutlet {
-    /// Lets the inquiry see a decision before its block is attested, and a certificate before it is stored.
+    /// Passes an effect to the check for a restored backup, which must see each decision before its block is
+    /// attested and each certificate before it is stored.
     fn show_to_inquiry(&mut self, effect: &Effect<Agreement>) {
         let Some(inquiry) = &self.inquiry else { return };
         self.is_silenced |= !inquiry.wait_for_late_members();
@@ -92,7 +99,8 @@ impl CommitteeOutlet {
         }
     }
 
-    /// Queues a task. If the queue is full, the effect is returned.
+    /// Queues a task for the ledger's thread. If the queue is full, returns the effect so that it can be
+    /// retried.
     fn ask(
         &self,
         task: Task,

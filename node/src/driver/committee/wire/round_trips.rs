@@ -1,7 +1,9 @@
-//! Measures the links to the other members and this member's disk, for the ordering's timeout (GEN-14).
+//! Measures the round-trip times to the other members and this member's disk latency, from which the leader
+//! timeout is calculated (GEN-14).
 //!
-//! Round trips come from the short questions that nodes ask each other anyway. Members tell each other what cannot be
-//! measured from outside ([`Claims`]). A liar's claims change little, because only the fastest quorum counts.
+//! Round-trip times come from the short requests that nodes exchange anyway. Members report to each other
+//! what cannot be measured remotely ([`Claims`]). A Byzantine member's reports have little effect, because
+//! only the fastest quorum counts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,16 +19,16 @@ use crate::driver::intake::DemandReport;
 use crate::driver::stop::Stop;
 use crate::network::LinkInfo;
 
-/// How often ordering gets new measurements.
+/// The interval at which new latency measurements are passed to the consensus protocol.
 const TICK: Duration = Duration::from_millis(250);
-/// The other members get this one's claims at every so many ticks.
+/// The number of measurement intervals between this member's status reports to the other members.
 const TICKS_BETWEEN_CLAIMS: u64 = 4;
 
-/// The task that measures.
+/// The task that periodically reports network and disk latencies to the consensus protocol.
 pub(in crate::driver) struct RoundTripProbe {
     pub(in crate::driver) writer: Writer,
     pub(in crate::driver) syncs: SyncTimes,
-    /// The floor of this member's timeout, in milliseconds.
+    /// This member's minimum leader timeout, in milliseconds.
     pub(in crate::driver) timeout_ms: u64,
     pub(in crate::driver) demand: Arc<DemandReport>,
     pub(in crate::driver) stop: Stop,
@@ -60,7 +62,8 @@ impl RoundTripProbe {
     }
 }
 
-/// The member behind a link, if it is connected.
+/// Returns the latency and status of the member at the other end of a link, or `None` if the peer is not a
+/// connected member.
 fn reach(current: &Current, link: &LinkInfo) -> Option<Reach> {
     let member = current.members.member(link.name).filter(|_| link.connected)?;
     let reach = Reach { is_old: link.is_old, ..Reach::new(member, link.health.recent_ms.into()) };

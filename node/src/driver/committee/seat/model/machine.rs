@@ -1,4 +1,5 @@
-//! The member's machine: a real folder, and the calls that a node and the commands make on it.
+//! Simulates a member's machine, using a real data directory and the same calls that the node and the
+//! operator commands make.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,7 +29,7 @@ use crate::rpc::types::{NoVote, Remedy};
 
 pub(crate) struct Machine {
     folder: TempDir,
-    /// The epoch and the height of the block log.
+    /// The epoch and height that the simulated block log has reached.
     reached: (Epoch, Height),
     node: Option<Node>,
     keys_made: u8,
@@ -50,22 +51,22 @@ pub(super) enum Restore {
     All,
     WithoutVotes,
     Keys,
-    /// The keys replace those of a folder that `synod init` has just made.
+    /// Only the keys are restored, into a data directory that `synod init` has just created.
     KeysIntoNewFolder,
 }
 
 /// How a member's keys and journal get into the data directory of a new network.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum CarryOver {
-    /// `synod init` completes the directory around them.
+    /// The operator runs `synod init` in a directory that already holds the keys and the journal.
     Init,
-    /// The same with a journal of release 0.4.0, which names no genesis.
+    /// Like `Init`, but with a journal from release 0.4.0, which does not record its genesis.
     InitFromRelease4,
-    /// The operator copies them into a complete directory.
+    /// The operator copies the keys and the journal into an initialised data directory.
     ByHand,
 }
 
-/// One member's signature for a block.
+/// Returns a certificate with a single member's signature for the block at `height`.
 pub(crate) fn attestation(committee: &Committee, signer: &Signer, height: Height) -> Certificate {
     let position = Position { epoch: committee.epoch(), slot: Slot(height.0 - committee.record().base.0) };
     let statement = Attested { position, height, block_hash: BlockHash::default() };
@@ -73,7 +74,7 @@ pub(crate) fn attestation(committee: &Committee, signer: &Signer, height: Height
     Certificate { statement, signatures: Signatures::new(&[(signer.index(), signature)].into()) }
 }
 
-/// A folder in memory where the system has one: the model syncs thousands of times.
+/// Creates a temporary directory, in memory if possible, because the model syncs thousands of times.
 fn empty_folder() -> TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
@@ -153,13 +154,13 @@ impl Machine {
         let _ = fs::remove_dir_all(self.folder().join(VOTES));
     }
 
-    /// How many promises the node remembers, if it votes.
+    /// Returns the number of votes in the node's journal, or `None` if the node does not vote.
     pub(crate) fn remembered(&self) -> Option<usize> {
         let opened = &self.node.as_ref()?.opened;
         opened.signer.as_ref().map(|_| opened.records.len())
     }
 
-    /// Takes the block at `height`. A node that votes makes a promise, and attests the block.
+    /// Processes the block at `height`. A voting node writes a record to its journal and attests the block.
     pub(crate) fn vote(&mut self, committee: &Committee, height: Height) -> Option<Certificate> {
         self.reached.1 = height;
         let Node { seat, opened: Opened { journal, records, signer, .. } } = self.node.as_mut()?;
@@ -173,12 +174,12 @@ impl Machine {
         Some(attestation)
     }
 
-    /// The node fetches the blocks of its epoch up to `height`, and attests none of them.
+    /// Simulates fetching the epoch's blocks up to `height` without attesting them.
     pub(crate) fn fetch(&mut self, height: Height) {
         self.reached.1 = height;
     }
 
-    /// The node has started with so many uncertified blocks of its epoch, and attests them.
+    /// Simulates a node that starts with `blocks` uncertified blocks and attests them.
     pub(crate) fn attest_stored(&self, committee: &Committee, blocks: usize) {
         let history = History {
             executed: Slot(blocks as u64),
@@ -188,7 +189,8 @@ impl Machine {
         self.node.as_ref().unwrap().seat.will_attest_again(committee, &history);
     }
 
-    /// `synod chain import` of an archive with these certificates, which ends at `tip` in the last of the `epochs`.
+    /// Simulates `synod chain import` of an archive with these certificates, which ends at `tip` in the last
+    /// of the `epochs`.
     pub(crate) fn import(
         &mut self,
         epochs: &[Committee],
@@ -210,7 +212,7 @@ impl Machine {
         Ok(())
     }
 
-    /// The operator takes the keys and `votes/` to a network that `synod init --state` has made.
+    /// Simulates moving the keys and `votes/` to a new network created by `synod init --state`.
     pub(super) fn carry_over(&mut self, genesis: B256, how: CarryOver) -> Result<(), NodeError> {
         self.stop();
         self.reached = (Epoch(0), Height(0));
@@ -218,14 +220,14 @@ impl Machine {
             let _ = fs::remove_file(self.folder().join(VOTES).join(NETWORK_NOTE));
         }
         if how != CarryOver::ByHand && !journal_fits_genesis(self.folder(), genesis)? {
-            // The hint of `init` is to make new keys.
+            // In this case, `synod init` advises creating new keys.
             self.folder = empty_folder();
             self.init();
         }
         Ok(())
     }
 
-    /// `synod validator key --next`.
+    /// Simulates `synod validator key --next`.
     pub(crate) fn next_key(&mut self) -> Result<PublicKey, NodeError> {
         if let Some(key) = identity::open_next_validator(self.folder(), true, None)? {
             return Ok(key.public());
@@ -238,7 +240,8 @@ impl Machine {
         Ok(key)
     }
 
-    /// `synod validator rejoin`. `None` if the command refuses.
+    /// Simulates `synod validator rejoin`. Returns the new incarnation, or `None` if the command rejects the
+    /// request.
     pub(crate) fn rejoin(&self, member: &Member, committee: &Committee) -> Result<Option<u32>, NodeError> {
         match prepare_rejoin(self.folder(), member, committee.epoch(), committee.genesis()) {
             Err(RejoinError::Folder(error)) => Err(error),
@@ -262,7 +265,7 @@ impl Machine {
         if starts_again { self.start(committee, shown) } else { Ok(()) }
     }
 
-    /// The running node gets the last block of its epoch, and begins the next one.
+    /// Simulates the running node receiving its epoch's last block and starting the next epoch.
     pub(crate) fn enter(&mut self, committee: &Committee) -> Result<(), NodeError> {
         let seat = self.node.take().unwrap().seat;
         self.reached = (committee.epoch(), committee.record().base);
@@ -270,7 +273,7 @@ impl Machine {
         Ok(())
     }
 
-    /// The incarnation with which the node says that it is ready.
+    /// Returns the incarnation number with which the node reports that it could vote with `key`.
     pub(crate) fn offer(&self, key: &PublicKey) -> Option<u32> {
         self.node.as_ref()?.seat.offers().into_iter().find_map(|(own, offer)| match offer {
             Offer::Incarnation(incarnation) if own.public() == *key => Some(incarnation),

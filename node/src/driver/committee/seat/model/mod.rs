@@ -1,16 +1,18 @@
-//! A seeded operator of one member, on the node's real code for keys, journals and changes, without threads or network.
+//! A randomised model test in which a simulated operator manages one member. It runs the node's real code for
+//! keys, journals and committee changes, without threads or networking.
 //!
-//! The operator makes backups, restores them, loses the journal, changes keys, leaves and returns, imports archives, and
-//! moves to a new network. Steps may be killed between two writes. Peers replay every attestation that the member ever signed,
-//! sometimes only after the member has caught up. The model checks that:
+//! The operator makes backups, restores them, loses the journal, rotates keys, leaves and returns, imports
+//! archives, and moves to a new network. Steps may be killed between two writes. Peers replay every
+//! attestation that the member ever signed, sometimes only after the member has caught up. The model checks
+//! these properties:
 //!
-//! 1. a node that signs in an epoch remembers every promise that the member has made in it;
-//! 2. a node that was ready for a change votes after it;
-//! 3. no replay and no kill silences a member whose journal is intact;
-//! 4. the doctor's advice brings the vote back.
+//! - A node that signs in an epoch remembers every vote that the member has cast in it.
+//! - A node that was ready for a change votes after the change.
+//! - No replay or crash stops a member with an intact journal from voting.
+//! - Following the advice of `synod doctor` restores the vote.
 //!
-//! The exceptions of `docs/recovery.md` are left out: every promise is attested, `votes/` is never restored alone, and a
-//! restored node keeps running until its peers have responded.
+//! The exceptions in `docs/recovery.md` are not modelled: every vote is attested, `votes/` is never restored
+//! on its own, and a restored node keeps running until its peers have responded.
 #![allow(clippy::unwrap_used)]
 
 mod machine;
@@ -33,7 +35,7 @@ const NAME: &str = "ours";
 const STEPS: usize = 40;
 
 thread_local! {
-    /// How many more writes succeed before the kill.
+    /// The number of writes that succeed before the simulated crash.
     static WRITES_LEFT: Cell<u64> = const { Cell::new(u64::MAX) };
 }
 
@@ -52,24 +54,24 @@ enum Step {
     /// `synod init --state` makes a new network with this member's key.
     NewNetwork(CarryOver),
     Stop,
-    /// The node follows to the tip, and votes in each epoch on its way.
+    /// The node catches up to the chain tip, voting in each epoch on the way.
     Vote,
     BackUp,
     Restore(Restore),
     LoseVotes,
     NextKey,
     Replace,
-    /// The command writes its change to a file.
+    /// `synod validator rejoin` writes its committee change to a file, without submitting it.
     Rejoin,
     Submit,
     Remove,
     Add,
-    /// A change that does not concern this member.
+    /// A committee change that does not affect this member.
     OtherChange,
     Doctor,
 }
 
-/// What an operator does in one go.
+/// The sequences of steps from which the simulated operator picks at random.
 const TASKS: &[&[Step]] = {
     use Step::*;
     &[
@@ -123,18 +125,19 @@ struct World {
     random: Random,
     machine: Machine,
     backups: Vec<Backup>,
-    /// The committee of each epoch. Two other members are a quorum, and always there.
+    /// The committee of each epoch. The two other members are always online and form a quorum.
     epochs: Vec<Committee>,
     tip: Height,
-    /// How many promises the member has made in each epoch.
+    /// The number of votes that the member has cast in each epoch.
     promises: BTreeMap<Epoch, usize>,
     attestations: Vec<Certificate>,
     next_key: Option<PublicKey>,
-    /// A change that waits in a file.
+    /// A committee change that has been written to a file but not submitted.
     file: Option<CommitteeChange>,
-    /// Whether `votes/` may be an older copy.
+    /// True if `votes/` may have been restored from an outdated backup.
     is_restored: bool,
-    /// The epoch in which the node must vote: it was ready for it or has voted in it, and has lost nothing since.
+    /// The epoch in which the node is expected to vote, because it was ready for that epoch or has voted in
+    /// it, and has lost no data since.
     owed: Option<Epoch>,
 }
 
@@ -142,7 +145,7 @@ pub(super) fn others() -> [SecretKey; 2] {
     [254, 255].map(|seed| SecretKey::from_seed(&[seed; 32]))
 }
 
-/// The other two members, and ours.
+/// Returns the two fixed members, plus the member under test if `ours` is given.
 pub(super) fn members(ours: Option<(PublicKey, u32)>) -> Vec<Member> {
     let others = others().into_iter().zip(["a", "b"]).map(|(key, name)| Member::new(name, key.public()));
     others.chain(ours.map(|(key, incarnation)| Member { name: NAME.to_owned(), key, incarnation })).collect()
@@ -235,7 +238,8 @@ impl World {
         CommitteeChange { epoch: self.record().epoch, ordering: "paxos".to_owned(), members: members(ours) }
     }
 
-    /// `add` and `replace` give a key the incarnation that its node reports.
+    /// Submits a committee change that lists `key` with the incarnation that its node reports, as `synod
+    /// validator add` and `replace` do.
     fn seat(&mut self, key: PublicKey) {
         self.submit(self.change(Some((key, self.machine.offer(&key).unwrap_or(0)))));
     }
@@ -315,7 +319,7 @@ impl World {
         }
     }
 
-    /// A peer connects, and replays every attestation.
+    /// Simulates a peer that connects and replays all of the member's attestations.
     fn hear_replay(&mut self) -> Result<(), Failed> {
         self.machine.hear(self.epochs.last().unwrap(), &self.attestations)?;
         self.check()
@@ -351,7 +355,7 @@ impl World {
     }
 }
 
-/// Runs one seed. The error has the violation, and the steps that led to it.
+/// Runs the model with one seed. The error describes the violation and the steps that led to it.
 fn run(seed: u64) -> Result<(), String> {
     let mut world = World::new(seed);
     let mut story = Vec::new();
