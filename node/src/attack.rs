@@ -1,8 +1,9 @@
-//! The attacks that a member of a local test network can run, and the conditions under which it may.
+//! The Byzantine behaviours that a member of a local test network can be told to show, and the safety checks
+//! for them.
 //!
-//! `synod testnet attack` restarts one of its own nodes with `--attack KIND`. A node refuses that argument unless its
-//! genesis is a test network's and every address in its settings belongs to this machine. So a lying member reaches
-//! nobody but the other nodes of the same test network.
+//! `synod testnet attack` restarts one of its nodes with `--attack KIND`. A node rejects that argument unless
+//! its genesis is for a test network and every address in its configuration is a loopback address. A
+//! Byzantine member can therefore reach only the other nodes of the same test network.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -12,37 +13,37 @@ use synod_types::Genesis;
 use crate::config::Config;
 use crate::network::PeerAddress;
 
-/// A kind of attack.
+/// A Byzantine behaviour of a committee member on a test network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Attack {
-    /// Two proposals for one slot, and two votes.
+    /// The member sends conflicting proposals for one slot, and conflicting votes.
     Equivocate,
-    /// No votes and no proposals.
+    /// The member stays connected, but sends no proposals or votes.
     Silent,
-    /// Silence towards half of the members.
+    /// The member sends nothing to half of the other members.
     Selective,
-    /// Proposals without their payloads.
+    /// The member sends proposals but withholds their transactions.
     Withhold,
-    /// Wrong signatures and certificates.
+    /// The member sends invalid signatures and certificates.
     Forge,
-    /// Old messages.
+    /// The member resends its old messages.
     Replay,
-    /// Late proposals.
+    /// The member delays its proposals until just before the timeout.
     Slow,
-    /// One sender's payments are left out.
+    /// The member omits one sender's transactions from its proposals.
     Censor,
-    /// Demands for another leader.
+    /// The member constantly requests a leader change.
     ViewChanges,
-    /// Wrong blocks and snapshots.
+    /// The member serves false blocks and snapshots to syncing nodes.
     LyingSync,
-    /// Two nodes with one key.
+    /// Two nodes run with the member's key, and each talks to a part of the committee.
     Twins,
-    /// Blocks that execute nothing.
+    /// The member fills its proposals with an already executed transaction, and omits all others.
     Stuffing,
 }
 
 impl Attack {
-    /// All kinds, in the order in which the demonstration shows them.
+    /// All attacks, in the order in which the CLI demonstrates them.
     pub const ALL: [Self; 12] = [
         Self::Equivocate,
         Self::Silent,
@@ -58,7 +59,7 @@ impl Attack {
         Self::Twins,
     ];
 
-    /// The name on the command line.
+    /// Returns the attack's name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Equivocate => "equivocate",
@@ -76,12 +77,12 @@ impl Attack {
         }
     }
 
-    /// The kind with this name.
+    /// Parses an attack from its command-line name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|attack| attack.name() == name)
     }
 
-    /// The member's behaviour, as the end of a sentence that begins with its name.
+    /// Returns a description of the attack, phrased to follow the member's name in a sentence.
     pub fn does(self) -> &'static str {
         match self {
             Self::Equivocate => "sends two different proposals for one slot, and two different votes",
@@ -90,7 +91,7 @@ impl Attack {
             Self::Withhold => "proposes payments without sending them",
             Self::Forge => "sends signatures and certificates that are not valid",
             Self::Replay => "sends each of its old messages again",
-            Self::Slow => "sends its proposals so late that the others just do not replace it",
+            Self::Slow => "delays its proposals until just before the others would replace it",
             Self::Censor => "leaves out the first sender whose payment it sees",
             Self::Stuffing => {
                 "fills its blocks with a payment that was executed long ago, and leaves out all others"
@@ -101,7 +102,7 @@ impl Attack {
         }
     }
 
-    /// Checks that a node with these settings may attack.
+    /// Checks that a node with this configuration and genesis may run an attack.
     pub fn check(config: &Config, genesis: &Genesis) -> Result<(), AttackRefused> {
         if !genesis.testnet {
             return Err(AttackRefused::NoTestNetwork);
@@ -129,25 +130,27 @@ impl fmt::Display for Attack {
     }
 }
 
-/// Why a node may not attack.
+/// The reason why a node may not run an attack.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AttackRefused {
-    /// The genesis does not say `testnet`.
-    #[error("a member may lie on a test network only, and this genesis is not one of a test network")]
+    /// The genesis does not set `testnet`.
+    #[error("attacks are allowed on a test network only, and this genesis is not for a test network")]
     NoTestNetwork,
-    /// Proof of work has no members.
-    #[error("proof of work orders this network, so it has no members that could lie")]
+    /// The network uses proof of work, so it has no committee members.
+    #[error("proof of work orders this network, so it has no members that could run an attack")]
     NoCommittee,
     /// A listener accepts connections from other machines.
-    #[error("a member may lie on this machine only, but {key} is {address}, which other machines can reach")]
+    #[error(
+        "attacks are allowed on this machine only, but {key} is {address}, which other machines can reach"
+    )]
     Reachable {
-        /// The setting.
+        /// The name of the listener's setting.
         key: &'static str,
-        /// Its value.
+        /// The configured listen address.
         address: SocketAddr,
     },
     /// A configured peer is not on this machine.
-    #[error("a member may lie to nodes on this machine only, but it is configured to connect to {0}")]
+    #[error("a member may attack nodes on this machine only, but it is configured to connect to {0}")]
     Elsewhere(String),
 }
 

@@ -1,4 +1,4 @@
-//! The node's part of peer exchange: the address book's file, and the figures for the status.
+//! Connects peer exchange to the node: persists the address book, and reports reachability for the status.
 
 use std::path::Path;
 
@@ -11,10 +11,10 @@ use crate::network::{AddressBook, Network, Scope};
 use crate::port_mapping::NatStatus;
 use crate::rpc::types::{ReachView, ReachedFrom};
 
-/// The address book's file in a node's folder.
+/// The name of the address book's file in the data directory.
 pub const BOOK_FILE: &str = "peers.dat";
 
-/// Reads a node's address book. A missing or damaged file is an empty book.
+/// Reads a node's address book. Returns an empty book if the file is missing or corrupt.
 pub fn read_book(folder: &Path, genesis: B256) -> AddressBook {
     let path = folder.join(BOOK_FILE);
     let bytes = files::read_bytes(&path, AddressBook::LIMIT).ok();
@@ -25,7 +25,8 @@ pub fn read_book(folder: &Path, genesis: B256) -> AddressBook {
     book.unwrap_or_default()
 }
 
-/// The task that exchanges addresses and stores the book; `None` if the settings forbid that.
+/// Returns the task that runs peer exchange and saves the address book, or `None` if the configuration
+/// disables peer exchange.
 pub(crate) fn task(
     config: &Config,
     genesis: &Genesis,
@@ -34,7 +35,8 @@ pub(crate) fn task(
     if !config.p2p.learn || config.p2p.attack.is_some() {
         return None;
     }
-    // Under a committee, the task for members' contacts allows it while this node is a follower.
+    // Under a committee, the task that tracks members' addresses enables discovery while this node is a
+    // follower.
     if !genesis.ordering.has_committee() {
         network.allow_discovery(true);
     }

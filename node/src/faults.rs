@@ -1,11 +1,11 @@
-//! Faults that a test network switches on inside its own nodes: a wrong clock, a full disk, and messages that
-//! arrive twice or out of order.
+//! Fault injection inside the nodes of a test network: a wrong clock, a full disk, and duplicated or
+//! reordered messages.
 //!
-//! `synod testnet fault` writes the switches to [`FILE`] in the node's folder, and the node reads them several
-//! times a second. Only a node of a test network does, and only while it listens on loopback alone. Any other node
-//! refuses to start beside such a file, and never reads one that comes later.
+//! `synod testnet fault` writes the fault switches to [`FILE`] in the data directory, and the node reads that
+//! file several times per second. A node does so only if it belongs to a test network and listens only on
+//! loopback. Any other node refuses to start if the file exists, and ignores a file that appears later.
 //!
-//! A process runs one node, so the switches are shared by the whole process.
+//! A process runs a single node, so the switches are global to the process.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -19,42 +19,42 @@ use synod_types::Genesis;
 use crate::config::Config;
 use crate::files;
 
-/// The file in the node's folder. Without it, all switches are off.
+/// The name of the fault injection file in the data directory. If the file is missing, no faults are
+/// injected.
 pub const FILE: &str = "test-faults.json";
-/// How often the file is read.
+/// The interval at which the fault injection file is read.
 const PAUSE: Duration = Duration::from_millis(200);
-/// The longest file.
+/// The maximum size of the fault injection file, in bytes.
 const LIMIT: usize = 4 * 1024;
 
 static CLOCK_MS: AtomicI64 = AtomicI64::new(0);
 
-/// The switches.
+/// The faults to inject into a node of a test network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Switches {
     /// How far the node's clock is ahead, in milliseconds.
     pub clock_ms: i64,
-    /// Whether the node's files cannot grow.
+    /// True to simulate a full disk, so that the node's files cannot grow.
     pub full_disk: bool,
-    /// How many of 100 short messages arrive twice.
+    /// The percentage of short messages that are delivered twice.
     pub duplicate: u8,
-    /// How many of 100 short messages arrive after the next one.
+    /// The percentage of short messages that are delivered after the following message.
     pub reorder: u8,
 }
 
-/// Whether a node may have faults on purpose: it belongs to a test network, and nothing outside this machine
-/// reaches it.
+/// Returns true if fault injection is allowed, which requires a test network and loopback-only listeners.
 pub fn are_possible(config: &Config, genesis: &Genesis) -> bool {
     let listeners = [&config.rpc.listen, &config.web.listen, &config.getwork.listen];
     genesis.testnet && listeners.into_iter().chain(&config.p2p.listen).all(|one| one.ip().is_loopback())
 }
 
-/// Whether a folder has a file of switches.
+/// Returns true if the data directory contains a fault injection file.
 pub(crate) fn has_switches(folder: &Path) -> bool {
     folder.join(FILE).exists()
 }
 
-/// Reads the switches. A file that cannot be read changes nothing.
+/// Reads the fault injection file and applies it. An unreadable file leaves the current faults unchanged.
 pub(crate) fn refresh(folder: &Path) {
     let switches = match has_switches(folder) {
         false => Switches::default(),
@@ -72,7 +72,7 @@ fn read(folder: &Path) -> Option<Switches> {
     serde_json::from_str(&files::read_text(&folder.join(FILE), LIMIT).ok()?).ok()
 }
 
-/// Keeps reading the switches, for ever.
+/// Polls the fault injection file until the future is dropped.
 pub(crate) async fn follow(folder: &Path) {
     loop {
         refresh(folder);
@@ -80,7 +80,7 @@ pub(crate) async fn follow(folder: &Path) {
     }
 }
 
-/// How far the clock is ahead, in milliseconds.
+/// Returns the injected clock offset, in milliseconds.
 pub(crate) fn clock_ms() -> i64 {
     CLOCK_MS.load(Ordering::Relaxed)
 }

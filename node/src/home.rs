@@ -1,20 +1,28 @@
-//! A node's folder: the genesis, and the lock that keeps a second process out.
+//! Opens a node's data directory: reads the genesis, and takes the lock that keeps a second process out.
 //!
 //! ```text
-//! node.toml      the settings                   votes/         a member's memory of its votes
-//! genesis.json   the network's genesis          blocks/        the block log
-//! node.key       the key that peers know        certificates/  proofs that blocks are final
-//! validator.key  the key for a member's votes   snapshots/     the state at settled blocks
-//! members.json   other members' addresses       index/         the accounts, and tables of the past
-//! pool.log       submitted transactions         evidence/      proof of members' contradictions
-//! node.pid       the process id                 follower/      the journal of a node without a vote
-//! lock           held while a node runs         logs/          log files of test networks
+//! node.toml      the configuration
+//! genesis.json   the network's genesis
+//! node.key       the key that authenticates connections
+//! validator.key  the key that signs a member's votes
+//! members.json   other members' addresses
 //! peers.dat      the address book
-//! lies/          the memory of a member of a test network that was made to lie
+//! pool.log       submitted transactions
+//! node.pid       the process id
+//! lock           locked while a node runs
+//! votes/         a member's vote journal
+//! follower/      the journal of a node that does not vote
+//! lies/          the journal of a Byzantine member of a test network
+//! blocks/        the block log
+//! certificates/  proofs that blocks are final
+//! snapshots/     the state at settled blocks
+//! index/         the accounts and the history tables
+//! evidence/      proofs of members' equivocation
+//! logs/          log files of test networks
 //! ```
 //!
-//! `blocks.aside` and `index.aside` hold damaged data that was replaced. `docs/data.md` says what each file
-//! is for, and what to do when it is lost.
+//! `blocks.aside` and `index.aside` hold damaged data that was replaced. `docs/data.md` explains the purpose
+//! of each file, and what to do if it is lost.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{ErrorKind, Write};
@@ -27,48 +35,50 @@ use synod_types::Genesis;
 
 use crate::files::{self, FileError};
 
-/// The genesis file's name in a node's folder.
+/// The name of the genesis file in the data directory.
 pub const GENESIS_FILE: &str = "genesis.json";
 /// The name of the file with the process id.
 pub const PID_FILE: &str = "node.pid";
 /// The name of the file that a node locks.
 pub const LOCK_FILE: &str = "lock";
-/// How long a node waits for commands that only look at its lock.
+/// How long a starting node waits for commands that briefly hold a shared lock to check whether a node is
+/// running.
 const LOOKING: Duration = Duration::from_secs(5);
-/// The longest genesis file. It has room for three million accounts.
+/// The maximum size of a genesis file. It is enough for three million accounts.
 pub const GENESIS_LIMIT: usize = 256 * 1024 * 1024;
 
-/// Why a folder cannot be used.
+/// The reason why a data directory cannot be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum HomeError {
     /// A file cannot be read or written.
     #[error("{path}: {source}")]
     File {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
         /// The system's error.
         source: std::io::Error,
     },
-    /// The genesis file is invalid. The inner error begins with `genesis.json`, which the path already says.
+    /// The genesis file is invalid. The message omits the inner error's `genesis.json` prefix, because the
+    /// path already names the file.
     #[error("{}: {}", path.display(), source.to_string().trim_start_matches("genesis.json: "))]
     Genesis {
-        /// The file.
+        /// The path of the genesis file.
         path: PathBuf,
-        /// The problem.
+        /// The reason why the genesis is invalid.
         source: synod_types::genesis::GenesisError,
     },
     /// The genesis file is not text, or too long.
     #[error(transparent)]
     Text(FileError),
-    /// The genesis file belongs to another kind of network.
+    /// The genesis file is in the format of Ethereum clients such as geth.
     #[error("{}: this is a genesis for Ethereum's clients (geth), not for synod", .0.display())]
     Ethereum(PathBuf),
-    /// Another process uses the folder.
-    #[error("{0}: another node is running in this folder; stop it first")]
+    /// Another process has locked the data directory.
+    #[error("{0}: another node is running in this data directory; stop it first")]
     Locked(PathBuf),
 }
 
-/// A folder that this process owns until it is dropped.
+/// A node's data directory, locked by this process until the value is dropped.
 #[derive(Debug)]
 pub struct Home {
     folder: PathBuf,
@@ -77,15 +87,16 @@ pub struct Home {
 }
 
 impl Home {
-    /// Reads the genesis and takes the lock.
+    /// Reads the genesis and locks the data directory.
     ///
     /// # Errors
-    /// [`HomeError`]: the folder or the genesis is invalid, or another process uses the folder.
+    /// Fails with a [`HomeError`] if the directory or the genesis is invalid, or if another process holds the
+    /// lock.
     pub fn open(folder: &Path) -> Result<Self, HomeError> {
         Self::with(folder, read_genesis(folder)?)
     }
 
-    /// As [`Home::open`], with the genesis that was read already.
+    /// Like [`Home::open`], but takes a genesis that has already been read.
     pub(crate) fn with(folder: &Path, genesis: Genesis) -> Result<Self, HomeError> {
         let lock = take_lock(folder)?;
         if genesis.testnet {
@@ -99,26 +110,26 @@ impl Home {
         Ok(home)
     }
 
-    /// Whether the file with the process id names this process.
+    /// Returns true if the pid file contains this process's id.
     pub(crate) fn has_own_pid(&self) -> bool {
         let text = std::fs::read_to_string(self.folder.join(PID_FILE));
         text.is_ok_and(|text| text.trim().parse() == Ok(std::process::id()))
     }
 
-    /// The folder.
+    /// Returns the path of the data directory.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// The genesis.
+    /// Returns the network's genesis.
     pub fn genesis(&self) -> &Genesis {
         &self.genesis
     }
 
-    /// Writes this process's id, so that others can send it signals.
+    /// Writes the pid file, so that other processes can send signals to this node.
     ///
     /// # Errors
-    /// [`HomeError::File`].
+    /// Fails with [`HomeError::File`] if the file cannot be written.
     pub fn write_pid(&self) -> Result<(), HomeError> {
         let path = self.folder.join(PID_FILE);
         let text = format!("{}\n", std::process::id());
@@ -127,14 +138,14 @@ impl Home {
         written.map(drop).map_err(|source| HomeError::File { path, source })
     }
 
-    /// Removes the file with the process id at a normal end.
+    /// Removes the pid file, for example on a clean shutdown.
     pub fn remove_pid(&self) {
-        // A stale file is harmless: readers check that the process is this folder's node.
+        // A stale file is harmless, because readers check that the process is this directory's node.
         let _ = std::fs::remove_file(self.folder.join(PID_FILE));
     }
 }
 
-/// Reads and checks the genesis file in a node's folder.
+/// Reads and validates the genesis file in a data directory.
 pub fn read_genesis(folder: &Path) -> Result<Genesis, HomeError> {
     read_genesis_file(&folder.join(GENESIS_FILE))
 }
@@ -152,7 +163,8 @@ pub fn read_genesis_file(path: &Path) -> Result<Genesis, HomeError> {
     })
 }
 
-/// The genesis of geth and other Ethereum clients has a field `config`.
+/// Returns true if the JSON looks like the genesis of geth or another Ethereum client, which has a `config`
+/// field.
 fn is_ethereum(text: &str) -> bool {
     #[derive(serde::Deserialize)]
     struct Theirs {
@@ -162,12 +174,13 @@ fn is_ethereum(text: &str) -> bool {
     serde_json::from_str::<Theirs>(text).is_ok()
 }
 
-/// Whether a process holds the folder's lock.
+/// Returns true if a process holds the data directory's lock.
 pub fn is_locked(folder: &Path) -> bool {
     File::open(folder.join(LOCK_FILE)).is_ok_and(|file| is_held(&file))
 }
 
-/// Looks with a shared lock, so that nobody takes the look for a node.
+/// Returns true if another process holds the exclusive lock. Probes with a shared lock, so that the probe is
+/// not mistaken for a running node.
 fn is_held(lock: &File) -> bool {
     let tried = lock.try_lock_shared();
     // Closing the file unlocks it, too, unless another thread is starting a process.
@@ -175,13 +188,13 @@ fn is_held(lock: &File) -> bool {
     matches!(tried, Err(TryLockError::WouldBlock))
 }
 
-/// Opens a folder's lock without taking it.
+/// Opens the data directory's lock file without locking it.
 #[doc(hidden)]
 pub fn open_lock(folder: &Path) -> std::io::Result<File> {
     OpenOptions::new().create(true).truncate(false).read(true).write(true).open(folder.join(LOCK_FILE))
 }
 
-/// Whether the folder of this open lock was deleted, moved or replaced.
+/// Returns true if the data directory was deleted, moved or replaced after `lock` was opened.
 #[doc(hidden)]
 pub fn is_gone(folder: &Path, lock: &File) -> bool {
     match std::fs::metadata(folder.join(LOCK_FILE)) {

@@ -1,8 +1,9 @@
-//! A node's identity key, `node.key`. Its peers know the node by it.
+//! Loads a node's keys: the identity key `node.key`, by which peers know the node, and the validator keys.
 //!
-//! On a test network the key is 64 hex digits in plain text, and a node without a key makes one. On all other
-//! networks it is a [key file](crate::keyfile) encrypted with a password, made once by `synod init`. There a
-//! plain key is refused. A missing one is not replaced, since peers dial the identity that they were given.
+//! On a test network, the identity key is stored unencrypted as 64 hex digits, and is generated if it is
+//! missing. On all other networks it is a password-encrypted [key file](crate::keyfile) that `synod init`
+//! creates once. These networks reject an unencrypted key. They never regenerate a missing key, because peers
+//! dial the identity that they were given.
 
 use std::fs::{OpenOptions, Permissions};
 use std::io::Write;
@@ -17,42 +18,42 @@ use crate::files::{self, FileError};
 use crate::keyfile::{KeyFile, KeyFileError};
 pub use crate::password::Password;
 
-/// The identity key's name in a node's folder.
+/// The name of the identity key's file in the data directory.
 pub const NODE_KEY_FILE: &str = "node.key";
 
-/// The validator key's name in a member's folder.
+/// The name of the validator key's file in a member's data directory.
 pub const VALIDATOR_KEY_FILE: &str = "validator.key";
 
-/// The name of the key that is to replace it.
+/// The name of the file with the key that will replace the validator key.
 pub const NEXT_VALIDATOR_KEY_FILE: &str = "validator.next.key";
-/// Keys in either form are far smaller.
+/// The maximum size of a key file. Both plain and encrypted keys are far smaller.
 const LENGTH_LIMIT: usize = 16 * 1024;
 
-/// Why a node has no identity.
+/// The reason why a node's key cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// The file cannot be read or written.
     #[error("{path}: {source}")]
     File {
-        /// The file.
+        /// The path of the key file.
         path: PathBuf,
         /// The system's error.
         source: std::io::Error,
     },
-    /// The file holds neither form of a key.
+    /// The file contains neither a plain nor an encrypted key.
     #[error("{0}: expected 64 hex digits or a key file; restore it, or delete it to get a new identity")]
     Form(PathBuf),
-    /// The file can be read by others.
+    /// Other users can read the key file.
     #[error("{0}: readable by others; run `chmod 600` on it, or use a file system with Unix permissions")]
     Mode(PathBuf),
-    /// A plain key outside a test network.
+    /// The key is unencrypted, which only test networks allow.
     #[error(
         "{0}: a plain key is allowed only where genesis.json says \"testnet\": true; `synod init` makes an \
          encrypted one"
     )]
     Plain(PathBuf),
-    /// There is no key, and this is no test network.
-    #[error("{0}: the file is missing; restore it, or make a new folder with `synod init`")]
+    /// The key file is missing, and only test networks generate a new key.
+    #[error("{0}: the file is missing; restore it, or create a new data directory with `synod init`")]
     Missing(PathBuf),
     /// The key is encrypted, and no password was given.
     #[error(
@@ -62,23 +63,24 @@ pub enum IdentityError {
     /// The key file cannot be decrypted.
     #[error("{path}: {source}")]
     Sealed {
-        /// The file.
+        /// The path of the key file.
         path: PathBuf,
-        /// The problem.
+        /// The reason why the key file could not be parsed or decrypted.
         source: KeyFileError,
     },
 }
 
-/// The content of `node.key`.
+/// The contents of a key file: a plain or an encrypted key.
 enum Stored {
     Plain(Box<SecretKey>),
     Sealed(Box<KeyFile>),
 }
 
-/// Whether a key in `folder` needs a password.
+/// Returns true if the identity key or the validator key in `folder` is encrypted. A missing key needs no
+/// password.
 ///
 /// # Errors
-/// [`IdentityError`]: a key is malformed, or readable by others. A missing key needs no password.
+/// Fails with an [`IdentityError`] if a key is malformed or readable by other users.
 pub fn needs_password(folder: &Path) -> Result<bool, IdentityError> {
     let is_sealed = |name| Ok(matches!(read(&folder.join(name))?, Some(Stored::Sealed(_))));
     Ok(is_sealed(NODE_KEY_FILE)? || is_sealed(VALIDATOR_KEY_FILE)?)
@@ -94,7 +96,7 @@ pub fn check(folder: &Path, testnet: bool) -> Result<(), IdentityError> {
     }
 }
 
-/// Reads the key in `folder`. On a test network a missing one is made from `fresh_seed`.
+/// Loads the identity key from `folder`. On a test network, a missing key is created from `fresh_seed`.
 pub fn open(
     folder: &Path,
     testnet: bool,
@@ -113,7 +115,8 @@ pub fn open(
     }
 }
 
-/// The key that signs this node's votes. A folder without one belongs to a follower.
+/// Loads the validator key, which signs this node's votes. Returns `None` if there is no such file, as on a
+/// non-voting node.
 pub fn open_validator(
     folder: &Path,
     testnet: bool,
@@ -122,7 +125,7 @@ pub fn open_validator(
     open_at(folder.join(VALIDATOR_KEY_FILE), testnet, password)
 }
 
-/// The key that is to replace it, if there is one.
+/// Loads the key that will replace the validator key, if there is one.
 pub fn open_next_validator(
     folder: &Path,
     testnet: bool,
@@ -131,7 +134,8 @@ pub fn open_next_validator(
     open_at(folder.join(NEXT_VALIDATOR_KEY_FILE), testnet, password)
 }
 
-/// The address of the key in a file, which needs no password. `None` if there is no such file.
+/// Returns the account address of the key in a file, without needing the password. Returns `None` if the file
+/// does not exist.
 #[doc(hidden)]
 pub fn address_in(path: &Path) -> Result<Option<Address>, IdentityError> {
     Ok(read(path)?.map(|stored| match stored {
@@ -159,13 +163,15 @@ fn unseal(file: &KeyFile, path: PathBuf, password: Option<&Password>) -> Result<
         .or_else(|source| open_resealed(&path, file, password).ok_or(IdentityError::Sealed { path, source }))
 }
 
-/// Where a change of the password writes the key at `path`, before it replaces that file.
+/// Returns the temporary path to which a password change writes the re-encrypted key before it replaces the
+/// file at `path`.
 #[doc(hidden)]
 pub fn resealed_path(path: &Path) -> PathBuf {
     path.canonicalize().as_deref().unwrap_or(path).with_added_extension("resealed")
 }
 
-/// The key in `file`, if an interrupted change has left it beside `path` under this password.
+/// Decrypts the re-encrypted copy of `file` that an interrupted password change left next to `path`. Returns
+/// `None` if there is no such copy or the password does not match.
 #[doc(hidden)]
 pub fn open_resealed(path: &Path, file: &KeyFile, password: &Password) -> Option<SecretKey> {
     match read(&resealed_path(path)).ok()?? {
@@ -174,10 +180,10 @@ pub fn open_resealed(path: &Path, file: &KeyFile, password: &Password) -> Option
     }
 }
 
-/// Writes a plain key, readable by its owner only. An existing file is not replaced.
+/// Writes an unencrypted key file that only its owner can read.
 ///
 /// # Errors
-/// [`IdentityError::File`].
+/// Fails with [`IdentityError::File`] if the file already exists or cannot be written.
 pub fn write_plain(path: &Path, seed: &[u8; 32]) -> Result<(), IdentityError> {
     let fail = |source| IdentityError::File { path: path.to_owned(), source };
     let mut options = OpenOptions::new();
@@ -190,8 +196,8 @@ pub fn write_plain(path: &Path, seed: &[u8; 32]) -> Result<(), IdentityError> {
     file.sync_all().map_err(fail)
 }
 
-/// A warning for each key in `folder` that others can read because its mode cannot be changed. Only encrypted keys are
-/// accepted in that state.
+/// Returns a warning for each key in `folder` that other users can read because its mode cannot be changed.
+/// Only encrypted keys are accepted in that state.
 #[doc(hidden)]
 pub fn exposure_warnings(folder: &Path) -> Vec<String> {
     let mut warnings = Vec::new();
@@ -212,8 +218,8 @@ fn is_exposed(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| file.permissions().mode() & 0o077 != 0)
 }
 
-/// Whether `chmod 600` works on the file. Some file systems report success and change nothing, so the only test is to try.
-/// The mode is put back, so that the operator learns that the key was exposed.
+/// Returns true if `chmod 600` works on the file. Some file systems report success and change nothing, so the
+/// only test is to try. The original mode is restored, so that the operator learns that the key was exposed.
 fn can_be_made_private(path: &Path) -> bool {
     let Ok(before) = path.metadata() else { return false };
     if std::fs::set_permissions(path, Permissions::from_mode(0o600)).is_err() || is_exposed(path) {

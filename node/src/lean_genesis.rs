@@ -1,4 +1,5 @@
-//! Reads a node's genesis so that a large one is parsed once, and does not stay in memory.
+//! Loads a node's genesis such that a large genesis is parsed only once at startup, and does not stay in
+//! memory afterwards.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,15 +9,16 @@ use synod_types::{B256, Genesis};
 
 use crate::home::{GENESIS_FILE, HomeError, read_genesis};
 
-/// A shorter file is simply read whenever it is needed.
+/// The file size from which a genesis is cached. A smaller file is simply read whenever it is needed.
 const LARGE_BYTES: u64 = 1 << 20;
 
-/// The last large genesis of this process.
+/// The cache entry for the large genesis that this process read most recently.
 struct Known {
-    /// The hash of its file.
+    /// The SHA-256 hash of the genesis file.
     file: B256,
     lean: Genesis,
-    /// Kept while a node starts, because a first start needs it several times.
+    /// The complete genesis. It is kept only during startup, because a node's first start needs it several
+    /// times.
     whole: Option<Arc<Genesis>>,
 }
 
@@ -25,7 +27,8 @@ fn known() -> MutexGuard<'static, Option<Known>> {
     KNOWN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// As [`read_genesis`]. A large genesis comes without its entries: see [`Genesis::whole`].
+/// Like [`read_genesis`], but returns a large genesis without its account entries. [`Genesis::whole`] loads
+/// them on demand.
 pub fn read(folder: &Path) -> Result<Genesis, HomeError> {
     let path = folder.join(GENESIS_FILE);
     let is_large = path
@@ -50,7 +53,7 @@ pub fn read(folder: &Path) -> Result<Genesis, HomeError> {
     Ok(lean)
 }
 
-/// Drops the whole genesis, once the node is up.
+/// Frees the cached complete genesis, once the node has started.
 pub(crate) fn release() {
     known().iter_mut().for_each(|known| known.whole = None);
 }

@@ -1,18 +1,22 @@
-//! A node: what runs the pure parts (consensus, VM, ledger) as a process.
+//! The Synod node, which runs the consensus protocols, the VM and the ledger as a process.
 //!
-//! - [`attack`]: how a member of a test network can be made to lie.
-//! - [`config`], [`home`], [`identity`], [`keyfile`], [`logging`]: a node's settings, folder, keys and log.
-//! - [`driver`]: the threads that own ordering and the ledger, and everything around them.
-//! - [`network`]: libp2p, behind types of our own. [`mempool`]: transactions that wait for a block.
-//!   [`miner`]: the CPU miner.
-//! - [`rpc`], [`getwork`], [`web`]: the interfaces for clients, outside miners, scripts and monitors.
-//! - `serving`: what these listeners share. `port_mapping`: opens the peer port on a home router.
-//! - [`diagnosis`]: what is wrong with a node, and the command that helps. [`faults`]: what a test network
-//!   breaks on purpose. `test_time`: its time.
-//! - [`files`]: reads files that users supply. [`password`]: the forms in which a typed password may match.
-//! - [`run`]: a node as a process. [`ports`]: ports for the nodes of a bench or a test.
+//! - [`run`] runs a node as a process.
+//! - [`config`], [`home`], [`identity`], [`keyfile`] and [`logging`] handle the configuration, the data
+//!   directory, the keys and the log.
+//! - [`driver`] contains the threads that own consensus and the ledger, and connects them to the other
+//!   components.
+//! - [`network`] wraps libp2p, [`mempool`] holds pending transactions, and [`miner`] is the CPU miner.
+//! - [`rpc`], [`getwork`] and [`web`] serve clients, external miners and monitoring. `serving` holds the code
+//!   that these servers share.
+//! - `port_mapping` opens the peer port on a home router.
+//! - [`diagnosis`] identifies a node's problems and suggests commands to fix them.
+//! - [`files`] reads files that users supply, and [`password`] handles the equivalent forms of a typed
+//!   password.
+//! - [`attack`], [`faults`] and `test_time` give test networks Byzantine members, fault injection and an
+//!   adjustable clock. [`ports`] allocates ports for benchmarks and tests.
 //!
-//! The network, the pool, the miner, the RPC's types and the files are crates of their own, below this folder.
+//! The network, the mempool, the miner, the RPC types and the file utilities are separate crates in
+//! subdirectories of this crate.
 
 mod address_text;
 pub mod attack;

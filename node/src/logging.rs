@@ -1,7 +1,9 @@
-//! The node's log: standard error, or a file. A file is rotated at 10 MiB, and five are kept.
+//! Sets up the node's log, which goes to standard error or to a file. A log file is rotated at 10 MiB, and
+//! five files are kept.
 //!
-//! Logging never stops the node: [`lines`] queues the lines for a thread that writes them. [`level`] reads
-//! the log level, and [`moved`] knows the earlier names of modules. [`escaped`] keeps others' texts from forging lines.
+//! Logging never blocks the node: [`lines`] queues the lines for a writer thread. [`level`] parses the log
+//! filter, and [`moved`] maps earlier module names to the current names. [`escaped`] prevents untrusted text
+//! from forging log lines.
 
 mod escaped;
 mod file;
@@ -19,7 +21,7 @@ pub use self::level::filter;
 use self::lines::Lines;
 use crate::config::{LogConfig, LogFormat};
 
-/// This process's log.
+/// The process-wide queue of log lines.
 static LINES: OnceLock<Lines> = OnceLock::new();
 
 /// Why logging cannot start.
@@ -30,7 +32,7 @@ pub enum LoggingError {
     Level {
         /// The level that was given.
         level: String,
-        /// The problem with it.
+        /// The reason why the filter is invalid.
         problem: String,
     },
     /// The log file cannot be opened.
@@ -41,10 +43,10 @@ pub enum LoggingError {
         /// The system's error.
         source: io::Error,
     },
-    /// The system gave no thread.
+    /// The log writer thread could not be created.
     #[error("the system has no thread left for the log: {0}")]
     Thread(io::Error),
-    /// Logging runs already.
+    /// Logging was already started in this process.
     #[error("logging was already started in this process")]
     Twice,
 }
@@ -86,8 +88,8 @@ pub fn start(config: &LogConfig, file: Option<&Path>) -> Result<(), LoggingError
     Ok(())
 }
 
-/// Panics are printed on standard error, which nobody may read. So they are also written to the log file.
-/// Nothing else happens here, since some panics are caught on purpose.
+/// Installs a hook that also writes panics to the log file, because standard error may go unread. The hook
+/// does nothing else, since some panics are caught on purpose.
 fn log_panics() {
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -99,8 +101,7 @@ fn log_panics() {
     }));
 }
 
-/// Waits until all lines so far are written, but no longer than `patience`. For a process that is about to
-/// end.
+/// Waits until all queued log lines are written or the timeout expires. Call this before the process exits.
 pub fn flush(patience: Duration) {
     if let Some(lines) = LINES.get() {
         lines.flush(patience);

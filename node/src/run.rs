@@ -1,4 +1,4 @@
-//! `synod node`: runs one node as a process, from its configuration to its exit.
+//! Runs one node as a process for `synod node`, including logging, signal handling and restarts.
 
 use std::path::Path;
 use std::time::Duration;
@@ -19,13 +19,13 @@ const LINGERING: Duration = Duration::from_secs(10);
 /// How long the last log lines may take to be written: normally, and when the process must exit at once.
 const LAST_LINES: Duration = Duration::from_secs(2);
 const LAST_LINES_AT_ONCE: Duration = Duration::from_millis(100);
-/// How often a node of a test network checks that its folder is there.
+/// How often a node of a test network checks that its data directory still exists.
 const FOLDER_PAUSE: Duration = Duration::from_millis(200);
 
-/// Why the process fails.
+/// The reason why the node process failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// `node.toml`.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// The log could not be opened.
@@ -34,22 +34,23 @@ pub enum RunError {
     /// The node did not start.
     #[error(transparent)]
     Start(#[from] NodeError),
-    /// The system has no thread or signal handler left.
+    /// A thread or a signal handler could not be created.
     #[error("the system has no thread or signal handler left: {0}")]
     System(#[from] std::io::Error),
-    /// The node had to stop.
+    /// The node stopped because of a fatal error.
     #[error("the node stopped: {0}")]
     Stopped(String),
-    /// The node's chain is not the one that its committee has certified. A restart does not help.
+    /// The node's chain differs from the chain that its committee has certified. A restart does not help.
     #[error("the node stopped: {0}")]
     Forked(String),
 }
 
-/// Runs a node until SIGTERM, SIGINT, or a failure after which it must not continue. A second signal ends the
-/// process at once. The password decrypts the node's key, if that is encrypted.
+/// Runs a node until SIGTERM, SIGINT or a fatal error. A second signal exits the process immediately.
+/// `password` decrypts the node's keys if they are encrypted.
 ///
 /// # Errors
-/// [`RunError`]. After [`RunError::Stopped`], everything that was acknowledged is on disk.
+/// Fails with a [`RunError`] if the node cannot start or must stop. After [`RunError::Stopped`], everything
+/// that was acknowledged is on disk.
 pub fn run(config: Config, password: Option<Password>, log_file: Option<&Path>) -> Result<(), RunError> {
     config.check()?;
     logging::start(&config.log, log_file)?;
@@ -62,27 +63,28 @@ pub fn run(config: Config, password: Option<Password>, log_file: Option<&Path>) 
     ended
 }
 
-/// Ends this process once its folder is deleted or moved. It does not stop in order: its paths may lead into another
-/// node's folder by then.
+/// Starts a thread that exits the process when the data directory is deleted or moved. There is no orderly
+/// shutdown, because the node's paths may by then lead into another node's directory.
 ///
-/// The lock stays open meanwhile, so commands find the process even while the node restarts.
+/// The thread keeps the lock file open, so that commands can find the process even while the node restarts.
 #[doc(hidden)]
 pub fn end_with_folder(folder: &Path) -> Result<(), RunError> {
-    // The start reports a folder that cannot be locked.
+    // If the lock file cannot be opened, the node's startup reports the error.
     let Ok(lock) = home::open_lock(folder) else { return Ok(()) };
     let folder = folder.to_owned();
     std::thread::Builder::new().name("folder".to_owned()).spawn(move || {
         while !home::is_gone(&folder, &lock) {
             std::thread::sleep(FOLDER_PAUSE);
         }
-        tracing::error!("the node's folder was deleted or moved: the process ends");
+        tracing::error!("the node's data directory was deleted or moved: the process ends");
         logging::flush(LAST_LINES_AT_ONCE);
         std::process::exit(1);
     })?;
     Ok(())
 }
 
-/// Runs the node, and starts it again when it asks for that, or when a full disk has room again.
+/// Runs the node in a loop, restarting it when it requests a restart or when a full disk has free space
+/// again.
 fn lives(config: &Config, password: Option<&Password>) -> Result<(), RunError> {
     descriptors::raise();
     let asked = asked_to_end()?;
@@ -92,7 +94,7 @@ fn lives(config: &Config, password: Option<&Password>) -> Result<(), RunError> {
         let ended = live(&runtime, config.clone(), password.cloned(), asked.clone());
         runtime.shutdown_timeout(LINGERING);
         let reason = match ended {
-            // A start needs room, too.
+            // Startup can also fail on a full disk, so wait for free space in that case too.
             Err(RunError::Start(error)) if error.is_of_a_disk() && is_full(&config.folder) => {
                 Reason::Failed(error.to_string())
             }
@@ -112,7 +114,7 @@ fn lives(config: &Config, password: Option<&Password>) -> Result<(), RunError> {
     }
 }
 
-/// Waits until the disk has room. Returns whether the node was asked to end before.
+/// Waits until the disk has free space. Returns true if a shutdown signal arrived first.
 fn waits_until_asked(
     config: &Config,
     password: Option<&Password>,
@@ -130,15 +132,15 @@ fn waits_until_asked(
     Ok(is_asked?)
 }
 
-/// Runs the node once.
+/// Starts the node and runs it until it stops. Returns the reason why it stopped.
 fn live(
     runtime: &Runtime,
     config: Config,
     password: Option<Password>,
     mut asked: watch::Receiver<bool>,
 ) -> Result<Reason, RunError> {
-    // A start may take long: it reads the chain, or waits for peers that have lost blocks. Since it reads
-    // with blocking calls, it has a thread of its own. That thread is abandoned if the node is asked to stop.
+    // Startup can take a long time, because it reads the chain or waits for peers to supply lost blocks. It
+    // makes blocking calls, so it runs on its own thread, which is abandoned on a shutdown signal.
     let (started, start) = oneshot::channel();
     let handle = runtime.handle().clone();
     std::thread::Builder::new().name("start".to_owned()).spawn(move || {
@@ -162,7 +164,8 @@ fn live(
     })
 }
 
-/// Becomes true with the first signal, whatever the node is doing. The second signal ends the process.
+/// Installs the signal handlers, and returns a channel that becomes true on the first SIGTERM or SIGINT. A
+/// second signal exits the process.
 fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut signals = runtime.block_on(async { Signals::new() })?;
@@ -178,8 +181,8 @@ fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
     Ok(told)
 }
 
-/// Runs a member that orders opaque bytes, in the same way. It also ends when its standard input closes, so
-/// that it never outlives its parent process.
+/// Runs a benchmark member that orders opaque bytes. It stops on a signal or when its standard input closes,
+/// so it never outlives its parent process.
 pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
     logging::start(&config.log, Some(log_file))?;
     let reason = runtime()?.block_on(async {
@@ -212,7 +215,7 @@ fn runtime() -> std::io::Result<Runtime> {
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()
 }
 
-/// SIGTERM and SIGINT.
+/// The listeners for SIGTERM and SIGINT.
 struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -223,7 +226,7 @@ impl Signals {
         Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
     }
 
-    /// Waits for the next signal. Returns the exit code of a process that it ends.
+    /// Waits for the next signal, and returns its conventional exit code (128 plus the signal number).
     async fn next(&mut self) -> i32 {
         tokio::select! {
             _ = self.terminate.recv() => 128 + SignalKind::terminate().as_raw_value(),

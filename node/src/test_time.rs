@@ -1,7 +1,8 @@
-//! The time of a test network, which `synod testnet time` moves forward.
+//! The clock offset of a test network, which `synod testnet time` moves forward.
 //!
-//! All nodes read one [`FILE`] in the folder above their own, if their genesis says `testnet`. The file names the moment
-//! of the move, so all clocks jump together. Otherwise a node would refuse the next block of a faster one.
+//! If the genesis sets `testnet`, all nodes read one shared [`FILE`] in the parent of their data directories.
+//! The file specifies when the change takes effect, so that all clocks jump together. Otherwise a node would
+//! reject the next block of a node that jumped earlier.
 
 use std::path::Path;
 use std::sync::{PoisonError, RwLock};
@@ -13,37 +14,39 @@ use synod_types::UnixMillis;
 use crate::files;
 use crate::rpc::types::TestTimeView;
 
-/// The file in the network's folder. Without it, the network has the machine's time.
+/// The name of the clock offset file in the test network's directory. If the file is missing, the network
+/// uses the machine's time.
 pub const FILE: &str = "test-time.json";
-/// How often the file is read.
+/// The interval at which the clock offset file is read.
 const PAUSE: Duration = Duration::from_millis(200);
-/// The longest file.
+/// The maximum size of the clock offset file, in bytes.
 const LIMIT: usize = 1024;
 
-/// A process runs one node, so the whole process has one time.
+/// The most recently read clock offset. It is global, because a process runs a single node.
 static LAST: RwLock<Jump> = RwLock::new(Jump { at: UnixMillis(0), before_ms: 0, ahead_ms: 0 });
 
-/// The last move of a network's time.
+/// The most recent change of a test network's clock offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Jump {
-    /// When it takes effect, by the machine's clock.
+    /// The time at which the new offset takes effect, by the machine's clock.
     pub at: UnixMillis,
-    /// How far the network is ahead of the machine until then.
+    /// How far the network's time is ahead of the machine's clock before the change.
     pub before_ms: u64,
-    /// How far it is ahead from then on.
+    /// How far the network's time is ahead of the machine's clock after the change.
     pub ahead_ms: u64,
 }
 
-/// The network's time while the machine's clock is at `now`.
+/// Returns the test network's clock offset at the machine time `now`.
 pub(crate) fn view(now: UnixMillis) -> TestTimeView {
     let Jump { at, before_ms, ahead_ms } = *LAST.read().unwrap_or_else(PoisonError::into_inner);
     let ahead_ms = if now < at { before_ms } else { ahead_ms };
     TestTimeView { ahead_ms, moved_to: UnixMillis(at.0.saturating_add(ahead_ms)) }
 }
 
-/// Reads the file above a node's folder. If it cannot be read, the time stays.
+/// Reads the clock offset file in the parent of the data directory. An unreadable file leaves the offset
+/// unchanged.
 pub(crate) fn refresh(folder: &Path) {
-    // The folder may be a link to another disk, where `..` is another folder.
+    // Avoid `..`, because the data directory may be a symlink whose target has a different parent.
     let path = std::path::absolute(folder).ok().map(|folder| folder.with_file_name(FILE));
     let text = path.and_then(|path| files::read_text(&path, LIMIT).ok());
     if let Some(jump) = text.and_then(|text| serde_json::from_str(&text).ok()) {
@@ -51,7 +54,7 @@ pub(crate) fn refresh(folder: &Path) {
     }
 }
 
-/// Keeps reading the file, for ever.
+/// Polls the clock offset file until the future is dropped.
 pub(crate) async fn follow(folder: &Path) {
     loop {
         refresh(folder);

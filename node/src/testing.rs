@@ -1,4 +1,4 @@
-//! Blocks for the tests of this crate.
+//! Helpers that build blocks for this crate's tests.
 
 #![allow(clippy::unwrap_used)]
 
@@ -15,7 +15,7 @@ pub(crate) fn empty_block(parent: BlockHash, height: u64) -> Block {
     block
 }
 
-/// A first block without proof of work.
+/// Returns an empty block at height 1 that has no proof of work.
 pub(crate) fn unsolved() -> Block {
     empty_block(BlockHash::default(), 1)
 }

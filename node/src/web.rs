@@ -1,16 +1,18 @@
-//! The web port, for monitors and browsers.
+//! The web server, for monitoring systems and browsers.
 //!
-//! - `/`: the [page](page) that shows the chain, where it is on.
-//! - `/metrics`: the registry and the node's [`vitals`] in OpenMetrics text, which Prometheus reads.
-//! - `/health`: 200 while the process runs.
-//! - `/ready`: 200 when the node takes transactions. Until then it is 503, with the reason in one sentence.
-//!   Warnings that stop no payment follow, one a line.
+//! - `/` serves the block [explorer](page), if it is enabled.
+//! - `/metrics` serves the metrics registry and the node's [`vitals`] in the OpenMetrics format, for
+//!   Prometheus.
+//! - `/health` returns 200 while the process runs.
+//! - `/ready` returns 200 if the node accepts transactions, and otherwise 503 with the reason. Warnings that
+//!   do not block transactions follow, one per line.
 //!
-//! A node with [tokens](crate::rpc::tokens) demands one for the page and for `/metrics`. Probes need none, but
-//! without one `/ready` gives no reason and no warnings.
+//! A node with [access tokens](crate::rpc::tokens) requires a token for the explorer and for `/metrics`.
+//! Health probes need no token, but without one `/ready` omits the reason and the warnings.
 //!
-//! It is the first thing that a node starts, so monitors can follow a long start. It serves short texts to
-//! few clients: connections are limited, request heads have a timeout, and bodies are not read.
+//! The node starts this server first, so that monitoring can follow a long startup. The server is meant for
+//! small responses and few clients: connections are limited, request headers have a timeout, and request
+//! bodies are not read.
 
 pub(crate) mod openmetrics;
 mod page;
@@ -45,32 +47,33 @@ use crate::serving::budget::Budget;
 use crate::serving::listen::Listener;
 use crate::serving::slots::{Slot, Slots};
 
-/// How long a request's head may take, and how long a connection may be idle between requests.
+/// The timeout for reading a request's headers, which is also the idle timeout between requests.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a connection may last. A scraper then opens another one.
+/// The maximum lifetime of an HTTP connection, after which a scraper reconnects.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(300);
-/// How long a client may read nothing of what is sent to it.
+/// The time after which a client that reads none of its pending responses is disconnected.
 const STALL_TIMEOUT: Duration = Duration::from_secs(20);
-/// Bytes of answers to the page that a browser has not read yet: of one connection, and of all.
+/// The maximum size of the explorer's unread RPC responses on one connection. `UNREAD_OF_ALL` is the total
+/// limit.
 const UNREAD: usize = 4 * 1024 * 1024;
 const UNREAD_OF_ALL: usize = 4 * UNREAD;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// The answer of `/ready`.
+/// The response of the `/ready` endpoint.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReadyView {
-    /// Why the node is not ready; `None` when it is.
+    /// The reason why the node is not ready, or `None` if it is ready.
     pub reason: Option<String>,
-    /// Problems that stop no payment.
+    /// Problems that do not prevent the node from processing transactions.
     pub warnings: Vec<String>,
 }
 
-/// Tells whether the node is ready.
+/// A callback that returns the node's current readiness.
 pub type Readiness = Arc<dyn Fn() -> ReadyView + Send + Sync>;
 
 impl ReadyView {
-    /// A node that is not ready.
+    /// Creates the response for a node that is not ready for the given reason.
     pub fn not_yet(reason: impl Into<String>) -> Self {
         Self { reason: Some(reason.into()), warnings: Vec::new() }
     }
@@ -93,13 +96,13 @@ pub struct WebError {
     pub error: io::Error,
 }
 
-/// All addresses that the server answers, for tests.
+/// Returns all URL paths that the server handles, for tests.
 #[doc(hidden)]
 pub fn routes() -> impl Iterator<Item = &'static str> {
     ["/metrics", "/health", "/ready"].into_iter().chain(Page::handlers().map(|(address, _)| address))
 }
 
-/// A running web server. Dropping it stops it.
+/// A handle to a running web server. Dropping the handle stops the server.
 #[derive(Debug)]
 pub struct WebServer {
     address: SocketAddr,
@@ -110,7 +113,7 @@ pub struct WebServer {
     accepting: AbortHandle,
 }
 
-/// The content of the pages.
+/// The data sources of `/metrics` and `/ready`.
 #[derive(Clone)]
 struct Pages {
     registry: Arc<Registry>,
@@ -124,7 +127,8 @@ impl fmt::Debug for Pages {
 }
 
 impl WebServer {
-    /// Starts the server in the current tokio runtime, with at most this many connections. It demands no token.
+    /// Starts the web server on the current tokio runtime, with at most `connections` connections and without
+    /// access control.
     pub async fn start(
         listen: SocketAddr,
         connections: usize,
@@ -142,7 +146,7 @@ impl WebServer {
         )
     }
 
-    /// Starts the server of a node with these settings.
+    /// Starts the web server according to a node's configuration.
     pub(crate) fn of_node(
         config: &Config,
         testnet: bool,
@@ -182,41 +186,41 @@ impl WebServer {
         Ok(Self { address, stop, pages, page, tokens, accepting })
     }
 
-    /// The callers that it admits, for the RPC to admit the same.
+    /// Returns the server's access tokens, so that the RPC server can share them.
     pub(crate) fn tokens(&self) -> Option<Arc<Tokens>> {
         self.tokens.clone()
     }
 
-    /// Replaces the pages' content.
+    /// Replaces the data sources of `/metrics` and `/ready`.
     pub fn show(&self, registry: Arc<Registry>, readiness: Readiness) {
         self.pages.send_replace(Pages { registry, readiness });
     }
 
-    /// Lets the page, if there is one, read the chain.
+    /// Connects the explorer, if it is enabled, to the RPC server.
     pub(crate) fn connect_page(&self, calls: PageCalls) {
         if let Some(page) = &self.page {
             page.connect(calls);
         }
     }
 
-    /// The address that it listens on.
+    /// Returns the address on which the server listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// The task that accepts connections. Nobody is served after it has ended.
+    /// Returns a handle to the accept loop's task. If that task ends, the server accepts no more connections.
     pub(crate) fn accepting(&self) -> AbortHandle {
         self.accepting.clone()
     }
 
-    /// Accepts no more connections, and returns when all have ended.
+    /// Stops accepting connections, and waits until all open connections have closed.
     pub async fn stop(self) {
         self.stop.send_replace(true);
         self.stop.closed().await;
     }
 }
 
-/// The answer for a missing, a wrong and a withdrawn token.
+/// Builds the HTTP 401 response, which is identical for a missing, a wrong and a revoked token.
 fn unauthorized() -> Response {
     let advice =
         "this node demands a valid token: in a browser, give it as the password, with any user name\n";
@@ -298,9 +302,10 @@ async fn serve(
 ) {
     let slot = &visitor.slot;
     let service = hyper::service::service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
-        // Only an admitted request has a pass among its extensions.
+        // Handlers treat a request as authenticated only if its extensions contain a `Pass`.
         if let Some(pass) = Pass::of(tokens.as_ref(), request.headers(), visitor.address) {
-            // One client may have all connections here, so this only keeps strangers from displacing it.
+            // This port has no per-client limit, so the claim only protects the connection from eviction by
+            // unauthenticated clients.
             visitor.slot.claim(&pass.client);
             request.extensions_mut().insert(pass);
         }
@@ -324,7 +329,8 @@ async fn serve(
     tokio::select! {
         // It does not matter how a monitor's connection ended.
         _ = &mut connection => return,
-        // The connection was idle when it was chosen. A request that arrived since then is still answered.
+        // The connection was idle when it was chosen for eviction. Still respond to a request that has
+        // arrived since.
         () = slot.evicted() => {
             if !slot.is_busy() {
                 return;
@@ -334,7 +340,8 @@ async fn serve(
         () = tokio::time::sleep(CONNECTION_TIMEOUT) => return,
     }
     connection.as_mut().graceful_shutdown();
-    // Answers take no time here. A monitor that does not read its answer is disconnected.
+    // Responses on this port are immediate, so disconnect a client that has not read its response within a
+    // second.
     let _ = tokio::time::timeout(Duration::from_secs(1), connection).await;
 }
 

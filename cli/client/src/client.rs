@@ -1,4 +1,4 @@
-//! The client for programs.
+//! The public client API for applications: `Client`, `Endpoint` and `Payment`.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -13,18 +13,18 @@ use crate::check::{Check, Checked, Trust};
 use crate::failure::{Exit, Failure};
 use crate::node::{Located, Node};
 
-/// How often to look for a payment.
+/// The interval between polls for incoming payments.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// The size and the greatest number of the pages of a history that are read in one look.
+/// The number of account history entries per request. One poll reads at most `PAGES` pages.
 const PAGE: u32 = 200;
 const PAGES: usize = 5_000;
 
-/// Where a node answers.
+/// A node's RPC URL, with an optional access token and TLS root certificates.
 #[derive(Debug, Clone)]
 pub struct Endpoint(Url);
 
 impl Endpoint {
-    /// Reads `http://HOST:PORT` or `https://HOST`.
+    /// Parses a URL of the form `http://HOST:PORT` or `https://HOST`.
     ///
     /// ```
     /// # use synod_client::*;
@@ -37,7 +37,7 @@ impl Endpoint {
         Url::parse(url).map(Self).map_err(|problem| Failure::usage("bad_rpc", problem))
     }
 
-    /// Adds the token that the node demands. It is sent only over TLS, or to this machine.
+    /// Sets the access token that the node requires. The token is sent only over TLS or to the local machine.
     ///
     /// ```
     /// # use synod_client::*;
@@ -52,7 +52,7 @@ impl Endpoint {
         Ok(Self(self.0.with_credentials(token)))
     }
 
-    /// Trusts these certificates, in PEM, instead of the system's.
+    /// Trusts the given PEM certificates instead of the system's root certificates.
     ///
     /// ```
     /// # use synod_client::*;
@@ -68,28 +68,29 @@ impl Endpoint {
     }
 }
 
-/// A client of one network. It asks one node, and the next one after a false answer.
+/// A light client for one network. It queries one node at a time, and switches to the next node after a false
+/// response.
 #[derive(Debug)]
 pub struct Client {
     node: Node,
 }
 
-/// A proven payment of coins that succeeded.
+/// A successful, proven payment in the native coin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Payment {
-    /// Its transaction.
+    /// The id of the payment's transaction.
     pub id: TransactionId,
     /// The payer.
     pub from: Address,
     /// The amount, in wei.
     pub amount: U256,
-    /// Its block.
+    /// The height of the block that contains the payment.
     pub height: Height,
 }
 
 impl Client {
-    /// Connects to the first of `nodes` that answers for the network with this genesis hash.
+    /// Connects to the first of `nodes` that responds and belongs to the network with this genesis hash.
     ///
     /// ```
     /// # use synod_client::*;
@@ -104,7 +105,7 @@ impl Client {
         Ok(Self { node })
     }
 
-    /// The node's status, which nothing proves.
+    /// Returns the node's status, which is not verified.
     ///
     /// ```
     /// # use synod_client::*;
@@ -117,7 +118,7 @@ impl Client {
         self.call(|node| Ok(node.status()?))
     }
 
-    /// An account. The check covers its balance and its nonce.
+    /// Returns an account. Verification covers the account's balance and nonce.
     ///
     /// ```
     /// # use synod_client::*;
@@ -132,7 +133,7 @@ impl Client {
         self.call(|node| Ok(node.checked_account(address, false)?))
     }
 
-    /// A transaction and its receipt.
+    /// Returns a transaction and its receipt.
     ///
     /// ```
     /// # use synod_client::*;
@@ -147,7 +148,7 @@ impl Client {
         self.call(|node| Ok(node.checked_transaction(id)?))
     }
 
-    /// A block with its transactions.
+    /// Returns a block with its full transactions.
     ///
     /// ```
     /// # use synod_client::*;
@@ -160,7 +161,7 @@ impl Client {
         self.call(|node| Ok(node.checked_block(reference, true)?))
     }
 
-    /// Submits a signed transaction. It may run even after an error.
+    /// Submits a signed transaction. The transaction may be executed even if this call returns an error.
     ///
     /// ```
     /// # use synod_client::*;
@@ -173,8 +174,10 @@ impl Client {
         self.call(|node| Ok(node.submit(&transaction.to_bytes())?))
     }
 
-    /// Waits for transactions that pay coins to `to` in blocks above `after`, and returns them oldest first; none at the time-out.
-    /// A node can hide a payment, but cannot invent one. It fails under proof of work, and if the node has pruned these blocks.
+    /// Waits for transactions that pay native coins to `to` in blocks above `after`, and returns them oldest
+    /// first. Returns an empty list on timeout. A node can hide a payment, but cannot forge one.
+    ///
+    /// Fails under proof of work, or if the node has pruned the blocks.
     ///
     /// ```
     /// # use synod_client::*;
@@ -195,7 +198,8 @@ impl Client {
         self.call(|node| Self::poll_payments(node, to, after, timeout))
     }
 
-    /// The warnings since the last call: nodes that gave false answers, or are behind.
+    /// Returns the warnings collected since the last call. They name nodes that gave false responses or lag
+    /// behind.
     ///
     /// ```
     /// # use synod_client::*;
@@ -210,7 +214,8 @@ impl Client {
         self.node.take_warnings()
     }
 
-    /// Makes a call with a client of its own. A node that the call turns away from is not used by later calls.
+    /// Runs `call` on its own fork of the client. If the call abandons a node, later calls skip that node
+    /// too.
     fn call<T>(&self, call: impl FnOnce(&Node) -> Result<T, Failure>) -> Result<T, Failure> {
         let node = self.node.fork();
         let result = call(&node);
@@ -230,7 +235,8 @@ impl Client {
         let begun = Instant::now();
         loop {
             let mut views = node.checked_transactions(&Self::incoming(node, to, after)?)?;
-            // The caller goes on after the last height, so no payment may be skipped below it.
+            // The caller resumes after the last returned height, so return nothing at or above an unproven
+            // payment.
             let open = views.iter().filter(|one| !one.check.is_proven()).map(|one| one.value.height).min();
             views.retain(|one| open.is_none_or(|open| one.value.height < open));
             views.sort_by_key(|one| (one.value.height, one.value.index));
@@ -249,7 +255,8 @@ impl Client {
         }
     }
 
-    /// The transactions to an account above a height, by the node's word.
+    /// Returns the ids of the transactions sent to `to` in blocks above `after`, as reported by the node and
+    /// unverified.
     fn incoming(node: &Node, to: Address, after: Height) -> Result<Vec<TransactionId>, Failure> {
         let mut ids = Vec::new();
         let mut cursor = None;
@@ -277,14 +284,14 @@ impl Client {
     }
 }
 
-/// The first node that answers for the trusted network, with its status.
+/// Connects to the first responsive node of the trusted network, and returns the node with its status.
 #[doc(hidden)]
 pub fn connect(nodes: &[Endpoint], trust: Trust) -> Result<(Node, StatusView), Failure> {
     let how_to_start = "check the address, and that the node runs";
     let all = Vec::from_iter(
         nodes.iter().map(|node| Located { url: node.0.clone(), how_to_start: how_to_start.to_owned() }),
     );
-    let mut failure = Failure::usage("bad_rpc", "no node is named");
+    let mut failure = Failure::usage("bad_rpc", "the list of nodes is empty");
     for located in &all {
         let mut node = Node::new(located.clone()).with_fallbacks(all.clone(), ());
         failure = match node.status() {

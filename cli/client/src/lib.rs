@@ -1,7 +1,8 @@
-//! A client for the nodes of a Synod network. Under a committee it believes none of them: it checks their answers against the
-//! genesis hash. It prints nothing. To pay, use `synod-wallet`.
+//! A light client for a Synod network. If the network has a committee (validator set), the client trusts no
+//! node: it verifies responses against the genesis hash. The library prints nothing. To send payments, use
+//! `synod-wallet`.
 //!
-//! A shop waits for a payment to its address:
+//! In this example, a shop waits for a payment to its address:
 //!
 //! ```
 #![doc = include_str!("example.rs")]

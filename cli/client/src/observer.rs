@@ -1,4 +1,5 @@
-//! The libraries print nothing. They tell an observer what a user may want to see.
+//! The `Observer` trait, through which the libraries report notes, warnings and progress instead of printing
+//! them.
 
 use std::fmt::{Debug, Display};
 
@@ -8,15 +9,15 @@ pub trait Observer: Debug + Send + Sync {
 
     fn warning(&self, _warning: &dyn Display) {}
 
-    /// Begins a slow step, which ends when the result is dropped.
+    /// Starts reporting the progress of a slow operation. The report ends when the returned value is dropped.
     fn progress(&self, _message: &str) -> Box<dyn Progress> {
         Box::new(())
     }
 }
 
-/// A slow step.
+/// A handle to the progress report of a slow operation.
 pub trait Progress {
-    /// Replaces the step's message.
+    /// Replaces the progress message.
     fn say(&self, _message: &str) {}
 }
 

@@ -65,7 +65,7 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
     // A payment needs room for its journal. The node waits for it, and continues when there is some.
     let refused = net.synod(&[&PAY[..], &["--rpc", &net.rpc(1), "--timeout", "2"]].concat());
     assert!(!refused.status.success(), "{refused:?}");
-    until_said(&net, &["the disk of node1 is full, so the node waits until there is room"]);
+    until_said(&net, &["the disk of node1 is full, so the node waits until space is freed"]);
     assert_eq!(["synod_disk_free_bytes", "synod_ready"].map(|name| net.metric(1, name)), [Some(0); 2]);
     net.until("another node to be ready", || net.metric(0, "synod_ready") == Some(1));
     fault(&net, "heal");

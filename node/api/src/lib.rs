@@ -1,9 +1,13 @@
-//! A node as its clients see it. A client needs this crate, and not the node.
+//! The client-facing API of a Synod node. Clients depend on this crate instead of on the node.
 //!
-//! - [`types`]: the parameters and results of the JSON-RPC methods.
-//! - [`diagnosis`]: what is wrong with a node or a network, and the command that helps.
-//! - `client`: HTTP and WebSocket to a node, for the other crates of this workspace. `token`: keeps tokens out of
-//!   their messages. `shell`: quotes the words of the commands in them.
+//! - [`types`] defines the parameters and results of the JSON-RPC methods.
+//! - [`diagnosis`] identifies problems of a node or a network, and suggests commands to fix them.
+//!
+//! The other modules are internal to this workspace:
+//!
+//! - `client` connects to a node over HTTP and WebSocket.
+//! - `token` redacts access tokens from messages.
+//! - `shell` quotes the arguments of commands that appear in messages.
 
 #[doc(hidden)]
 pub mod client;

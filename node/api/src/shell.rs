@@ -1,8 +1,10 @@
-//! Makes the words of printed commands. People paste those into a shell, and a name in them may come from a stranger.
+//! Quotes the arguments of suggested commands. Users paste these commands into a shell, and a name in them
+//! may come from an untrusted source.
 
 use std::fmt::Display;
 
-/// A name or a path as one word that a shell takes literally. It has no control characters.
+/// Quotes a name or a path so that a shell reads it as one literal word. The result has no control
+/// characters.
 pub fn shell_word(word: impl Display) -> String {
     let word = word.to_string();
     let is_plain = |letter: char| letter.is_alphanumeric() || "/.:_-+@%,=".contains(letter);

@@ -1,11 +1,12 @@
-//! The form of the tokens that `synod node token` makes, and how messages keep them out.
+//! Defines the prefix of the access tokens that `synod node token` creates, and redacts tokens from messages.
 
-/// How every token begins. So a token that was pasted in the wrong place can be recognised, and hidden.
+/// The prefix of every access token. It allows a token that was pasted in the wrong place to be recognised
+/// and redacted.
 pub const PREFIX: &str = "synod_token_";
 
 const HIDDEN: &str = "***";
 
-/// A message without tokens, and without the `user:password` of any URL.
+/// Returns `text` with all access tokens, and the `user:password` part of any URL, replaced by `***`.
 pub fn redacted(text: &str) -> String {
     text.split_inclusive(char::is_whitespace).map(|word| without_tokens(&without_user(word))).collect()
 }

@@ -1,4 +1,4 @@
-//! Eight nonces side by side with AVX2: the portable kernel's vectors on the many CPUs without AVX-512.
+//! The AVX2 kernel hashes eight nonces in parallel. The portable kernel uses it on CPUs with AVX2.
 //!
 //! # Safety
 //!
@@ -13,16 +13,16 @@ use core::ops::{ControlFlow, Range};
 use super::lanes::{self, Lanes};
 use super::puzzle::Puzzle;
 
-/// Whether this CPU and its operating system support the kernel.
+/// Returns true if the CPU and the operating system support AVX2.
 pub(super) fn available() -> bool {
     is_x86_feature_detected!("avx2")
 }
 
-/// Tries a range of nonces; see [`lanes::scan`].
+/// Searches a range of nonces with AVX2; see [`lanes::scan`].
 ///
 /// # Panics
 ///
-/// If the kernel is not [`available`].
+/// Panics if the kernel is not [`available`].
 pub(super) fn scan(
     puzzle: &Puzzle,
     nonces: Range<u64>,

@@ -1,4 +1,4 @@
-//! The AVX-512 kernel: sixteen nonces side by side. Rotations and three-way logic take one instruction each.
+//! The AVX-512 kernel hashes sixteen nonces in parallel. Rotations and three-way logic take one instruction each.
 //!
 //! # Safety
 //!
@@ -15,16 +15,16 @@ use core::ops::{ControlFlow, Range};
 use super::lanes::{self, Lanes};
 use super::puzzle::Puzzle;
 
-/// Whether this CPU and its operating system support the kernel.
+/// Returns true if the CPU and the operating system support the required AVX-512 features.
 pub(super) fn available() -> bool {
     is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512bw")
 }
 
-/// Tries a range of nonces; see [`lanes::scan`].
+/// Searches a range of nonces with AVX-512; see [`lanes::scan`].
 ///
 /// # Panics
 ///
-/// If the kernel is not [`available`].
+/// Panics if the kernel is not [`available`].
 pub(super) fn scan(
     puzzle: &Puzzle,
     nonces: Range<u64>,
@@ -112,7 +112,8 @@ impl Lanes for Zmm {
     }
 }
 
-/// An addition that the compiler does not move. See [`Lanes::add_late`].
+/// Adds two vectors in inline assembly, so that the compiler cannot reorder the addition. See
+/// [`Lanes::add_late`].
 #[inline]
 #[target_feature(enable = "avx512f")]
 fn add_late(a: __m512i, b: __m512i) -> __m512i {

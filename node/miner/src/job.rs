@@ -1,9 +1,11 @@
-//! A search job: a template for headers, a target, and a range of headers.
+//! Mining jobs. A job consists of a header template, a target, and a search space.
 //!
-//! The range is cut into *units*. Each is one header (one extra nonce, one time) with a run of its nonces.
-//! Threads take units by one counter, so that each is searched exactly once. When all are searched, the job
-//! is exhausted, which is reported (POW-11). Nonces change first, then extra nonces, then the time if the job
-//! allows it. The time comes last because the chain's rules limit it.
+//! The search space is divided into *work units*. A unit is a range of nonces for one header, that is, for
+//! one extra nonce and one time. Threads claim units from a shared counter, so each unit is searched exactly
+//! once. When all units have been searched, the miner reports the job as exhausted (POW-11).
+//!
+//! The nonce varies first, then the extra nonce, and then the time if the job allows it. The time varies last
+//! because the chain's rules limit it.
 
 use core::ops::Range;
 use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -13,22 +15,23 @@ use synod_types::U256;
 
 use super::puzzle::{NONCES, Puzzle};
 
-/// The most nonces in a unit. They take a small part of a second.
+/// The maximum number of nonces in a work unit. Hashing them takes a fraction of a second.
 const UNIT_NONCES: u64 = 1 << 22;
 
-/// Where the header keeps its time, 32 bits little-endian.
+/// The byte range of the header's timestamp, a 32-bit little-endian number.
 const TIME: Range<usize> = 68..72;
 
-/// A job's id, chosen by the caller. Reports carry it, so that late ones can be recognised.
+/// A job's id, chosen by the caller. Every report carries the id, so that late reports for replaced jobs can
+/// be recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct JobId(pub u64);
 
-/// Returns a header for each extra nonce. The miner fills in the nonce.
+/// Produces a block header for each extra nonce. The miner fills in the nonce.
 ///
-/// It is called on the mining threads, once for every few million hashes. Different extra nonces must give
-/// different headers, or work is done twice.
+/// The mining threads call the template once every few million hashes. Different extra nonces must produce
+/// different headers; otherwise work is duplicated.
 pub trait Template: Send + Sync {
-    /// The header with this extra nonce in its commitment.
+    /// Returns the header whose commitment contains `extra_nonce`.
     fn header(&self, extra_nonce: u64) -> [u8; 80];
 }
 
@@ -38,29 +41,30 @@ impl<F: Fn(u64) -> [u8; 80] + Send + Sync> Template for F {
     }
 }
 
-/// A search for a solution.
+/// A mining job: the headers to search and the target to meet.
 #[derive(Clone)]
 pub struct Job {
     /// The id in every report about this job.
     pub id: JobId,
-    /// Makes the headers.
+    /// The template that produces the header for each extra nonce.
     pub template: Arc<dyn Template>,
     /// The largest digest that is a solution.
     pub target: U256,
     /// The nonces to try in each header: `0..NONCES`, or fewer if miners share one template.
     pub nonces: Range<u64>,
-    /// The extra nonces to try: `0..1` for a header without one.
+    /// The extra nonces to try. Use `0..1` if the header has no extra nonce.
     pub extra_nonces: Range<u64>,
     /// By how many seconds the header's time may be moved forward, once all extra nonces were tried.
     pub time_roll_s: u32,
-    /// Whether to continue after a solution. A chain needs one solution, a mining pool's client all of them.
+    /// True to keep searching after a solution is found. A node needs only one solution, while a mining
+    /// pool's client reports all of them.
     pub search_on: bool,
 }
 
 /// A header that meets its job's target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Solution {
-    /// The job that it solves.
+    /// The id of the solved job.
     pub job: JobId,
     /// The whole header, with the nonce and the time that were found.
     pub header: [u8; 80],
@@ -78,7 +82,7 @@ pub(super) struct Active {
     over: AtomicBool,
 }
 
-/// The rest of a unit that a thread is searching.
+/// The remaining part of the work unit (nonce range) that a thread is searching.
 pub(super) struct Work {
     pub(super) puzzle: Puzzle,
     pub(super) extra_nonce: u64,
@@ -97,34 +101,34 @@ impl Active {
         Self { job, units_a_header, units, next: 0.into(), finished: 0.into(), over: false.into() }
     }
 
-    /// The next unit. `None` when all are taken.
+    /// Claims the next work unit. Returns `None` once all units are claimed.
     pub(super) fn take(&self) -> Option<Work> {
         let index = self.has_untaken().then(|| self.next.fetch_add(1, Ordering::Relaxed))?;
         (index < self.units).then(|| self.work(index))
     }
 
-    /// Whether [`take`](Self::take) may still return a unit.
+    /// Returns true if [`take`](Self::take) may still return a work unit.
     pub(super) fn has_untaken(&self) -> bool {
         self.next.load(Ordering::Relaxed) < self.units
     }
 
-    /// Whether the job has no units.
+    /// Returns true if the job's search space is empty.
     pub(super) fn is_empty(&self) -> bool {
         self.units == 0
     }
 
-    /// Records that a unit was searched to its end. Returns true for the last one, which exhausts the job.
+    /// Records that a work unit was searched completely. Returns true for the job's last unit.
     pub(super) fn finish_unit(&self) -> bool {
         self.finished.fetch_add(1, Ordering::AcqRel) + 1 == self.units
     }
 
-    /// Whether a solution has ended the search.
+    /// Returns true if a solution has ended the search.
     pub(super) fn is_over(&self) -> bool {
         self.over.load(Ordering::Acquire)
     }
 
-    /// Whether a new solution counts. The first one ends the search, unless the job continues after
-    /// solutions.
+    /// Returns true if a newly found solution should be reported. The first solution ends the search, unless
+    /// `search_on` is set.
     pub(super) fn accept_solution(&self) -> bool {
         self.job.search_on || !self.over.swap(true, Ordering::AcqRel)
     }
@@ -143,19 +147,19 @@ impl Active {
 }
 
 impl Work {
-    /// The solution with this nonce.
+    /// Builds the solution for a winning nonce in this work unit.
     pub(super) fn solution(&self, job: JobId, nonce: u32) -> Solution {
         Solution { job, header: self.puzzle.header(nonce), extra_nonce: self.extra_nonce }
     }
 }
 
 impl Solution {
-    /// The nonce, from the header's last four bytes.
+    /// Returns the nonce from the header's last four bytes.
     pub fn nonce(&self) -> u32 {
         little_endian(&self.header, 76)
     }
 
-    /// The header's time in seconds.
+    /// Returns the header's timestamp in seconds.
     pub fn time_s(&self) -> u32 {
         little_endian(&self.header, TIME.start)
     }

@@ -1,6 +1,7 @@
-//! The hashing kernels. One is chosen at run time, among those that this CPU supports.
+//! Selects a hashing kernel (a double SHA-256 implementation) at run time from those that the CPU supports.
 //!
-//! A [`Kernel`] comes only from [`Kernel::available`], so every kernel runs on this machine.
+//! A [`Kernel`] can only be obtained through [`Kernel::available`], so every value of that type runs on this
+//! machine.
 
 use core::fmt;
 use core::ops::{ControlFlow, Range};
@@ -13,7 +14,7 @@ use super::puzzle::{NONCES, Puzzle};
 #[cfg(target_arch = "x86_64")]
 use super::{avx512, sha_ni};
 
-/// A kernel that this machine supports.
+/// A double SHA-256 implementation that this machine supports.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Kernel(Kind);
 
@@ -26,7 +27,7 @@ enum Kind {
     Portable,
 }
 
-/// Every kernel, the fastest first.
+/// All hashing kernels, fastest first.
 const FASTEST_FIRST: &[Kind] = &[
     #[cfg(target_arch = "x86_64")]
     Kind::Avx512,
@@ -35,7 +36,7 @@ const FASTEST_FIRST: &[Kind] = &[
     Kind::Portable,
 ];
 
-/// The name of a kernel that does not exist or does not run here.
+/// The error for a kernel name that is unknown or not supported on this machine.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("this machine has no mining kernel `{name}`; it has: {}", known.join(", "))]
 pub struct UnknownKernel {
@@ -44,18 +45,18 @@ pub struct UnknownKernel {
 }
 
 impl Kernel {
-    /// The fastest kernel that this machine supports.
+    /// Returns the fastest kernel that this machine supports.
     pub fn best() -> Self {
         Self::available()[0]
     }
 
-    /// All kernels that this machine supports, the fastest first. There is at least one, since the portable
-    /// one runs everywhere.
+    /// Returns all kernels that this machine supports, fastest first. The list always includes the portable
+    /// kernel.
     pub fn available() -> Vec<Self> {
         FASTEST_FIRST.iter().copied().filter(|kind| kind.runs_here()).map(Self).collect()
     }
 
-    /// Its name in the configuration and in reports.
+    /// Returns the kernel's name, as used in the configuration and in reports.
     pub fn name(self) -> &'static str {
         match self.0 {
             #[cfg(target_arch = "x86_64")]
@@ -66,12 +67,12 @@ impl Kernel {
         }
     }
 
-    /// Tries a range of nonces, and reports each solution once, in rising order, as soon as it is found.
-    /// Stops when `found` says so. Returns how many nonces were tried.
+    /// Searches a range of nonces, and calls `found` once for each solution as soon as it is found, in
+    /// ascending order. Stops if `found` returns `Break`. Returns the number of nonces tried.
     ///
     /// # Panics
     ///
-    /// If the range is not within `0..NONCES`.
+    /// Panics if the range is not within `0..NONCES`.
     pub fn scan(
         self,
         puzzle: &Puzzle,
@@ -136,7 +137,7 @@ mod tests {
 
     type Scan = fn(&Puzzle, Range<u64>, &mut dyn FnMut(u32) -> ControlFlow<()>) -> u64;
 
-    /// Bitcoin's first block: a real header whose digest has 43 leading zero bits.
+    /// The nonce of Bitcoin's genesis block, whose header hash has 43 leading zero bits.
     const GENESIS_NONCE: u32 = 2_083_236_893;
     const GENESIS_ZERO_BITS: usize = 43;
     const GENESIS_MERKLE: [u8; 32] = [
@@ -154,7 +155,8 @@ mod tests {
         header
     }
 
-    /// All kernels that this machine supports, and every vector width of the portable one.
+    /// Returns the scan function of every supported kernel, including each vector width of the portable
+    /// kernel.
     fn ways() -> Vec<(&'static str, Scan)> {
         let mut ways: Vec<(&'static str, Scan)> =
             vec![("portable", portable::scan), ("one by one", portable::one_by_one)];

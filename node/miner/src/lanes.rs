@@ -1,10 +1,10 @@
-//! Double SHA-256 of many nonces side by side, one in each lane of a vector. The vector types implement
+//! Computes the double SHA-256 of many nonces in parallel, one in each SIMD lane. The vector types implement
 //! [`Lanes`].
 //!
-//! Only the digest's last word is computed, because it rejects nearly every nonce. This word is `e` after
-//! round 60 of the second hash. So rounds 61 to 63 are left out, and rounds 57 to 60 do not compute their
-//! `a`, which would reach `e` only four rounds later. The schedule leaves out words that padding makes zero,
-//! and takes from the [`Puzzle`] what padding and the header make constant.
+//! Only the digest's last word is computed, because that word rules out nearly every nonce. It is `e` after
+//! round 60 of the second hash. Rounds 61 to 63 are therefore skipped, and rounds 57 to 60 do not compute
+//! their `a`, which would reach `e` only four rounds later. The message schedule omits words that padding
+//! makes zero, and takes the words that do not depend on the nonce from the [`Puzzle`].
 
 use core::ops::{ControlFlow, Range};
 
@@ -13,11 +13,11 @@ use synod_types::hash::words::{INITIAL_STATE, PADDING, ROUND_CONSTANTS, round, s
 
 /// A vector of 32-bit words, at most 64 of them. All arithmetic wraps.
 pub(super) trait Lanes: Copy {
-    /// How many words.
+    /// The number of lanes in the vector.
     const COUNT: u32;
-    /// The same word in every lane.
+    /// Returns a vector with `word` in every lane.
     fn splat(word: u32) -> Self;
-    /// `first`, `first + 1` and so on.
+    /// Returns a vector whose lanes hold `first`, `first + 1` and so on.
     fn count_from(first: u32) -> Self;
     fn add(self, other: Self) -> Self;
     /// Adds a value that is computed late. The compiler must not regroup this sum, so that the values that
@@ -29,19 +29,20 @@ pub(super) trait Lanes: Copy {
         self.add(late)
     }
     fn xor3(self, b: Self, c: Self) -> Self;
-    /// Ch: takes each bit from `b` where `self` has a 1, and from `c` elsewhere.
+    /// Computes SHA-256's Ch function, which takes each bit from `b` where `self` has a 1, and from `c`
+    /// elsewhere.
     fn choose(self, b: Self, c: Self) -> Self;
-    /// Maj: the majority of the three bits.
+    /// Computes SHA-256's Maj function, the bitwise majority of three values.
     fn majority(self, b: Self, c: Self) -> Self;
     fn rotate_right<const BITS: i32>(self) -> Self;
     fn shift_right<const BITS: u32>(self) -> Self;
     fn swap_bytes(self) -> Self;
-    /// A mask of the lanes that are at most `limit`, lane 0 in bit 0.
+    /// Returns a bit mask of the lanes that are at most `limit`, with lane 0 in bit 0.
     fn at_most(self, limit: u32) -> u64;
 }
 
-/// Tries a range of nonces, and reports the solutions in rising order. Returns how many were tried. These are
-/// fewer than the range holds only if `found` stopped the search.
+/// Searches a range of nonces, and reports the solutions in ascending order. Returns the number of nonces
+/// tried, which is the whole range unless `found` stopped the search.
 #[inline(always)]
 pub(super) fn scan<L: Lanes>(
     puzzle: &Puzzle,
@@ -66,14 +67,15 @@ macro_rules! unrolled {
     ($i:ident in [$($value:literal)*] $body:block) => { $({ const $i: usize = $value; $body })* };
 }
 
-/// The last word of the double hash, for these nonces.
+/// Computes the last word of the header's double SHA-256 for each nonce.
 #[inline(always)]
 fn last_word<L: Lanes>(puzzle: &Puzzle, nonces: L) -> L {
     let first = first_hash(puzzle, nonces.swap_bytes());
     last_word_of_second_hash(first)
 }
 
-/// The digest of the header with this nonce word: rounds 4 to 63 of its second chunk.
+/// Computes the header's first SHA-256 digest for the nonce words `w3`, by running rounds 4 to 63 of the
+/// second chunk.
 #[inline(always)]
 fn first_hash<L: Lanes>(puzzle: &Puzzle, w3: L) -> [L; 8] {
     let mut s: [L; 8] = splat_all(puzzle.after_round_3);
@@ -101,7 +103,8 @@ fn first_hash<L: Lanes>(puzzle: &Puzzle, w3: L) -> [L; 8] {
     s
 }
 
-/// Words 18 to 31 of the header's second chunk, each at its index less 16. Words 16 and 17 are not needed.
+/// Computes message schedule words 18 to 31 of the header's second chunk. Word `i` is stored at index `i -
+/// 16`; words 16 and 17 are not needed.
 #[inline(always)]
 fn second_chunk_words<L: Lanes>(puzzle: &Puzzle, w3: L) -> [L; 16] {
     let known = &puzzle.schedule;
@@ -119,7 +122,8 @@ fn second_chunk_words<L: Lanes>(puzzle: &Puzzle, w3: L) -> [L; 16] {
     w
 }
 
-/// `e` after round 60 of the hash of a 32-byte digest, plus the initial state's last word.
+/// Computes the last word of the SHA-256 of a 32-byte digest, which is `e` after round 60 plus the initial
+/// state's last word.
 #[inline(always)]
 fn last_word_of_second_hash<L: Lanes>(digest: [L; 8]) -> L {
     // Round 0 starts from constants, and its word is only added.
@@ -148,7 +152,7 @@ fn last_word_of_second_hash<L: Lanes>(digest: [L; 8]) -> L {
     s[4].add(L::splat(INITIAL_STATE[7]))
 }
 
-/// Words 16 to 31 of the chunk that holds a digest and its padding.
+/// Computes message schedule words 16 to 31 of the second hash, whose only chunk is a digest with padding.
 #[inline(always)]
 fn third_chunk_words<L: Lanes>(digest: [L; 8]) -> [L; 16] {
     const LENGTH: u32 = 256;
@@ -167,7 +171,7 @@ fn third_chunk_words<L: Lanes>(digest: [L; 8]) -> [L; 16] {
     w
 }
 
-/// Word `I` of a schedule kept in a ring of 16.
+/// Computes word `I` of the message schedule, which is kept in a ring buffer of 16 words.
 #[inline(always)]
 fn extend<L: Lanes, const I: usize>(w: &mut [L; 16]) {
     w[I % 16] = small_sigma1_of(w[(I + 14) % 16])
@@ -176,13 +180,14 @@ fn extend<L: Lanes, const I: usize>(w: &mut [L; 16]) {
         .add(w[I % 16]);
 }
 
-/// Round `I` with its word from the ring.
+/// Runs SHA-256 round `I`, taking its message word from the ring buffer `w`.
 #[inline(always)]
 fn scheduled_round<L: Lanes, const I: usize>(s: [L; 8], w: &[L; 16]) -> [L; 8] {
     full_round(s, w[I % 16].add(L::splat(ROUND_CONSTANTS[I])))
 }
 
-/// Written out, because a closure for `map` would not be compiled with the kernel's instructions.
+/// Broadcasts each word to all lanes. Avoids `map`, because its closure would not be compiled with the
+/// kernel's target features.
 #[inline(always)]
 fn splat_all<L: Lanes>(words: [u32; 8]) -> [L; 8] {
     let [a, b, c, d, e, f, g, h] = words;
@@ -195,7 +200,7 @@ fn full_round<L: Lanes>(s: [L; 8], word_plus_constant: L) -> [L; 8] {
     round_without_h(s, s[7].add(word_plus_constant))
 }
 
-/// A round whose `h` is already included in the word.
+/// Runs a SHA-256 round for which the caller has already summed the message word, the round constant and `h`.
 #[inline(always)]
 fn round_without_h<L: Lanes>(s: [L; 8], word_constant_h: L) -> [L; 8] {
     let [a, b, c, d, e, f, g, _] = s;
@@ -204,7 +209,7 @@ fn round_without_h<L: Lanes>(s: [L; 8], word_constant_h: L) -> [L; 8] {
     [t1.add(t2), a, b, c, d.add(t1), e, f, g]
 }
 
-/// One of the last four rounds. Their `a` is not needed.
+/// Runs a SHA-256 round without computing the new `a`, which the last four rounds do not need.
 #[inline(always)]
 fn round_without_a<L: Lanes>(s: [L; 8], word_plus_constant: L) -> [L; 8] {
     let [a, b, c, d, e, f, g, h] = s;

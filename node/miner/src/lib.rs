@@ -1,12 +1,15 @@
-//! The CPU miner: searches for a nonce that brings a header's double SHA-256 below its target.
+//! The CPU miner, which searches for a nonce that makes a header's double SHA-256 meet the target.
 //!
-//! From the inside out: a [`Puzzle`] prepares a header. A [`Kernel`] tries nonces. There are three kernels,
-//! chosen at run time, and all find the same solutions. A [`Job`] describes the range of headers to search,
-//! and a [`Miner`] searches it with its threads. None of this depends on blocks, networks or async code: the
-//! driver gives jobs and receives [`Report`]s.
+//! - A [`Puzzle`] holds the precomputed state for one header.
+//! - A [`Kernel`] tries nonces. One of three kernels is chosen at run time, and all find the same solutions.
+//! - A [`Job`] describes the headers to search.
+//! - A [`Miner`] searches a job with its threads.
 //!
-//! Only the kernels and the call that lowers a thread's priority need `unsafe`. Each such file
-//! allows it by name and explains why it is safe.
+//! The crate does not depend on blocks, networking or async code: the node's driver submits jobs and receives
+//! [`Report`]s.
+//!
+//! Only the kernels and the call that lowers a thread's priority need `unsafe`. Each such file allows it
+//! explicitly and explains why it is sound.
 
 #[cfg(target_arch = "x86_64")]
 mod avx2;

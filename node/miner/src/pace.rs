@@ -1,26 +1,28 @@
-//! How much a thread hashes before it checks for commands, and how long it rests.
+//! Decides how many nonces a mining thread hashes between checks for commands, and how long it sleeps.
 //!
-//! A chunk takes about a millisecond at the last measured rate, so that fast and slow machines notice a new
-//! job within milliseconds. With a share below one, a thread owes some rest after each chunk. It rests when
-//! that adds up to enough for a sleep.
+//! A *chunk* of nonces is sized to take about a millisecond at the last measured rate, so fast and slow
+//! machines both notice a new job within milliseconds. If the CPU share is below 100 %, each chunk adds to
+//! the thread's sleep debt. The thread sleeps once the debt reaches a millisecond.
 
 use core::ops::Range;
 use core::time::Duration;
 
-/// How long a chunk should take.
+/// The target time for hashing one chunk of nonces.
 const CHUNK_TIME: Duration = Duration::from_millis(1);
-/// The smallest chunk. With it, reading the clock and counting take no noticeable time.
+/// The minimum number of nonces in a chunk. It keeps the overhead of timing and counting negligible.
 const SMALLEST_CHUNK: u64 = 1 << 10;
-/// The largest chunk, even if the clock is wrong. It takes 2.6 ms at 50 MH/s.
+/// The maximum number of nonces in a chunk, even if the clock is wrong. Such a chunk takes 2.6 ms at 50 MH/s.
 pub(super) const LARGEST_CHUNK: u64 = 1 << 17;
-/// The most rest that a thread can owe, in nanoseconds, even if the machine was suspended.
+/// The maximum sleep time that a throttled thread can accumulate, in nanoseconds, even if the machine was
+/// suspended.
 const LARGEST_DEBT: i64 = 1_000_000_000;
 
-/// One thread's chunk size and rest.
+/// The chunk size and the throttling state of one mining thread.
 #[derive(Debug)]
 pub(super) struct Pace {
     chunk: u64,
-    /// How much rest the thread owes, in nanoseconds. Negative if its last rest was too long.
+    /// How long the thread must still sleep to stay within its CPU share, in nanoseconds. Negative if it
+    /// overslept.
     owed_ns: i64,
 }
 
@@ -29,7 +31,7 @@ impl Pace {
         Self { chunk: 4 * SMALLEST_CHUNK, owed_ns: 0 }
     }
 
-    /// Cuts the next chunk off the remaining nonces.
+    /// Removes the next chunk from the remaining nonces and returns it.
     pub(super) fn cut(&self, left: &mut Range<u64>) -> Range<u64> {
         let end = left.end.min(left.start.saturating_add(self.chunk));
         let chunk = left.start..end;
@@ -37,8 +39,8 @@ impl Pace {
         chunk
     }
 
-    /// Adjusts the chunk size to the last chunk's rate. One interrupted chunk says little, so the size at
-    /// most halves or doubles.
+    /// Updates the chunk size and the sleep debt from the last chunk's duration. The size at most halves or
+    /// doubles, because a preempted chunk gives a misleading rate.
     pub(super) fn learn(&mut self, hashes: u64, took: Duration, share: Share) {
         let took_ns = took.as_nanos().clamp(1, LARGEST_DEBT as u128) as u64;
         let wanted = u128::from(hashes) * CHUNK_TIME.as_nanos() / u128::from(took_ns);
@@ -50,32 +52,32 @@ impl Pace {
         self.owed_ns = (self.owed_ns + rest_ns).min(LARGEST_DEBT);
     }
 
-    /// How long to rest now. `None` while it is too short for a sleep.
+    /// Returns how long the thread should sleep now, or `None` if the time is too short to be worth a sleep.
     pub(super) fn rest(&self) -> Option<Duration> {
         (self.owed_ns >= CHUNK_TIME.as_nanos() as i64).then(|| Duration::from_nanos(self.owed_ns as u64))
     }
 
-    /// Subtracts a rest, by the time that it really took.
+    /// Subtracts the actual duration of a sleep from the sleep debt.
     pub(super) fn rested(&mut self, took: Duration) {
         let took_ns = took.as_nanos().min(LARGEST_DEBT as u128) as i64;
         self.owed_ns = (self.owed_ns - took_ns).max(-LARGEST_DEBT);
     }
 }
 
-/// How much of the time a thread may hash, in thousandths: 1 to 1000.
+/// The fraction of time for which a mining thread may hash, from 1 to 1000 thousandths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share(u32);
 
 impl Share {
-    /// All of the time.
+    /// The share of a thread that hashes continuously.
     pub const FULL: Self = Self(1000);
 
-    /// A share in thousandths, limited to 1 to 1000.
+    /// Creates a share from thousandths, clamped to the range 1 to 1000.
     pub fn per_mille(thousandths: u32) -> Self {
         Self(thousandths.clamp(1, 1000))
     }
 
-    /// In thousandths.
+    /// Returns the share in thousandths.
     pub fn as_per_mille(self) -> u32 {
         self.0
     }
@@ -85,7 +87,8 @@ impl Share {
 mod tests {
     use super::*;
 
-    /// Lets a thread with this speed hash for a while, on a simulated clock.
+    /// Simulates a thread that hashes `chunks` chunks at the given rate. Returns the time worked and the time
+    /// slept.
     fn run(pace: &mut Pace, hashes_a_second: u64, share: Share, chunks: usize) -> (Duration, Duration) {
         let mut worked = Duration::ZERO;
         let mut rested = Duration::ZERO;

@@ -15,7 +15,7 @@ use std::io;
 ///
 /// # Errors
 ///
-/// The operating system's error, or `Unsupported` where there is no such call.
+/// Fails if the system call fails, or with `Unsupported` on systems other than Linux.
 pub(super) fn give_way() -> io::Result<()> {
     #[cfg(target_os = "linux")]
     {

@@ -1,15 +1,15 @@
-//! The kernel that runs everywhere, with the widest plain vectors of the machine.
+//! The portable kernel, which runs on every machine.
 //!
-//! On x86-64 it uses AVX2 or else SSE2, both generated from the one source in [`lanes`](super::lanes). On
-//! other machines each nonce goes through the compression of the `sha2` crate, which uses their SHA
-//! instructions.
+//! On x86-64 it uses AVX2 if available and SSE2 otherwise; both variants are generated from
+//! [`lanes`](super::lanes). On other architectures it hashes each nonce with the compression function of the
+//! `sha2` crate, which uses the CPU's SHA instructions.
 
 use core::ops::{ControlFlow, Range};
 
 use super::puzzle::Puzzle;
 
-/// Tries a range of nonces, and reports the solutions in rising order. Returns how many were tried. These are
-/// fewer than the range holds only if `found` stopped the search.
+/// Searches a range of nonces, and reports the solutions in ascending order. Returns the number of nonces
+/// tried, which is the whole range unless `found` stopped the search.
 #[cfg(target_arch = "x86_64")]
 pub(super) fn scan(
     puzzle: &Puzzle,
@@ -26,7 +26,7 @@ pub(super) fn scan(
 #[cfg(not(target_arch = "x86_64"))]
 pub(super) use one_by_one as scan;
 
-/// Tries one nonce after another, from the midstate.
+/// Searches a range of nonces one at a time without SIMD, starting each hash from the midstate.
 #[cfg(any(test, not(target_arch = "x86_64")))]
 pub(super) fn one_by_one(
     puzzle: &Puzzle,

@@ -31,36 +31,38 @@ pub struct Puzzle {
     target: U256,
     /// The target's most significant 32 bits.
     pub(super) target_top: u32,
-    /// The state after the header's first 64 bytes.
+    /// The SHA-256 state after the header's first 64 bytes.
     pub(super) midstate: [u32; 8],
-    /// The second chunk's words 0 to 2.
+    /// Words 0 to 2 of the header's second SHA-256 chunk, which precede the nonce.
     pub(super) tail: [u32; 3],
-    /// The state after rounds 0 and 1 of the second chunk.
+    /// The SHA-256 state after rounds 0 and 1 of the header's second chunk.
     pub(super) after_round_1: [u32; 8],
-    /// The state after rounds 0 to 3 with a nonce of zero. The nonce is added to `a` and `e`.
+    /// The SHA-256 state after rounds 0 to 3 of the second chunk, for a nonce of zero. Kernels add the nonce
+    /// to `a` and `e`.
     pub(super) after_round_3: [u32; 8],
-    /// Rounds 4 to 6: the sum of round constant, word and `h`. None of them depends on the nonce.
+    /// The sum of the round constant, the message word and `h` for SHA-256 rounds 4 to 6. These sums do not
+    /// depend on the nonce.
     pub(super) rounds_4_to_6: [u32; 3],
     pub(super) schedule: Schedule,
 }
 
-/// The second chunk's schedule as far as it does not depend on the nonce.
+/// The parts of the second chunk's SHA-256 message schedule that do not depend on the nonce.
 #[derive(Clone, Debug)]
 pub(super) struct Schedule {
     pub(super) w16: u32,
     pub(super) w17: u32,
-    /// Word 18 without σ0 of the nonce word.
+    /// Message schedule word 18 without its term σ0(nonce word).
     pub(super) w18_rest: u32,
-    /// Word 19 without the nonce word.
+    /// Message schedule word 19 without its nonce term.
     pub(super) w19_rest: u32,
-    /// σ0(word 16) + word 15, a part of word 31.
+    /// The constant part of message schedule word 31: σ0(word 16) + word 15.
     pub(super) w31_rest: u32,
-    /// σ0(word 17) + word 16, a part of word 32.
+    /// The constant part of message schedule word 32: σ0(word 17) + word 16.
     pub(super) w32_rest: u32,
 }
 
 impl Puzzle {
-    /// Prepares a header. Its own nonce is ignored.
+    /// Precomputes the hashing state for a header. The nonce in `header` is ignored.
     pub fn new(header: &[u8; 80], target: U256) -> Self {
         let words: [u32; 20] = core::array::from_fn(|i| {
             u32::from_be_bytes([header[4 * i], header[4 * i + 1], header[4 * i + 2], header[4 * i + 3]])
@@ -88,25 +90,25 @@ impl Puzzle {
         }
     }
 
-    /// The header with this nonce in its last four bytes.
+    /// Returns the header with `nonce` in its last four bytes.
     pub fn header(&self, nonce: u32) -> [u8; 80] {
         let mut header = self.header;
         header[76..].copy_from_slice(&nonce.to_le_bytes());
         header
     }
 
-    /// The largest digest that is a solution.
+    /// Returns the target: the largest digest that is a solution.
     pub fn target(&self) -> U256 {
         self.target
     }
 
-    /// Whether this nonce is a solution, by a plain double SHA-256 of the whole header.
+    /// Returns true if `nonce` is a solution, computed with a plain double SHA-256 of the whole header.
     pub fn accepts(&self, nonce: u32) -> bool {
         digest(&self.header(nonce)) <= self.target
     }
 
-    /// Checks in full the nonces that passed a kernel's early reject, and reports the solutions. Stops when
-    /// `found` says so.
+    /// Fully checks the candidate nonces that passed a kernel's top-word filter, and reports the solutions.
+    /// Stops if `found` returns `Break`.
     #[cold]
     #[inline(never)]
     pub(super) fn settle(
@@ -118,12 +120,13 @@ impl Puzzle {
     }
 }
 
-/// The digest of a header, as the number that is compared with the target (POW-1).
+/// Returns a header's double SHA-256 as the number that is compared with the target (rule POW-1).
 pub fn digest(header: &[u8; 80]) -> U256 {
     U256::from_le_bytes::<32>(Sha256::digest(Sha256::digest(header)).into())
 }
 
-/// Nonces from `first` on that passed an early reject. Bit `i` stands for `first + i`.
+/// The nonces whose digests passed a kernel's top-word filter. Bit `i` of `mask` stands for the nonce
+/// `first + i`.
 #[derive(Clone, Copy)]
 pub(super) struct Candidates {
     pub(super) first: u32,
@@ -131,7 +134,8 @@ pub(super) struct Candidates {
 }
 
 impl Candidates {
-    /// The candidates without those beyond the end of the range. `first` is within it.
+    /// Creates a candidate set, dropping the nonces beyond the end of `range`. `first` must be within the
+    /// range.
     pub(super) fn within(first: u64, mask: u64, range: &Range<u64>) -> Self {
         let left = range.end - first;
         let mask = if left < 64 { mask & ((1 << left) - 1) } else { mask };

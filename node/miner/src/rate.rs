@@ -1,4 +1,4 @@
-//! Hash rates: how much each thread has done, and how fast a kernel is on this machine.
+//! Measures hash rates, both of running mining threads and of a kernel in a benchmark.
 
 use core::ops::ControlFlow;
 use core::sync::atomic::{AtomicU64, Ordering};
@@ -12,28 +12,28 @@ use synod_types::U256;
 use super::kernel::Kernel;
 use super::puzzle::{NONCES, Puzzle};
 
-/// Hashes, and the time in which they were done.
+/// A number of hashes and the time that they took.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HashRate {
-    /// How many hashes.
+    /// The number of hashes.
     pub hashes: u64,
-    /// How long they took.
+    /// The time that the hashes took.
     pub time: Duration,
 }
 
 impl HashRate {
-    /// Hashes per second. 0 when no time has passed.
+    /// Returns the hashes per second, or 0 if no time has passed.
     pub fn per_second(self) -> f64 {
         if self.time.is_zero() { 0.0 } else { self.hashes as f64 / self.time.as_secs_f64() }
     }
 }
 
-/// How many hashes each thread had done at one moment.
+/// The hash counters of all mining threads at one point in time.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
-    /// The moment.
+    /// The time at which the counters were read.
     pub at: Instant,
-    /// The count of each thread since it started.
+    /// The number of hashes that each thread has computed since it started.
     pub hashes: Vec<u64>,
 }
 
@@ -42,27 +42,27 @@ impl Snapshot {
         Self { at: Instant::now(), hashes: counters.iter().map(Counter::hashes).collect() }
     }
 
-    /// Each thread's rate since an earlier snapshot of the same miner.
+    /// Returns each thread's hash rate since an earlier snapshot of the same miner.
     pub fn since(&self, earlier: &Self) -> Vec<HashRate> {
         let time = self.at.saturating_duration_since(earlier.at);
         let counts = self.hashes.iter().zip(&earlier.hashes);
         counts.map(|(now, then)| HashRate { hashes: now.saturating_sub(*then), time }).collect()
     }
 
-    /// The rate of all threads together since an earlier snapshot of the same miner.
+    /// Returns the combined hash rate of all threads since an earlier snapshot of the same miner.
     pub fn total_since(&self, earlier: &Self) -> HashRate {
         let rates = self.since(earlier);
         let time = self.at.saturating_duration_since(earlier.at);
         HashRate { hashes: rates.iter().map(|rate| rate.hashes).sum(), time }
     }
 
-    /// All hashes of all threads.
+    /// Returns the total number of hashes of all threads.
     pub fn total(&self) -> u64 {
         self.hashes.iter().sum()
     }
 }
 
-/// A thread's count. It has cache lines of its own, so that counting does not slow down other threads.
+/// A thread's hash counter. It is aligned to its own cache lines to avoid false sharing.
 #[derive(Debug, Default)]
 #[repr(align(128))]
 pub(super) struct Counter(AtomicU64);
@@ -77,7 +77,8 @@ impl Counter {
     }
 }
 
-/// Measures a kernel: hashes for about this long with this many threads (at least one), at ordinary priority.
+/// Benchmarks a kernel by hashing for about `duration` on `threads` threads (at least one) at normal
+/// priority.
 pub fn measure(kernel: Kernel, threads: usize, duration: Duration) -> HashRate {
     let threads = threads.max(1);
     let start = Barrier::new(threads + 1);
@@ -100,7 +101,7 @@ pub fn measure(kernel: Kernel, threads: usize, duration: Duration) -> HashRate {
     })
 }
 
-/// Hashes a header that differs between threads, with a target that nothing meets.
+/// Hashes a per-thread header against an unreachable target for `duration`, and returns the number of hashes.
 fn hash_for(kernel: Kernel, thread: usize, duration: Duration) -> u64 {
     const CHUNK: u64 = 1 << 14;
     let puzzle = Puzzle::new(&[thread as u8; 80], U256::ZERO);

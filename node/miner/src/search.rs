@@ -16,24 +16,24 @@ use super::pace::Share;
 use super::rate::Snapshot;
 use super::worker::{Shared, Worker};
 
-/// The most threads that a miner may have.
+/// The maximum number of mining threads.
 pub const MOST_THREADS: usize = 1024;
 
-/// How a miner runs.
+/// The configuration of a miner.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// The kernel that hashes.
+    /// The hashing implementation to use.
     pub kernel: Kernel,
-    /// How many threads: 1 to [`MOST_THREADS`].
+    /// The number of mining threads, from 1 to [`MOST_THREADS`].
     pub threads: usize,
     /// Whether the threads run at the lowest priority.
     pub polite: bool,
-    /// How much of the time each thread hashes.
+    /// The fraction of time for which each thread hashes.
     pub share: Share,
 }
 
-/// A report of the miner. The callback runs on a mining thread, which waits for it. So it should only put the
-/// report into a bounded channel.
+/// An event that the miner passes to its callback. The callback blocks a mining thread, so it should only
+/// forward the report to a bounded channel.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {
     /// A header that meets the target. It may arrive just after its job was replaced, so check its job's id.
@@ -43,13 +43,13 @@ pub enum Report {
     Exhausted(JobId),
 }
 
-/// Why a miner does not start.
+/// The reason why a miner failed to start.
 #[derive(Debug, Error)]
 pub enum MinerError {
     /// The number of threads is out of range.
     #[error("{0} mining threads are not possible; use 1 to {MOST_THREADS}")]
     Threads(usize),
-    /// The operating system has no thread left.
+    /// The operating system could not create a thread.
     #[error("cannot start a mining thread: {0}; use fewer")]
     Spawn(#[from] io::Error),
 }
@@ -61,11 +61,11 @@ pub struct Miner {
 }
 
 impl Miner {
-    /// Starts the threads. They wait for a job.
+    /// Starts the mining threads, which then wait for a job.
     ///
     /// # Errors
     ///
-    /// The number of threads is out of range, or the operating system has no thread left.
+    /// Fails if the number of threads is out of range, or if a thread cannot be created.
     pub fn start(
         settings: Settings,
         report: impl Fn(Report) + Send + Sync + 'static,
@@ -83,7 +83,7 @@ impl Miner {
         Ok(miner)
     }
 
-    /// Searches this job instead of the current one. A job without a header is reported as exhausted at once.
+    /// Replaces the current job. A job with an empty search space is immediately reported as exhausted.
     pub fn search(&self, job: Job) {
         let active = Arc::new(Active::new(job));
         self.shared.command(|control| control.job = Some(active.clone()));
@@ -107,43 +107,43 @@ impl Miner {
         self.shared.command(|control| control.paused = false);
     }
 
-    /// Whether it is paused.
+    /// Returns true if the miner is paused.
     pub fn is_paused(&self) -> bool {
         self.shared.lock().paused
     }
 
-    /// The current job, or the last one if it is solved or exhausted.
+    /// Returns the id of the current job, even if that job is already solved or exhausted.
     pub fn job(&self) -> Option<JobId> {
         self.shared.lock().job.as_ref().map(|active| active.job.id)
     }
 
-    /// Changes how much of the time each thread hashes.
+    /// Sets the fraction of time for which each thread hashes.
     pub fn set_share(&self, share: Share) {
         self.shared.set_share(share);
     }
 
-    /// How much of the time each thread hashes.
+    /// Returns the fraction of time for which each thread hashes.
     pub fn share(&self) -> Share {
         self.shared.share()
     }
 
-    /// The settings from the start.
+    /// Returns the settings with which the miner was started.
     pub fn settings(&self) -> Settings {
         self.shared.settings()
     }
 
-    /// How many hashes each thread has done. Two snapshots give a rate.
+    /// Returns the current hash count of each thread. Compare two snapshots to get a hash rate.
     pub fn snapshot(&self) -> Snapshot {
         self.shared.snapshot()
     }
 
-    /// Waits until no thread hashes, after a pause, a clear, or the end of a job. There are no more reports
-    /// of that job afterwards. Never returns while a job is being searched.
+    /// Blocks until all threads are idle after a pause, a `clear`, or the end of a job. No further reports
+    /// arrive while they stay idle. Does not return while a job is being searched.
     pub fn wait_until_idle(&self) {
         self.shared.wait_until_idle();
     }
 
-    /// How many threads run. There are fewer than at the start only if a template or the callback panicked.
+    /// Returns the number of running threads. The number drops only if a template or the callback panics.
     pub fn live_threads(&self) -> usize {
         self.shared.lock().live
     }

@@ -21,17 +21,17 @@ use core::ops::{ControlFlow, Range};
 use super::puzzle::{Candidates, Puzzle};
 use synod_types::hash::words::{INITIAL_STATE, PADDING, ROUND_CONSTANTS, small_sigma0};
 
-/// Whether this CPU supports the kernel.
+/// Returns true if the CPU supports SHA-NI and the SSE versions that the kernel needs.
 pub(super) fn available() -> bool {
     is_x86_feature_detected!("sha") && is_x86_feature_detected!("sse4.1") && is_x86_feature_detected!("ssse3")
 }
 
-/// Tries a range of nonces, and reports the solutions in rising order. Returns how many were tried. These are
-/// fewer than the range holds only if `found` stopped the search.
+/// Searches a range of nonces, and reports the solutions in ascending order. Returns the number of nonces
+/// tried, which is the whole range unless `found` stopped the search.
 ///
 /// # Panics
 ///
-/// If the kernel is not [`available`].
+/// Panics if the kernel is not [`available`].
 pub(super) fn scan(
     puzzle: &Puzzle,
     nonces: Range<u64>,
@@ -59,15 +59,15 @@ fn scan_here(puzzle: &Puzzle, nonces: Range<u64>, found: &mut dyn FnMut(u32) -> 
     nonces.end.saturating_sub(nonces.start)
 }
 
-/// The constant inputs of the first hash's rounds, in vectors.
+/// The inputs of the first SHA-256 hash that do not depend on the nonce, packed into vectors.
 struct Start {
     abef: Pair,
     cdgh: Pair,
     midstate_abef: Pair,
     midstate_cdgh: Pair,
-    /// Words 20 to 23 before σ1.
+    /// Message schedule words 20 to 23 without their σ1 terms.
     before_20: Pair,
-    /// The parts of words 28 to 31 that come from words 12 to 16.
+    /// The terms of message schedule words 28 to 31 that come from words 12 to 16.
     before_28: Pair,
 }
 
@@ -83,7 +83,7 @@ impl Start {
     }
 }
 
-/// The last word of the double hash, for two nonces.
+/// Computes the last word of the header's double SHA-256 for two nonces.
 #[inline(always)]
 fn last_words(puzzle: &Puzzle, start: &Start, nonces: [u32; 2]) -> [u32; 2] {
     let [one, two] = nonces;
@@ -91,7 +91,7 @@ fn last_words(puzzle: &Puzzle, start: &Start, nonces: [u32; 2]) -> [u32; 2] {
     last_words_of_second_hash(first, second)
 }
 
-/// The digests of the header with each of these nonce words, as words 0 to 3 and 4 to 7.
+/// Computes the header's first SHA-256 digest for two nonce words. Returns digest words 0 to 3 and 4 to 7.
 #[inline(always)]
 fn first_hash(puzzle: &Puzzle, start: &Start, w3: [u32; 2]) -> [Pair; 2] {
     let known = &puzzle.schedule;
@@ -125,7 +125,7 @@ fn first_hash(puzzle: &Puzzle, start: &Start, w3: [u32; 2]) -> [Pair; 2] {
     unpacked(s.abef.add(start.midstate_abef), s.cdgh.add(start.midstate_cdgh))
 }
 
-/// The last words of the hashes of two 32-byte digests.
+/// Computes the last word of the SHA-256 of each of two 32-byte digests.
 #[inline(always)]
 fn last_words_of_second_hash(w0: Pair, w4: Pair) -> [u32; 2] {
     let (abef, cdgh) = packed(INITIAL_STATE);
@@ -159,7 +159,7 @@ fn last_words_of_second_hash(w0: Pair, w4: Pair) -> [u32; 2] {
     [one.wrapping_add(INITIAL_STATE[7]), two.wrapping_add(INITIAL_STATE[7])]
 }
 
-/// The states of two hashes.
+/// The working state of two interleaved SHA-256 computations.
 struct State {
     abef: Pair,
     cdgh: Pair,
@@ -179,13 +179,13 @@ impl State {
         self.two_rounds(words_plus_constants.high_half());
     }
 
-    /// Rounds `I` to `I + 3` with these words.
+    /// Runs SHA-256 rounds `I` to `I + 3` with the given message words.
     #[inline(always)]
     fn four_scheduled_rounds<const I: usize>(&mut self, words: Pair) {
         self.four_rounds(words.add(plus_constants::<I>([0; 4])));
     }
 
-    /// Rounds `I` to `I + 3` after extending the schedule for them.
+    /// Extends the message schedule by four words, and runs rounds `I` to `I + 3`.
     #[inline(always)]
     fn four_more_rounds<const I: usize>(&mut self, w: &mut [Pair; 4]) {
         w[I / 4 % 4] = next_words(w, I / 4 % 4);
@@ -193,7 +193,8 @@ impl State {
     }
 }
 
-/// The four words after a ring of 16 whose oldest four are at index `i`.
+/// Computes the next four message schedule words. `w` is a ring buffer of 16 words whose oldest four are at
+/// index `i`.
 #[inline(always)]
 fn next_words(w: &[Pair; 4], i: usize) -> Pair {
     let newest = w[(i + 3) % 4];
@@ -201,7 +202,7 @@ fn next_words(w: &[Pair; 4], i: usize) -> Pair {
     w[i].message_1(w[(i + 1) % 4]).add(middle).message_2(newest)
 }
 
-/// Round constants `I` to `I + 3`, each plus a known word.
+/// Adds round constants `I` to `I + 3` to four fixed message words.
 #[inline(always)]
 fn plus_constants<const I: usize>([a, b, c, d]: [u32; 4]) -> Pair {
     let k = &ROUND_CONSTANTS;
@@ -213,13 +214,13 @@ fn plus_constants<const I: usize>([a, b, c, d]: [u32; 4]) -> Pair {
     ])
 }
 
-/// A state a..h, packed for the instructions.
+/// Packs the SHA-256 state `a` to `h` into the ABEF and CDGH vectors that the SHA-NI instructions use.
 #[inline(always)]
 fn packed([a, b, c, d, e, f, g, h]: [u32; 8]) -> (Pair, Pair) {
     (Pair::quad([f, e, b, a]), Pair::quad([h, g, d, c]))
 }
 
-/// The words a b c d and e f g h of a state.
+/// Unpacks the ABEF and CDGH vectors into the state words `a` to `d` and `e` to `h`.
 #[inline(always)]
 fn unpacked(abef: Pair, cdgh: Pair) -> [Pair; 2] {
     // SAFETY: see the top of this file.
@@ -233,13 +234,13 @@ fn unpacked(abef: Pair, cdgh: Pair) -> [Pair; 2] {
     [Pair([abcd_0, abcd_1]), Pair([efgh_0, efgh_1])]
 }
 
-/// Four words of each of two hashes.
+/// Two vectors of four 32-bit words, one for each of the two interleaved hashes.
 #[derive(Clone, Copy)]
 struct Pair([__m128i; 2]);
 
 // SAFETY of each block: see the top of this file.
 impl Pair {
-    /// The same four words for both.
+    /// Creates a pair with the same four words in both vectors.
     #[inline(always)]
     fn quad(words: [u32; 4]) -> Self {
         let [a, b, c, d] = words;
@@ -247,7 +248,7 @@ impl Pair {
         Self([quad, quad])
     }
 
-    /// Four words for each hash, made from one word of each.
+    /// Creates a pair by applying `words` to each hash's input word.
     #[inline(always)]
     fn each([one, two]: [u32; 2], words: impl Fn(u32) -> [u32; 4]) -> Self {
         let Self([one, _]) = Self::quad(words(one));
@@ -262,7 +263,8 @@ impl Pair {
         Self(unsafe { [_mm_add_epi32(a, c), _mm_add_epi32(b, d)] })
     }
 
-    /// Two rounds from the state (`abef`, self), with the two low words.
+    /// Runs two SHA-256 rounds on the state (`abef`, `self`), using the two low words of
+    /// `words_plus_constants`.
     #[inline(always)]
     fn rounds(self, abef: Self, words_plus_constants: Self) -> Self {
         let [a, b] = self.0;
@@ -271,7 +273,7 @@ impl Pair {
         Self(unsafe { [_mm_sha256rnds2_epu32(a, c, e), _mm_sha256rnds2_epu32(b, d, f)] })
     }
 
-    /// Words t−16 to t−13 with σ0 of words t−15 to t−12 added.
+    /// Runs `sha256msg1`, which adds σ0 of schedule words t−15 to t−12 to words t−16 to t−13.
     #[inline(always)]
     fn message_1(self, next: Self) -> Self {
         let [a, b] = self.0;
@@ -279,7 +281,8 @@ impl Pair {
         Self(unsafe { [_mm_sha256msg1_epu32(a, c), _mm_sha256msg1_epu32(b, d)] })
     }
 
-    /// Words t to t+3, from `self` (everything except σ1) and words t−4 to t−1.
+    /// Runs `sha256msg2`, which completes schedule words t to t+3. `self` holds all terms except σ1, and
+    /// `newest` holds words t−4 to t−1.
     #[inline(always)]
     fn message_2(self, newest: Self) -> Self {
         let [a, b] = self.0;
@@ -287,7 +290,7 @@ impl Pair {
         Self(unsafe { [_mm_sha256msg2_epu32(a, c), _mm_sha256msg2_epu32(b, d)] })
     }
 
-    /// Words t−7 to t−4: the last three of `older` and the first of `self`.
+    /// Returns schedule words t−7 to t−4: the last three words of `older` and the first word of `self`.
     #[inline(always)]
     fn words_after_first(self, older: Self) -> Self {
         let [a, b] = self.0;
@@ -295,7 +298,7 @@ impl Pair {
         Self(unsafe { [_mm_alignr_epi8::<4>(a, c), _mm_alignr_epi8::<4>(b, d)] })
     }
 
-    /// The two high words, moved down.
+    /// Moves the two high words of each vector into the low half.
     #[inline(always)]
     fn high_half(self) -> Self {
         let [a, b] = self.0;

@@ -1,4 +1,4 @@
-//! Four nonces side by side with SSE2: the portable kernel's vectors on x86-64 CPUs without AVX2.
+//! The SSE2 kernel hashes four nonces in parallel. The portable kernel uses it on x86-64 CPUs without AVX2.
 //!
 //! # Safety
 //!
@@ -13,7 +13,7 @@ use core::ops::{ControlFlow, Range};
 use super::lanes::{self, Lanes};
 use super::puzzle::Puzzle;
 
-/// Tries a range of nonces; see [`lanes::scan`].
+/// Searches a range of nonces with SSE2; see [`lanes::scan`].
 pub(super) fn scan(
     puzzle: &Puzzle,
     nonces: Range<u64>,
@@ -22,7 +22,7 @@ pub(super) fn scan(
     lanes::scan::<Xmm>(puzzle, nonces, found)
 }
 
-/// Four words.
+/// An SSE2 vector of four 32-bit words.
 #[derive(Clone, Copy)]
 struct Xmm(__m128i);
 

@@ -1,8 +1,8 @@
 //! The mining threads, and the state that they share with the miner's owner.
 //!
-//! Every command increases a *generation* number. A thread compares it after each chunk. If it has changed,
-//! the thread stops its search and reads the new command. Threads rest and wait on one condition variable,
-//! which every command wakes.
+//! Every command increments a *generation* counter, which each thread checks after each chunk of nonces. If
+//! the counter has changed, the thread stops its search and reads the new command. Throttled and idle threads
+//! wait on one condition variable, which every command notifies.
 
 use core::ops::ControlFlow;
 use core::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -23,9 +23,9 @@ pub(super) struct Shared {
     share: AtomicU32,
     generation: AtomicU64,
     control: Mutex<Control>,
-    /// Signals a command.
+    /// Notified when the miner's owner issues a command, such as a new job or a pause.
     changed: Condvar,
-    /// Signals that a thread has nothing to do, or has ended.
+    /// Notified when a thread becomes idle or exits.
     idle: Condvar,
     counters: Vec<Counter>,
     report: Box<dyn Fn(Report) + Send + Sync>,
@@ -36,9 +36,9 @@ pub(super) struct Control {
     pub(super) job: Option<Arc<Active>>,
     pub(super) paused: bool,
     pub(super) closing: bool,
-    /// How many threads run.
+    /// The number of running threads.
     pub(super) live: usize,
-    /// How many of them have had nothing to do since the last command.
+    /// The number of threads that have become idle since the last command.
     waiting: usize,
 }
 
@@ -61,7 +61,7 @@ impl Shared {
         self.control.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes what the threads do, and wakes those that wait or rest.
+    /// Applies `change` to the control state, and wakes all idle and sleeping threads.
     pub(super) fn command(&self, change: impl FnOnce(&mut Control)) {
         let mut control = self.lock();
         change(&mut control);
@@ -100,7 +100,7 @@ impl Shared {
         self.generation.load(Ordering::Acquire)
     }
 
-    /// Waits for `duration`, or until a command arrives. Returns how long that was.
+    /// Sleeps for `duration` or until a command arrives. Returns the time actually slept.
     fn rest(&self, duration: Duration, generation: u64) -> Duration {
         let begun = Instant::now();
         let unchanged = |_: &mut Control| self.generation() == generation;
@@ -114,7 +114,7 @@ pub(super) struct Worker {
     shared: Arc<Shared>,
     index: usize,
     pace: Pace,
-    /// An unfinished unit, with its job.
+    /// The work unit that a command interrupted, together with its job.
     held: Option<(Arc<Active>, Work)>,
 }
 
@@ -147,7 +147,7 @@ impl Worker {
         }
     }
 
-    /// Waits for a job with units left. `None` when the miner closes.
+    /// Blocks until there is a job with work left. Returns `None` when the miner shuts down.
     fn next_job(&self) -> Option<(u64, Arc<Active>)> {
         let mut control = self.shared.lock();
         loop {
@@ -175,13 +175,15 @@ impl Worker {
         self.held.as_ref().is_some_and(|(of, _)| Arc::ptr_eq(of, active))
     }
 
-    /// The unit that a pause interrupted, if it belongs to this job. A unit of another job is dropped.
+    /// Takes the work unit that a pause interrupted, if it belongs to `active`. A unit of another job is
+    /// dropped.
     fn held_of(&mut self, active: &Arc<Active>) -> Option<Work> {
         let (of, work) = self.held.take()?;
         Arc::ptr_eq(&of, active).then_some(work)
     }
 
-    /// Searches a unit, chunk by chunk, until it ends, has a solution, or a command arrives.
+    /// Hashes a work unit chunk by chunk, until the unit is finished, the job is solved, or a command
+    /// arrives.
     fn hash(&mut self, active: &Active, work: &mut Work, generation: u64) {
         let shared = self.shared.clone();
         while !work.nonces.is_empty() && shared.generation() == generation && !active.is_over() {
@@ -206,7 +208,7 @@ impl Worker {
 }
 
 impl Drop for Worker {
-    /// This also runs when the thread panics, so that nobody waits for it.
+    /// Marks the thread as exited, even after a panic, so that `wait_until_idle` does not wait for it.
     fn drop(&mut self) {
         self.shared.lock().live -= 1;
         self.shared.idle.notify_all();

@@ -1,4 +1,4 @@
-//! The driver's other half: connections, sessions, scores and bans.
+//! The part of the network driver that manages connections, sessions, peer scores and bans.
 
 use super::config::LearntPeer;
 use super::driver::{Driver, Ended, Lease, ROUND};
@@ -22,7 +22,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 use tokio::sync::oneshot;
 
-/// How many learnt members are accepted. A committee has no more.
+/// The maximum number of committee members whose addresses are learnt at run time. No committee is larger.
 const LEARNT: usize = 64;
 
 impl Driver {
@@ -73,7 +73,7 @@ impl Driver {
 
     pub(super) fn start_session(&mut self, name: PeerName, id: ConnectionId, stream: Stream, is_old: bool) {
         let Some(peer) = self.peers.find(&name) else { return };
-        // The stream belongs to a connection that does not stay.
+        // Ignore a stream whose connection is being replaced or closed.
         let Some(connection) = peer.connection.filter(|connection| connection.id == id) else { return };
         peer.end_session();
         let (cancel, cancelled) = oneshot::channel();
@@ -111,7 +111,7 @@ impl Driver {
             if matches!(end, End::Hello(HelloError::Genesis { .. })) {
                 peer.link.health.found_foreign();
             }
-            // Anybody could connect and claim this. Only peers that this node wants are believed.
+            // Any peer could connect and claim to reject this node, so believe only trusted peers.
             if matches!(end, End::Refused) && peer.link.is_trusted() && peer.link.health.refused() {
                 tracing::warn!(
                     "{name} refuses this node: the network is closed, and this node is neither a member nor listed; a \
@@ -140,18 +140,20 @@ impl Driver {
         self.peers.settle(&name);
     }
 
-    /// Applies a new list.
+    /// Applies a changed admission policy (the allowlist of a closed network).
     pub(super) fn on_policy(&mut self) {
         let is_closed = self.policy.borrow().guests.is_some();
         let was_closed = std::mem::replace(&mut self.swarm.behaviour_mut().gossip.is_closed, is_closed);
         if is_closed && !was_closed {
-            // Their gossip was not held back.
+            // Peers that are still in the handshake connected while the network was open, so their gossip is
+            // not being held back.
             self.drop_peers(|link, _| !link.is_up());
         }
         self.enforce_policy(Instant::now());
     }
 
-    /// Drops the peers that the policy would now treat otherwise. Those that may come back are dialled again, or dial.
+    /// Disconnects the peers whose role has changed under the admission policy. Peers that are still allowed
+    /// reconnect afterwards.
     fn enforce_policy(&mut self, now: Instant) {
         let policy = self.policy.borrow().clone();
         self.drop_peers(|link, is_held| {
@@ -163,7 +165,7 @@ impl Driver {
         for (name, peer) in self.peers.all() {
             let id = name.peer_id();
             if peer.connection.is_some() && must_go(&peer.link, self.swarm.behaviour().gossip.holds(&id)) {
-                tracing::info!(peer = %name, "ending a connection: the peer's place in the closed network has changed");
+                tracing::info!(peer = %name, "closing a connection: the peer's role in the closed network has changed");
                 peer.end_session();
                 // An error means that the peer is not connected.
                 let _ = self.swarm.disconnect_peer_id(id);
@@ -171,7 +173,8 @@ impl Driver {
         }
     }
 
-    /// Learnt members are dialled and treated like configured peers, so strangers cannot crowd them out.
+    /// Updates the committee members whose addresses were learnt at run time. They are dialled and trusted
+    /// like configured peers, so untrusted peers cannot crowd them out.
     pub(super) fn learn(&mut self, mut members: Vec<LearntPeer>) {
         members.truncate(LEARNT);
         members.retain(|member| member.name != self.local);
@@ -207,7 +210,8 @@ impl Driver {
         self.looking_up.spawn(async move { (name, lookup.sockets(&endpoints, source, patience).await) });
     }
 
-    /// Dials an address from the address book once, unless its peer is connected or a member.
+    /// Dials an address from the address book once, unless the peer is already connected or is a committee
+    /// member.
     pub(super) fn dial_learnt(&mut self, name: PeerName, socket: SocketAddr, lease: Lease) {
         if self.peers.is_member(&name) {
             return;
@@ -231,7 +235,8 @@ impl Driver {
 
     /// Dials a member or a configured peer.
     pub(super) fn dial(&mut self, peer: PeerName, sockets: &[SocketAddr]) {
-        // Anybody can tell a dead address for this key. A dial to such an address must not block the configured ones.
+        // Any peer can advertise a dead address for this key. A dial to such an address must not block dials
+        // to the configured addresses.
         let has_learnt_dial = self.leases.values().any(|(name, _)| *name == peer);
         let condition = if has_learnt_dial {
             PeerCondition::Disconnected
@@ -264,8 +269,8 @@ impl Driver {
         Ok(id)
     }
 
-    /// Runs once a second. Scores recover, peers with too low a score are dropped, connections without a
-    /// hello are closed, and peers that gossiped too much are charged for it.
+    /// Performs the once-per-second maintenance. It lets scores recover, drops peers whose score is too low,
+    /// closes connections that sent no hello, and penalises peers that gossiped too much.
     pub(super) fn round(&mut self, now: Instant) {
         self.charge_eager_gossip();
         self.close_unleased();
@@ -286,7 +291,8 @@ impl Driver {
             if peer.link.is_up() {
                 greeted.push(*name);
             } else {
-                // A session has its own timeout. This one is for connections without a session.
+                // A session has its own handshake timeout. This check covers connections that have no
+                // session.
                 let greeting = peer.running.as_ref().map(|running| running.connection);
                 let late = |connection: &&Connection| {
                     now.saturating_duration_since(connection.since) > self.clocks.hello
@@ -321,7 +327,7 @@ impl Driver {
         }
     }
 
-    /// Lowers a peer's score, and drops the peer if it has none left.
+    /// Lowers a peer's score, and bans the peer if the score reaches the minimum.
     pub(super) fn charge(&mut self, name: PeerName, points: f64, reason: &'static str) {
         self.metrics.demerit(reason);
         let Some(peer) = self.peers.find(&name) else { return };
@@ -335,7 +341,7 @@ impl Driver {
         }
     }
 
-    /// Drops a peer and bans it for a while.
+    /// Disconnects a peer and bans it temporarily.
     pub(super) fn expel(&mut self, peer: PeerName, label: &'static str, reason: &dyn std::fmt::Display) {
         let wait = self.clocks.ban;
         tracing::warn!("dropping peer {peer} and refusing it for {wait:?}: {reason}");

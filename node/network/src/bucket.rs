@@ -1,13 +1,14 @@
-//! A token bucket. It limits the requests of a peer (P2P-5) or a client (RPC-1), in bursts and on average.
+//! A token bucket, which limits both the burst size and the average rate of requests from a peer (P2P-5) or
+//! an RPC client (RPC-1).
 
 use std::time::{Duration, Instant};
 
-/// A token is this many parts, so that slow refills lose nothing to rounding. One token a second is one part a
-/// nanosecond.
+/// The number of fixed-point parts per token, which avoids rounding losses in slow refills. One token per
+/// second equals one part per nanosecond.
 const PARTS: i128 = 1_000_000_000;
 
-/// Tokens grow back with time, up to a burst. The balance may go negative, because an answer's size is known
-/// only afterwards.
+/// A token bucket that refills at a constant rate up to its burst size. The balance may become negative,
+/// because the cost of a response is known only after it is built.
 #[derive(Debug)]
 pub struct Bucket {
     parts: i128,
@@ -17,26 +18,26 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// A full bucket.
+    /// Creates a full bucket.
     pub fn new(burst: u32, per_second: u32, now: Instant) -> Self {
         Self { parts: i128::from(burst) * PARTS, burst, per_second, filled: now }
     }
 
-    /// Whether a token is there. None is taken.
+    /// Returns true if a token is available, without taking it.
     pub fn has(&mut self, now: Instant) -> bool {
         self.fill(now);
         self.parts >= PARTS
     }
 
-    /// Takes one token, if one is there.
+    /// Takes one token if available, and returns whether it did.
     pub fn take(&mut self, now: Instant) -> bool {
         let has = self.has(now);
         self.charge(has.into());
         has
     }
 
-    /// Takes one token, into debt if needed, and returns how long its taker must wait for it. Takes none if that is
-    /// longer than `longest`.
+    /// Reserves one token, and returns how long the caller must wait for it. Returns `None` and reserves
+    /// nothing if the wait would exceed `longest`.
     pub fn reserve(&mut self, now: Instant, longest: Duration) -> Option<Duration> {
         if self.take(now) {
             return Some(Duration::ZERO);
@@ -49,24 +50,24 @@ impl Bucket {
         })
     }
 
-    /// Takes the cost of an answer, into debt if needed.
+    /// Deducts `tokens`, even if the balance becomes negative.
     pub(crate) fn charge(&mut self, tokens: u32) {
         self.parts -= i128::from(tokens) * PARTS;
     }
 
-    /// The same for `amount / per_token` tokens.
+    /// Deducts `amount / per_token` tokens without rounding, even if the balance becomes negative.
     pub(crate) fn charge_fraction(&mut self, amount: usize, per_token: usize) {
         self.parts -= amount as i128 * PARTS / per_token as i128;
     }
 
-    /// How long until the debt is paid. Zero if there is none.
+    /// Returns the time until the balance is no longer negative, or zero if it is not negative now.
     pub(crate) fn debt(&mut self, now: Instant) -> Duration {
         self.fill(now);
         let nanos = (-self.parts).checked_div(self.per_second.into()).unwrap_or(0);
         Duration::from_nanos(u64::try_from(nanos).unwrap_or(0))
     }
 
-    /// Whether it is full, and so equal to a new bucket.
+    /// Returns true if the bucket is full, and therefore equivalent to a new bucket.
     pub fn is_full(&mut self, now: Instant) -> bool {
         self.fill(now);
         self.parts >= i128::from(self.burst) * PARTS

@@ -1,7 +1,7 @@
-//! The network's settings, and the numbers that bound it.
+//! The configuration, limits and timeouts of the peer-to-peer network.
 //!
-//! A test network differs only in its clocks: the first heartbeat, back-offs, timeouts and bans are short. So
-//! four processes on one machine form a mesh within 100 ms and recover within a second.
+//! A test network differs only in its timing: the first heartbeat, back-offs, timeouts and bans are short.
+//! Four processes on one machine therefore form a mesh within 100 ms and recover within a second.
 
 use super::endpoint::Endpoint;
 use super::name::{NetworkKey, PeerAddress, PeerName};
@@ -10,80 +10,82 @@ use alloy_primitives::B256;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The longest direct message, in bytes. It has room for a block body (4 MiB) and the frame around it.
+/// The maximum size of a direct message, in bytes. It is enough for a block body (4 MiB) and its framing.
 pub const MESSAGE_LIMIT: usize = 8 * MIB;
-/// The longest request, in bytes.
+/// The maximum size of a request, in bytes.
 pub const REQUEST_LIMIT: usize = 64 * KIB;
-/// The longest answer to a request, in bytes.
+/// The maximum size of a response, in bytes.
 pub const RESPONSE_LIMIT: usize = 8 * MIB;
 
 pub(super) const KIB: usize = 1024;
 pub(super) const MIB: usize = 1024 * 1024;
 
-/// Everything that [`start`](super::start()) needs.
+/// The network configuration that [`start`](super::start()) takes.
 #[derive(Clone, Debug)]
 pub struct NetworkConfig {
-    /// The chain that this node is on. Peers of another chain are dropped at the first message.
+    /// The genesis hash of this node's chain. Peers with another genesis are dropped during the handshake.
     pub genesis: B256,
     /// The node's network identity.
     pub key: NetworkKey,
-    /// Where to listen; port 0 takes a free one (see [`Network::listening`](super::Network::listening)).
+    /// The addresses to listen on. Port 0 selects a free port (see
+    /// [`Network::listening`](super::Network::listening)).
     pub listen: Vec<SocketAddr>,
     /// The peers to keep a connection to.
     pub peers: Vec<PeerAddress>,
-    /// Peers that strangers cannot crowd out: the committee's members.
+    /// The committee members, whose connections are reserved so that untrusted peers cannot crowd them out.
     pub reserved: Vec<PeerName>,
-    /// Whom it admits at first ([`Network::admit`](super::Network::admit)).
+    /// The initial admission policy, which [`Network::admit`](super::Network::admit) can update.
     pub door: AdmissionPolicy,
     /// The bounds on connections, queues and messages.
     pub limits: NetworkLimits,
-    /// Uses short clocks, for networks on one machine.
+    /// True to use short timeouts and back-offs, for a test network on one machine.
     pub testnet: bool,
 }
 
-/// A committee's member, with the address that it gives for itself.
+/// A committee member, with the addresses that the member has announced.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LearntPeer {
-    /// The peer that must prove its key there.
+    /// The peer id that the member must prove at these addresses.
     pub name: PeerName,
-    /// Where to dial it.
+    /// The addresses at which to dial the member.
     pub endpoints: Vec<Endpoint>,
-    /// Whether it is on this machine. Only then may its loopback addresses be dialled.
+    /// True if the member runs on this machine. Only then may its loopback addresses be dialled.
     pub is_near: bool,
 }
 
-/// The limits of everything that a peer can make grow.
+/// The limits on all resources that peers can consume.
 #[derive(Clone, Debug)]
 pub struct NetworkLimits {
-    /// How many established connections strangers may have opened.
+    /// The maximum number of inbound connections from untrusted peers.
     pub inbound: u32,
-    /// How many established connections this node may have opened.
+    /// The maximum number of outbound connections.
     pub outbound: u32,
     /// How many handshakes may be in progress, in each direction.
     pub pending: u32,
-    /// How many strangers may be connected from one public /24 (IPv4) or /48 (IPv6).
+    /// The maximum number of inbound connections from untrusted peers in one public /24 (IPv4) or /48 (IPv6)
+    /// subnet.
     pub per_subnet: usize,
-    /// How many events may wait for the node. Gossiped transactions are dropped when it is three quarters
-    /// full, and blocks when it is full.
+    /// The capacity of the event queue to the node. Gossiped transactions are dropped when the queue is three
+    /// quarters full, and gossiped blocks when it is full.
     pub events: usize,
-    /// How many bytes of direct messages may wait for the node: this much from strangers, and as much from
-    /// configured peers.
+    /// The maximum total size of received direct messages that the node has not processed yet. Trusted and
+    /// untrusted peers each have a budget of this size.
     pub waiting_bytes: usize,
-    /// How many bytes of gossip may wait for the node.
+    /// The maximum total size of received gossip that the node has not processed yet.
     pub gossip_bytes: usize,
-    /// Messages queued for one peer.
+    /// The maximum number of outgoing messages queued for one peer.
     pub outbox_messages: usize,
-    /// Bytes queued for one peer.
+    /// The maximum number of outgoing bytes queued for one peer.
     pub outbox_bytes: usize,
-    /// Bytes queued for all strangers together. Votes, and up to 256 KiB for each stranger, are queued even
-    /// beyond this limit.
+    /// The maximum number of outgoing bytes queued for all untrusted peers together. Votes, and up to 256 KiB
+    /// per untrusted peer, are queued even beyond this limit.
     pub outbox_bytes_of_strangers: usize,
-    /// How many requests are served at a time: of one peer, and of all peers together.
+    /// The maximum number of requests served concurrently, per peer and in total.
     pub serving: (usize, usize),
-    /// How many requests and direct questions a peer may send in a burst. Each 32 KiB of an answer cost as
-    /// much as one.
+    /// The number of requests, including those sent as direct messages, that a peer may send in a burst.
+    /// Every 32 KiB of response data counts as one more request.
     pub request_burst: u32,
-    /// How many of them grow back each second.
+    /// The sustained number of requests per second that a peer may send.
     pub requests_per_second: u32,
     /// How long a request may take from end to end.
     pub request_timeout: Duration,
@@ -114,38 +116,41 @@ impl Default for NetworkLimits {
     }
 }
 
-/// The clocks. They cannot be configured: each network uses one of two sets.
+/// The network's timeouts and intervals. They are not configurable; there is one set for test networks and
+/// one for all other networks.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Clocks {
-    /// The wait before gossip's first heartbeat.
+    /// The delay before the first gossipsub heartbeat.
     pub(super) first_heartbeat: Duration,
-    /// The time between heartbeats.
+    /// The interval between gossipsub heartbeats.
     pub(super) heartbeat: Duration,
-    /// How long a pruned peer stays out of the mesh.
+    /// How long a pruned peer stays out of the gossipsub mesh.
     pub(super) prune: Duration,
-    /// How long a connection may take to come up, handshakes included.
+    /// The timeout for establishing a connection, including its handshakes.
     pub(super) connect: Duration,
-    /// How long the first message on the direct stream may take.
+    /// The timeout for a peer's hello, the first message on the direct stream.
     pub(super) hello: Duration,
-    /// After this much silence, a sign of life is written.
+    /// The idle time after which a keep-alive frame is sent.
     pub(super) alive: Duration,
-    /// After this much silence, a link counts as dead. A write may also stall no longer than this.
+    /// The time without incoming data after which a connection counts as dead. It is also the timeout for a
+    /// stalled write.
     pub(super) dead: Duration,
     /// How long one frame may take to arrive, once it has begun.
     pub(super) frame: Duration,
-    /// The first wait before redialling. It doubles.
+    /// The initial back-off before redialling a peer. It doubles after each failure.
     pub(super) redial_first: Duration,
-    /// The longest wait before redialling.
+    /// The maximum back-off before redialling a peer.
     pub(super) redial_cap: Duration,
-    /// How long a peer that broke the rules is banned.
+    /// How long a misbehaving peer is banned.
     pub(super) ban: Duration,
-    /// Two connections that came up within this time count as one simultaneous dial.
+    /// The window within which two new connections to the same peer count as a simultaneous dial.
     pub(super) simultaneous: Duration,
 }
 
-/// Members are redialled at least this often, because a committee may depend on them.
+/// The maximum back-off before redialling a committee member. It is short because a quorum may depend on that
+/// member.
 pub(super) const REDIAL_RESERVED: Duration = Duration::from_millis(200);
-/// How long a gossiped message may wait for its verdict.
+/// The time that the node has to validate a gossiped message.
 pub(super) const VERDICT_TIME: Duration = Duration::from_secs(10);
 
 impl Clocks {

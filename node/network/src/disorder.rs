@@ -1,7 +1,7 @@
-//! Delivers short messages twice or out of order, on test networks that ask for it.
+//! Fault injection for test networks, which delivers short messages twice or out of order.
 //!
-//! TCP delivers each byte once and in order, so a proxy between two nodes cannot do this. It happens here, behind
-//! the stream, to frames that were read whole. Long messages, such as blocks, stay as they are.
+//! TCP delivers each byte once and in order, so a proxy between two nodes cannot inject these faults. They
+//! are instead applied to complete frames after reading. Long messages, such as blocks, are not affected.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
@@ -11,48 +11,48 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::config::KIB;
 
-/// Longer messages stay as they are.
+/// The size of the largest message that may be duplicated or reordered.
 const SHORT: usize = 4 * KIB;
 
 static DUPLICATE: AtomicU8 = AtomicU8::new(0);
 static REORDER: AtomicU8 = AtomicU8::new(0);
 static COUNT: AtomicU64 = AtomicU64::new(0);
 
-/// Sets the [`rates`] for the whole process.
+/// Sets the duplication and reordering percentages ([`rates`]) for the whole process.
 pub fn set(duplicate: u8, reorder: u8) {
     DUPLICATE.store(duplicate, Ordering::Relaxed);
     REORDER.store(reorder, Ordering::Relaxed);
 }
 
-/// How many of 100 short messages to deliver twice, and how many after the next one.
+/// Returns the percentage of short messages that are duplicated, and the percentage that are reordered.
 pub fn rates() -> (u8, u8) {
     (DUPLICATE.load(Ordering::Relaxed), REORDER.load(Ordering::Relaxed))
 }
 
-/// How many messages were duplicated or reordered since the process started.
+/// Returns the number of messages that were duplicated or reordered since the process started.
 pub fn count() -> u64 {
     COUNT.load(Ordering::Relaxed)
 }
 
-/// A message with its share of the budget.
+/// A received message, with the permit that counts its bytes against the receive budget.
 pub(super) type Message = (Bytes, OwnedSemaphorePermit);
 
-/// One peer's messages.
+/// Duplicates and reorders the messages from one peer.
 #[derive(Default)]
 pub(super) struct Disorder {
-    /// A message that is delivered after the next one.
+    /// A message that is held back until the next message has been delivered.
     late: Option<Message>,
     seed: RandomState,
     rolls: u64,
 }
 
 impl Disorder {
-    /// Whether messages pass unchanged.
+    /// Returns true if fault injection is off and no message is held back.
     pub(super) fn is_off(&self) -> bool {
         self.late.is_none() && rates() == (0, 0)
     }
 
-    /// The messages to deliver when this one has arrived, in order.
+    /// Takes a received message, and returns the messages to deliver now, in order.
     pub(super) fn pass(&mut self, message: Message, duplicate: u8, reorder: u8) -> Vec<Message> {
         let is_short = message.0.len() <= SHORT;
         if is_short && self.late.is_none() && self.chance(reorder) {
@@ -72,7 +72,7 @@ impl Disorder {
         passed
     }
 
-    /// The message that still waits, after a silence.
+    /// Releases the message that is held back, if any. Called when the peer has gone idle.
     pub(super) fn rest(&mut self) -> Option<Message> {
         self.late.take()
     }

@@ -1,8 +1,8 @@
 //! The task that owns the libp2p swarm. It turns commands into libp2p calls, and libp2p's events into
 //! sessions and gossip.
 //!
-//! It never waits for the node. Events for the node go through a bounded channel. The sessions' own
-//! tasks may wait for room there; gossip is delivered only when there is room.
+//! The task never blocks on the rest of the node. Events reach the node through a bounded channel. Session
+//! tasks may wait for capacity in that channel, but gossip is dropped if there is none.
 
 use super::config::{Clocks, LearntPeer, NetworkLimits};
 use super::error::dial_problem;
@@ -34,14 +34,14 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout};
 
-/// How often scores and silent connections are checked.
+/// The interval at which peer scores and unfinished handshakes are checked.
 pub(super) const ROUND: Duration = Duration::from_secs(1);
 /// How long closing the last connections may take at shutdown.
 const CLOSING: Duration = Duration::from_secs(1);
-/// How many "busy" answers may be in flight. Beyond that, a stream is reset without an answer.
+/// The maximum number of concurrent "busy" responses. Further streams are reset without a response.
 const TURNED_AWAY: usize = 64;
 
-/// A command from the handle.
+/// A command that the `Network` handle sends to the driver task.
 pub(super) enum Command {
     Publish(Topic, Bytes),
     Judge(GossipId, Verdict),
@@ -51,15 +51,15 @@ pub(super) enum Command {
     DialLearnt { name: PeerName, socket: SocketAddr, lease: Lease },
 }
 
-/// Ties a connection to its outbound slot. The driver drops it when the dial fails or the connection ends, and closes the
-/// connection when the receiver is dropped.
+/// A token that ties a connection to its outbound slot. The driver drops the token when the dial fails or the
+/// connection ends, and closes the connection when the receiver is dropped.
 pub(super) type Lease = oneshot::Sender<()>;
-/// A session's peer and connection, and how it ended.
+/// The result of a session task: the peer, the connection, and the reason why the session ended.
 pub(super) type Ended = (PeerName, ConnectionId, End);
-/// A served request's peer, and whether it broke the protocol.
+/// The result of serving a request: the peer, and whether the peer violated the protocol.
 type Served = (PeerName, bool);
 
-/// The task's state.
+/// The state of the task that owns the libp2p swarm.
 pub(super) struct Driver {
     pub(super) swarm: Swarm<Stack>,
     pub(super) local: PeerName,
@@ -79,7 +79,7 @@ pub(super) struct Driver {
     /// Whether a peer at a private or loopback address has been dialled or connected.
     pub(super) has_private_peer: bool,
     pub(super) reached_from: watch::Sender<Option<Scope>>,
-    /// The peers that sessions have admitted.
+    /// The channel through which session tasks report the peers that have passed the handshake.
     pub(super) admitted: (mpsc::Sender<PeerName>, mpsc::Receiver<PeerName>),
     pub(super) shutdown: watch::Receiver<bool>,
     pub(super) sessions: JoinSet<Ended>,
@@ -89,15 +89,17 @@ pub(super) struct Driver {
     pub(super) looking_up: JoinSet<(PeerName, Vec<SocketAddr>)>,
     pub(super) lookup: Lookup,
     pub(super) places: Arc<Semaphore>,
-    /// How many bytes of direct messages may wait for the node: from trusted peers, and from strangers.
+    /// The byte budgets for unprocessed direct messages, from trusted peers and from untrusted peers
+    /// respectively.
     pub(super) budgets: (Budget, Budget),
     pub(super) next_round: Instant,
-    /// Dropped last. Its end tells that connections, listeners and ports are closed.
+    /// Signals that all connections and listeners are closed when it is dropped. It must stay the last field,
+    /// so that it is dropped last.
     pub(super) _running: watch::Sender<()>,
 }
 
 impl Driver {
-    /// Runs until the handle shuts it down or is dropped.
+    /// Runs the event loop until the `Network` handle requests a shutdown or is dropped.
     pub(super) async fn run(mut self, early: Vec<SwarmEvent<StackEvent>>) {
         for event in early {
             self.on_swarm(event);
@@ -366,7 +368,7 @@ impl Driver {
     }
 }
 
-/// Resolves when the node shuts down, or when the handle was dropped.
+/// Resolves when the node shuts down or the `Network` handle is dropped.
 async fn left(shutdown: &mut watch::Receiver<bool>) {
     let _ = shutdown.wait_for(|leaving| *leaving).await;
 }

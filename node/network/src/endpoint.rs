@@ -1,7 +1,8 @@
-//! Where a peer is reached: an IP address or a host name, and a port.
+//! Peer endpoints, which consist of an IP address or a host name, and a port.
 //!
-//! A host name is looked up again at each dial, since containers and cloud machines keep their names but
-//! change their addresses. The peer must prove its key, so a wrong answer of the resolver only costs a dial.
+//! A host name is resolved again for each dial, because containers and cloud machines keep their names but
+//! change their addresses. The peer must authenticate with its key, so a wrong DNS response only costs a
+//! failed dial.
 
 use super::error::AddressError;
 use libp2p::Multiaddr;
@@ -10,7 +11,7 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
-/// The longest host name.
+/// The maximum length of a host name.
 const NAME_LIMIT: usize = 253;
 
 /// An address to dial. It is written as `/ip4/192.0.2.7/tcp/30300` or `/dns4/paris.example/tcp/30300`.
@@ -28,7 +29,7 @@ enum Host {
     Name(String, Family),
 }
 
-/// Which of a host name's addresses may be used.
+/// The IP address families that may be used when a host name is resolved.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 enum Family {
     Any,
@@ -37,7 +38,7 @@ enum Family {
 }
 
 impl Endpoint {
-    /// The socket, unless the host is a name.
+    /// Returns the socket address, or `None` if the endpoint has a host name.
     pub fn socket(&self) -> Option<SocketAddr> {
         match self.host {
             Host::Ip(ip) => Some(SocketAddr::new(ip, self.port)),
@@ -45,7 +46,7 @@ impl Endpoint {
         }
     }
 
-    /// The host name, if it is one.
+    /// Returns the host name, or `None` if the endpoint has an IP address.
     pub fn host_name(&self) -> Option<&str> {
         match &self.host {
             Host::Ip(_) => None,
@@ -53,12 +54,13 @@ impl Endpoint {
         }
     }
 
-    /// The port.
+    /// Returns the TCP port.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Whether this endpoint may be dialled at `ip`.
+    /// Returns true if `ip` is the endpoint's IP address, or is in an address family that its host name
+    /// allows.
     pub(super) fn takes(&self, ip: IpAddr) -> bool {
         match &self.host {
             Host::Ip(own) => *own == ip,
@@ -68,7 +70,8 @@ impl Endpoint {
         }
     }
 
-    /// The endpoint in a multiaddress. `None` if the multiaddress has other parts.
+    /// Parses an endpoint from a multiaddress. Returns `None` unless the multiaddress consists of exactly a
+    /// host and a TCP port.
     pub(super) fn of(address: &Multiaddr) -> Option<Self> {
         let mut parts = address.iter();
         let host = match parts.next()? {
@@ -96,8 +99,8 @@ impl Endpoint {
     }
 }
 
-/// A host name in lower case. A name that ends in a number is refused: it is a mistyped IP address, and
-/// resolvers read it as another one (`10.1` as `10.0.0.1`).
+/// Validates a host name and converts it to lower case. A name that ends in a number is rejected as a
+/// mistyped IP address, which resolvers would read as a different address (`10.1` as `10.0.0.1`).
 fn host_name(text: &str) -> Option<String> {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())

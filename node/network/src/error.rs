@@ -1,4 +1,4 @@
-//! Errors of the network. Each sentence says what to do.
+//! The error types of the network crate. Their messages tell the user what to do next.
 
 use libp2p::swarm::DialError;
 use std::net::SocketAddr;
@@ -15,33 +15,33 @@ pub enum NetworkError {
         reason: String,
     },
     /// The configuration contradicts itself.
-    #[error("the network configuration is refused: {0}")]
+    #[error("the network configuration is invalid: {0}")]
     Configuration(String),
 }
 
-/// A text is not a peer or an address.
+/// The error for text that is not a valid peer id or address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
-    /// Not a libp2p peer id.
+    /// The text is not a libp2p peer id.
     #[error("{0:?} is not a peer id; one looks like 12D3KooW… and is printed when a node starts")]
     NotAName(String),
-    /// A peer id of another kind of key.
+    /// The peer id is not derived from an ed25519 key.
     #[error("{0:?} does not name an ed25519 key; Synod's peers have ids that begin with 12D3KooW")]
     NotEd25519(String),
-    /// Not a peer's address.
+    /// The text is not a peer's multiaddress.
     #[error("{0:?} is not a peer address; write /ip4/ADDRESS/tcp/PORT/p2p/PEER (or /ip6/…, /dns4/NAME/…)")]
     NotAnAddress(String),
-    /// Not an address where a node can be reached.
+    /// The text is not a valid host and port.
     #[error(
         "{0:?} is not an address of a node; write HOST:PORT, such as 203.0.113.5:30300 or paris.example:30300"
     )]
     NotAnEndpoint(String),
-    /// An address without the peer's id.
+    /// The multiaddress does not end with a peer id.
     #[error("{0:?} does not end in /p2p/PEER; add the peer's id, which it prints when it starts")]
     NoName(String),
 }
 
-/// A gossip message was not published.
+/// The reason why a gossip message was not published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum GossipError {
     /// The message is longer than the topic allows.
@@ -49,7 +49,7 @@ pub enum GossipError {
     TooLarge {
         /// The message's length.
         bytes: usize,
-        /// The topic's limit.
+        /// The maximum message length of the topic.
         limit: usize,
     },
     /// The network's queue is full; the message was dropped and counted.
@@ -60,13 +60,13 @@ pub enum GossipError {
     Stopped,
 }
 
-/// A request got no answer.
+/// The reason why a request to a peer failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// No live connection to that peer.
+    /// The peer is not connected.
     #[error("not connected to the peer; ask another one")]
     NotConnected,
-    /// The peer does not know the subject, because it runs an older release.
+    /// The peer does not support this request protocol, because it runs an older release.
     #[error("the peer does not answer such requests; it may run an older release")]
     Unsupported,
     /// The request is too long.
@@ -74,27 +74,27 @@ pub enum RequestError {
     TooLarge {
         /// The request's length.
         bytes: usize,
-        /// The limit.
+        /// The maximum request length.
         limit: usize,
     },
-    /// The peer limits this node's requests, or serves too many others.
+    /// The peer is rate-limiting this node, or is serving too many other requests.
     #[error("the peer is busy or limits this node's requests; wait, or ask another one")]
     Busy,
-    /// The peer has no answer to this request.
+    /// The peer rejected the request.
     #[error("the peer refused the request; ask another one")]
     Refused,
-    /// No answer in time.
+    /// No response arrived before the timeout.
     #[error("the peer did not answer in time; ask another one")]
     TimedOut,
-    /// The answer broke the protocol (too long, unknown status), or the stream ended early.
-    #[error("the peer's answer was broken: {0}")]
+    /// The response violated the protocol (too long, or an unknown status), or the stream ended early.
+    #[error("the peer's response was invalid: {0}")]
     Broken(String),
     /// The network has been shut down.
     #[error("the network has been shut down")]
     Stopped,
 }
 
-/// Why a dial failed, in a few words.
+/// Returns a short description of why a dial failed.
 pub(super) fn dial_problem(error: &DialError) -> String {
     match error {
         DialError::WrongPeerId { .. } => "another node answers there".to_owned(),
@@ -109,7 +109,7 @@ pub(super) fn dial_problem(error: &DialError) -> String {
     }
 }
 
-/// The innermost error. libp2p's wrappers do not print their cause.
+/// Returns the message of the innermost error, because libp2p's wrapper errors do not print their cause.
 fn root_cause(error: &dyn std::error::Error) -> String {
     std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error).to_string()
 }

@@ -1,15 +1,17 @@
-//! Events from the network for the node, and the bounded channel that carries them.
+//! The events that the network sends to the node, and the bounded channel that carries them.
 //!
-//! The channel is bounded in number of events. Budgets bound the bytes in it: one for direct messages of
-//! configured and reserved peers, one for those of strangers (each with separate shares for short and long
-//! messages), and one for gossip. If there is no room for a direct message, its stream is not read any
-//! further, which puts back-pressure on the sender. If there is no room for gossip, it is dropped and
-//! counted, transactions before blocks (P2P-8). For one peer the order is `Connected`, its messages as it
-//! sent them, `Disconnected`.
+//! The channel limits the number of events, and three budgets limit their total size: one for direct messages
+//! from trusted (configured or reserved) peers, one for direct messages from untrusted peers, and one for
+//! gossip. Each budget for direct messages has separate shares for short and long messages.
 //!
-//! The node may handle direct messages on the task that reads them, without the channel and the thread behind
-//! it ([`NetworkEvents::take_directly`]). A vote then needs one thread hand-off less. This happens only while
-//! no event of the same sender is in the channel or being handled, so the order stays.
+//! If there is no capacity for a direct message, reading from its stream pauses, which puts back-pressure on
+//! the sender. If there is no capacity for gossip, it is dropped and counted, transactions before blocks
+//! (P2P-8). The events of one peer arrive in order: `Connected`, the peer's messages as they were sent, and
+//! `Disconnected`.
+//!
+//! The node may handle direct messages on the task that reads them, bypassing the channel
+//! ([`NetworkEvents::take_directly`]). This saves one thread hand-off per vote. To preserve the order, the
+//! fast path is used only while no event from the same sender is queued or being handled.
 
 use super::config::KIB;
 use super::kind::{GossipId, Subject, Topic};
@@ -22,58 +24,60 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-/// A direct message up to this length counts as short: votes, headers, locators.
+/// The maximum size of a direct message that uses the budget for short messages, such as votes, headers and
+/// locators.
 const SHORT: usize = 64 * KIB;
 
-/// An event for the node.
+/// An event that the network delivers to the node.
 #[derive(Debug)]
 pub enum NetworkEvent {
-    /// A peer of our chain is connected and has sent a valid hello. Its messages follow.
+    /// A peer on the same chain has connected and completed the handshake. Its messages follow this event.
     Connected {
-        /// The peer.
+        /// The peer that connected.
         peer: PeerName,
-        /// The socket on its side of the connection (or a proxy's).
+        /// The remote address of the connection, which may belong to a proxy.
         address: SocketAddr,
-        /// Whether we dialled.
+        /// True if this node dialled the connection.
         outbound: bool,
     },
-    /// The peer is gone.
+    /// A peer has disconnected.
     Disconnected {
-        /// The peer.
+        /// The peer that disconnected.
         peer: PeerName,
     },
-    /// A gossiped message. The node must answer with a verdict: [`Network::report`](super::Network::report).
+    /// A gossiped message. The node must validate it and pass the verdict to
+    /// [`Network::report`](super::Network::report).
     Gossip {
-        /// The message that the verdict refers to.
+        /// The id with which the node reports the message's validation result.
         id: GossipId,
-        /// Its topic.
+        /// The message's gossip topic.
         topic: Topic,
-        /// The peer that passed it on, which need not be its author.
+        /// The peer that relayed the message, which need not be its author.
         from: PeerName,
-        /// The content.
+        /// The bytes of the gossiped message.
         data: Bytes,
     },
-    /// A direct message.
+    /// A message that a peer sent directly to this node.
     Message {
-        /// The sender.
+        /// The peer that sent the message.
         from: PeerName,
-        /// The content.
+        /// The bytes of the message.
         data: Bytes,
     },
-    /// A request that waits for its answer.
+    /// A peer's request, which the node should respond to.
     Request {
-        /// The peer that asks.
+        /// The peer that sent the request.
         from: PeerName,
-        /// The subject of the request.
+        /// The request protocol that the peer used.
         subject: Subject,
-        /// The question.
+        /// The body of the request.
         data: Bytes,
-        /// Where the answer goes.
+        /// The handle for sending the response.
         reply: Reply,
     },
 }
 
-/// Sends the answer to a request. Dropping it refuses the request.
+/// A handle for responding to a request. Dropping the handle rejects the request.
 #[derive(Debug)]
 pub struct Reply(oneshot::Sender<Bytes>);
 
@@ -83,25 +87,27 @@ impl Reply {
         (Self(sender), receiver)
     }
 
-    /// Answers with at most [`RESPONSE_LIMIT`](super::RESPONSE_LIMIT) bytes. A longer answer becomes a
-    /// refusal.
+    /// Sends the response. If it exceeds [`RESPONSE_LIMIT`](super::RESPONSE_LIMIT) bytes, the request is
+    /// rejected instead.
     pub fn send(self, answer: Bytes) {
         // The peer may have disconnected.
         let _ = self.0.send(answer);
     }
 
-    /// Refuses the request.
+    /// Rejects the request.
     pub fn refuse(self) {}
 }
 
-/// Handles a direct message on the task that read it. Returns whether it did.
+/// A callback that may handle a direct message on the task that read it. It returns true if it handled the
+/// message.
 type Shortcut = Box<dyn Fn(PeerName, &Bytes) -> bool + Send + Sync>;
 
-/// The events, in order.
+/// The receiving end of the network's event channel.
 pub struct NetworkEvents {
     receiver: mpsc::Receiver<Delivery>,
     shortcut: Arc<OnceLock<Shortcut>>,
-    /// The event that was returned last. When the reader asks for the next one, it is done with this.
+    /// A guard that counts the most recently returned event as in progress, until the next event is
+    /// requested.
     last: Option<Waits>,
 }
 
@@ -112,29 +118,30 @@ impl fmt::Debug for NetworkEvents {
 }
 
 impl NetworkEvents {
-    /// From now on, `take` is offered each direct message of a sender that has no event waiting here. A
-    /// message that it takes does not become an event. `take` runs on the network's own tasks, so it must not
-    /// block, and should leave slow work to the reader of the events.
+    /// Installs a fast path for direct messages. `take` is offered each message whose sender has no pending
+    /// event; if it returns true, the message does not become an event. `take` runs on the network's tasks,
+    /// so it must not block, and should leave slow work to the event consumer.
     pub fn take_directly(&self, take: impl Fn(PeerName, &Bytes) -> bool + Send + Sync + 'static) {
         // Only the first call counts.
         let _ = self.shortcut.set(Box::new(take));
     }
 
-    /// The next event. `None` once the network has shut down and all events were read.
+    /// Waits for the next event. Returns `None` once the network has shut down and all events have been read.
     pub async fn recv(&mut self) -> Option<NetworkEvent> {
         self.last = None;
         let delivery = self.receiver.recv().await?;
         Some(self.hand_out(delivery))
     }
 
-    /// The next event, if there is one now.
+    /// Returns the next event if one is ready, without waiting.
     pub fn try_recv(&mut self) -> Option<NetworkEvent> {
         self.last = None;
         let delivery = self.receiver.try_recv().ok()?;
         Some(self.hand_out(delivery))
     }
 
-    /// The next event, for a plain thread. `None` once the network has shut down and all events were read.
+    /// Blocks the calling thread until the next event. Returns `None` once the network has shut down and all
+    /// events have been read.
     pub fn blocking_recv(&mut self) -> Option<NetworkEvent> {
         self.last = None;
         let delivery = self.receiver.blocking_recv()?;
@@ -147,7 +154,7 @@ impl NetworkEvents {
     }
 }
 
-/// How many events of one peer wait for the node or are being handled.
+/// Counts the events from one peer that are queued or being handled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Waiting(Arc<AtomicUsize>);
 
@@ -162,7 +169,7 @@ impl Waiting {
     }
 }
 
-/// One such event. It is counted until it is dropped.
+/// A guard that counts one event in its peer's `Waiting` counter until the guard is dropped.
 #[derive(Debug)]
 struct Waits(Waiting);
 
@@ -172,7 +179,8 @@ impl Drop for Waits {
     }
 }
 
-/// An event with its share of a budget, which is given back when the node takes the event.
+/// A queued event with its permit from a byte budget. The permit is released when the node receives the
+/// event.
 #[derive(Debug)]
 struct Delivery {
     event: NetworkEvent,
@@ -180,7 +188,7 @@ struct Delivery {
     waits: Option<Waits>,
 }
 
-/// The way into the events' channel.
+/// The sending end of the network's event channel.
 #[derive(Clone)]
 pub(super) struct EventSender {
     sender: mpsc::Sender<Delivery>,
@@ -188,9 +196,10 @@ pub(super) struct EventSender {
     shortcut: Arc<OnceLock<Shortcut>>,
 }
 
-/// How many bytes of direct messages may wait for the node, for one kind of peer. Short messages have a share
-/// of their own. So a peer that announces a long frame and then stalls does not delay votes, and short frames
-/// may stall on every connection without using up their share.
+/// The byte budget for unprocessed direct messages from either trusted or untrusted peers.
+///
+/// Short messages have a separate share, so a peer that announces a long frame and then stalls does not delay
+/// votes. That share is not exhausted even if a short frame stalls on every connection.
 #[derive(Clone, Debug)]
 pub(super) struct Budget {
     short: Arc<Semaphore>,
@@ -202,7 +211,7 @@ impl Budget {
         Self { short: Arc::new(Semaphore::new(bytes / 4)), long: Arc::new(Semaphore::new(bytes)) }
     }
 
-    /// Waits for room for a frame of this length.
+    /// Waits until the budget has capacity for a frame of `length` bytes, and reserves it.
     pub(super) async fn take(&self, length: usize) -> OwnedSemaphorePermit {
         let share = if length <= SHORT { &self.short } else { &self.long };
         let bytes = u32::try_from(length).expect("a frame is at most a few MiB");
@@ -211,7 +220,7 @@ impl Budget {
     }
 }
 
-/// The node has dropped its events.
+/// The error returned when the node has dropped the event receiver.
 #[derive(Debug)]
 pub(super) struct NodeGone;
 
@@ -224,7 +233,7 @@ impl EventSender {
         (Self { sender, gossip, shortcut }, events)
     }
 
-    /// Waits for room. This is the back-pressure on a peer's stream.
+    /// Queues an event, waiting while the channel is full. The wait puts back-pressure on the peer's stream.
     pub(super) async fn deliver(
         &self,
         event: NetworkEvent,
@@ -233,8 +242,8 @@ impl EventSender {
         self.send(event, None, waiting).await
     }
 
-    /// Delivers a direct message that holds its share of a budget: directly, if the node takes it, or as an
-    /// event.
+    /// Delivers a direct message through the node's fast path if possible, and otherwise as an event. `share`
+    /// is the message's permit from the byte budget.
     pub(super) async fn deliver_message(
         &self,
         from: PeerName,
@@ -259,12 +268,14 @@ impl EventSender {
         self.sender.send(Delivery { event, _share: share, waits }).await.map_err(|_| NodeGone)
     }
 
-    /// Delivers an event if there is room now. Used during shutdown.
+    /// Queues an event without waiting, and returns false if the channel is full or closed. Used during
+    /// shutdown.
     pub(super) fn try_deliver(&self, event: NetworkEvent) -> bool {
         self.sender.try_send(Delivery { event, _share: None, waits: None }).is_ok()
     }
 
-    /// Delivers gossip if there is room for its topic. Returns whether it did.
+    /// Queues a gossiped message if there is capacity for its topic. Returns false if the message was
+    /// dropped.
     pub(super) fn offer_gossip(&self, id: GossipId, data: Bytes) -> bool {
         let topic = id.topic;
         let crowded = self.sender.capacity() < self.sender.max_capacity() / 4;
@@ -324,7 +335,8 @@ mod tests {
         assert!(offer());
     }
 
-    /// A sender, its events, and the messages that were taken directly: those with numbers up to 9.
+    /// Creates an event channel whose fast path takes the messages numbered up to 9. Also returns the list
+    /// that records those messages.
     fn with_shortcut() -> (EventSender, NetworkEvents, Arc<std::sync::Mutex<Vec<u8>>>) {
         let (to_node, events) = EventSender::new(8, 1000);
         let taken = Arc::<std::sync::Mutex<Vec<u8>>>::default();

@@ -1,12 +1,12 @@
-//! Frames on a stream, and the hello, which comes first.
+//! Length-prefixed framing, and the hello message that opens a direct stream.
 //!
-//! A frame is a length (four bytes, big-endian) and that many bytes. Length 0 is a sign of life without
-//! content. A length beyond the caller's limit ends the stream before anything is allocated. For a valid
-//! length, memory is allocated only as bytes arrive, because a peer can announce any number.
+//! A frame is a four-byte big-endian length followed by that many bytes. An empty frame is a keep-alive. A
+//! length above the caller's limit ends the stream before anything is allocated. For a valid length, memory
+//! is allocated only as bytes arrive, because a peer can announce any length.
 //!
-//! The hello is the first frame of a direct stream, sent by both sides at once: magic, wire version, the
-//! whole genesis hash, the agent's name. The protocol's name holds only four bytes of the genesis hash, so
-//! only the hello proves that both sides have the same genesis.
+//! The hello is the first frame of a direct stream, and both sides send it at once. It contains a magic
+//! number, the wire version, the full genesis hash and the agent name. The protocol name includes only four
+//! bytes of the genesis hash, so only the hello shows that both sides have the same genesis.
 
 use super::multiplexer::PIECE;
 use alloy_primitives::{B256, Bytes};
@@ -15,12 +15,13 @@ use std::io;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// The version of all wire formats in this folder.
+/// The version of all wire formats in this crate.
 pub(super) const WIRE_VERSION: u16 = 1;
-/// The longest hello.
+/// The maximum size of a hello message, in bytes.
 const HELLO_LIMIT: usize = 128;
 const MAGIC: [u8; 4] = *b"SYND";
-/// How much is written or read before the timeout is checked again.
+/// The number of bytes written under one timeout, and the most that is allocated for a frame before its data
+/// arrives.
 const CHUNK: usize = PIECE;
 
 /// Why a frame could not be read or written.
@@ -35,7 +36,7 @@ pub(super) enum FrameError {
 }
 
 impl FrameError {
-    /// Whether an honest peer of our version never causes it.
+    /// Returns true if an honest peer with the same wire version never causes this error.
     pub(super) fn is_misbehaviour(&self) -> bool {
         matches!(self, Self::TooLong { .. })
     }
@@ -53,7 +54,7 @@ pub(super) async fn read_length(
     if length > limit { Err(FrameError::TooLong { length, limit }) } else { Ok(length) }
 }
 
-/// Reads a frame's body, which must arrive whole within `patience`.
+/// Reads a frame's body, which must arrive completely before the timeout.
 pub(super) async fn read_body(
     stream: &mut (impl AsyncRead + Unpin),
     length: usize,
@@ -70,14 +71,14 @@ pub(super) fn append(buffer: &mut Vec<u8>, body: &[u8]) {
     buffer.extend_from_slice(body);
 }
 
-/// Appends the beginning of a frame. Its body must be written next.
+/// Appends a frame's length prefix to a buffer. The body must be written next.
 pub(super) fn append_length(buffer: &mut Vec<u8>, body: &[u8]) {
     let length = u32::try_from(body.len()).expect("callers send at most a few MiB");
     buffer.extend_from_slice(&length.to_be_bytes());
 }
 
-/// Writes and flushes a buffer. Each chunk must be written within `patience`. So a slow reader keeps its
-/// connection, and a dead one loses it.
+/// Writes and flushes a buffer. The timeout applies to each chunk, so a slow peer keeps its connection while
+/// a dead peer loses it.
 pub(super) async fn write(
     stream: &mut (impl AsyncWrite + Unpin),
     buffer: &[u8],
@@ -96,16 +97,16 @@ async fn within<T>(patience: Duration, work: impl Future<Output = io::Result<T>>
     }
 }
 
-/// The first message of a peer.
+/// The handshake message that each side sends first on a direct stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
     pub(super) version: u16,
     pub(super) genesis: B256,
-    /// Program and version, for people; at most 64 printable ASCII characters.
+    /// The peer's software name and version, for display. It has at most 64 printable ASCII characters.
     pub(super) agent: String,
 }
 
-/// Why a peer's hello ends the connection.
+/// The reason why the exchange of hello messages failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HelloError {
     #[error("it is on another chain: its genesis is {theirs}, and this node's is {ours}")]
@@ -144,7 +145,8 @@ impl Hello {
         [&MAGIC[..], &self.version.to_be_bytes(), self.genesis.as_slice(), self.agent.as_bytes()].concat()
     }
 
-    /// The version is checked first, because another version may use another layout for the rest.
+    /// Decodes a hello. The version is checked first, because other versions may use a different layout for
+    /// the remaining fields.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, HelloError> {
         let rest = bytes.strip_prefix(&MAGIC).ok_or(HelloError::Malformed)?;
         let (version, rest) = rest.split_first_chunk::<2>().ok_or(HelloError::Malformed)?;
@@ -162,19 +164,19 @@ impl Hello {
     }
 }
 
-/// The first byte of an answer.
+/// The status byte at the start of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Status {
-    /// The answer follows.
+    /// The request succeeded, and the response data follows.
     Here = 0,
-    /// The server limits this peer, or serves too many others.
+    /// The server is rate-limiting this peer, or is serving too many other requests.
     Busy = 1,
-    /// The server has no answer.
+    /// The server rejected the request.
     Refused = 2,
 }
 
-/// An answer's frame body: the status, then the bytes.
+/// Encodes the body of a response frame: the status byte followed by the data.
 pub(super) fn answer(status: Status, bytes: &Bytes) -> Vec<u8> {
     let mut body = Vec::with_capacity(1 + bytes.len());
     body.push(status as u8);

@@ -1,14 +1,18 @@
-//! Decides which peers may connect, beyond the plain counts of libp2p's own limits (P2P-6).
+//! The connection gate, which decides which peers may connect beyond libp2p's own connection limits (P2P-6).
 //!
-//! There are four rules. A peer may hold two connections (two, because a restarted peer may reconnect before
-//! its old connection is known to be dead). One public /24 or /48 may hold only a few strangers, and open
-//! only so many a second. A peer that broke the rules a moment ago may not connect. Peer names are free, so
-//! an attacker could evade bans with new names; the limits on its subnet still slow it down. Strangers are
-//! counted after the handshake, so that they cannot keep out a reserved peer of their subnet. Handshakes in
-//! progress have their own limit, which is also the only one for a private address. Loopback has none.
+//! - A peer may hold two connections, because a restarted peer may reconnect before its old connection is
+//!   known to be dead.
+//! - Only a few untrusted peers may connect from one public /24 or /48 subnet. They are counted after the
+//!   handshake, so that they cannot lock out a reserved peer in the same subnet.
+//! - New connections from each public subnet are rate-limited.
+//! - A banned peer may not connect. Peer ids cost nothing, so an attacker can evade a ban with a new id, but
+//!   the subnet limits still slow it down.
 //!
-//! Untrusted peers also share a number of inbound slots, and are rejected while memory is short (P2P-7). Reserved peers,
-//! which are members and configured peers, are exempt from both limits and use no slot.
+//! Handshakes in progress have a separate limit, which is the only address-based limit for private addresses.
+//! Loopback has no address-based limit.
+//!
+//! Untrusted peers also share a fixed number of inbound slots, and are rejected while memory is low (P2P-7).
+//! Reserved peers (committee members and configured peers) are exempt from both limits and use no slot.
 
 use libp2p::PeerId;
 use libp2p::core::transport::PortUse;
@@ -34,20 +38,20 @@ use super::scope::Scope;
 const PER_PEER: usize = 2;
 /// How many handshakes one public subnet, or one private address, may have in progress.
 const HANDSHAKES: usize = 8;
-/// How many bans are remembered. Beyond that, the one that ends first is forgotten.
+/// The maximum number of stored bans. When the list is full, the ban that expires first is dropped.
 const BANS: usize = 4096;
 
-/// How many new connections one subnet may open: in a burst, and a second.
+/// The rate limit for new connections from one subnet: the burst size, and the connections per second.
 const PACE: (u32, u32) = (32, 2);
-/// How many subnets have a rate of their own. Beyond that, all new ones share one.
+/// The maximum number of subnets with their own rate limiter. Further subnets share a single limiter.
 const PACED: usize = 4096;
-/// The least time between two warnings about the same limit.
+/// The minimum interval between two warnings about the same limit.
 const WARNING_PAUSE: Duration = Duration::from_secs(60);
 
-/// Why a connection is refused.
+/// The reason why a connection is rejected.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Refusal {
-    #[error("the peer broke the rules a moment ago")]
+    #[error("the peer is temporarily banned for misbehaviour")]
     Banned,
     #[error("the peer already holds {PER_PEER} connections")]
     PerPeer,
@@ -68,11 +72,11 @@ pub(super) enum Refusal {
 enum Subnet {
     V4([u8; 3]),
     V6([u8; 6]),
-    /// A private address stands alone.
+    /// A private address, which is treated as a subnet of its own.
     Private(IpAddr),
 }
 
-/// The gate's state.
+/// The libp2p behaviour that enforces bans and the connection limits per peer and per subnet.
 pub(super) struct Gate {
     reserved: HashSet<PeerId>,
     per_subnet: usize,
@@ -84,7 +88,7 @@ pub(super) struct Gate {
     banned: HashMap<PeerId, Instant>,
     /// Inbound connections that are in the handshake.
     pending: HashMap<ConnectionId, Subnet>,
-    /// Established inbound connections of public strangers.
+    /// The subnet of each established inbound connection from an untrusted peer with a public address.
     inbound: HashMap<ConnectionId, Subnet>,
     established: HashMap<PeerId, HashSet<ConnectionId>>,
     paces: HashMap<Option<Subnet>, Bucket>,
@@ -107,7 +111,7 @@ impl Gate {
         }
     }
 
-    /// Adds a peer to the reserved ones, or removes it.
+    /// Sets whether a peer is reserved, which exempts it from the limits on untrusted peers.
     pub(super) fn reserve(&mut self, peer: PeerId, is_reserved: bool) {
         if is_reserved {
             self.reserved.insert(peer);
@@ -116,7 +120,7 @@ impl Gate {
         }
     }
 
-    /// Bans a peer until then.
+    /// Bans a peer until the given time.
     pub(super) fn ban(&mut self, peer: PeerId, until: Instant) {
         let now = Instant::now();
         self.banned.retain(|_, end| *end > now);
@@ -156,7 +160,7 @@ impl Gate {
         Ok(())
     }
 
-    /// Counts an inbound connection for its subnet, once the handshake has shown who the peer is.
+    /// Counts an inbound connection against its subnet's limit, once the handshake has identified the peer.
     fn count(&mut self, connection: ConnectionId, peer: PeerId) -> Result<(), ConnectionDenied> {
         let counts =
             |subnet: &Subnet| !matches!(subnet, Subnet::Private(_)) && !self.reserved.contains(&peer);
@@ -178,7 +182,7 @@ impl Gate {
         Ok(())
     }
 
-    /// Rejects a connection because of a limit that the operator should know about.
+    /// Rejects a connection, and logs a rate-limited warning so that the operator learns about the limit.
     fn reject(&mut self, peer: PeerId, refusal: Refusal) -> ConnectionDenied {
         let kind = discriminant(&refusal);
         if self.warned_at.get(&kind).is_none_or(|at| at.elapsed() >= WARNING_PAUSE) {
@@ -188,14 +192,14 @@ impl Gate {
         ConnectionDenied::new(refusal)
     }
 
-    /// Whether the subnet may open another connection now.
+    /// Takes a token from the subnet's rate limiter. Returns false if the subnet is connecting too fast.
     fn keeps_pace(&mut self, subnet: Subnet, now: Instant) -> bool {
         let mut key = Some(subnet);
         if self.paces.len() >= PACED && !self.paces.contains_key(&key) {
             self.paces.retain(|_, pace| !pace.is_full(now));
             key = key.filter(|_| self.paces.len() < PACED);
         }
-        // A higher limit lets as many more connect at once.
+        // Scale the burst with the per-subnet limit, so that all allowed peers can connect at once.
         let burst = PACE.0.max(u32::try_from(self.per_subnet).unwrap_or(u32::MAX).saturating_mul(4));
         self.paces.entry(key).or_insert_with(|| Bucket::new(burst, PACE.1, now)).take(now)
     }
@@ -274,7 +278,7 @@ impl NetworkBehaviour for Gate {
     }
 }
 
-/// The subnet of an address. `None` for loopback.
+/// Returns the subnet of an address, or `None` for loopback.
 fn subnet(address: &Multiaddr) -> Option<Subnet> {
     match name::socket(address)?.ip().to_canonical() {
         ip if ip.is_loopback() => None,

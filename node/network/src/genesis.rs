@@ -1,7 +1,8 @@
-//! Hands the genesis file to a newcomer, who knows only its hash.
+//! Transfers the genesis file to a joining node that knows only the genesis hash.
 //!
-//! The question is an offset. The answer is the node's height and the file's next chunk; a short one is the last. The
-//! newcomer connects like any peer, so a closed network turns it away before it can ask.
+//! A request is an offset into the file. The response contains the serving node's height and the next chunk
+//! of the file; a short chunk is the last. The joining node connects like any peer, so a closed network
+//! rejects it before it can send a request.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -17,42 +18,42 @@ use crate::{
     RequestError, Subject,
 };
 
-/// The bytes of the file in each answer but the last.
+/// The number of bytes of the genesis file in each response except the last.
 const CHUNK: usize = 256 * 1024;
-/// How long the peers have to answer: a little more than one dial may take.
+/// How long to keep trying to fetch the genesis. It is slightly longer than the timeout of one dial.
 const PATIENCE: Duration = Duration::from_secs(12);
 const RETRY: Duration = Duration::from_millis(100);
 
-/// Why a peer gave no genesis.
+/// The reason why the genesis could not be fetched from a peer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PeerProblem {
-    /// No connection came about.
+    /// No connection to the peer could be established.
     #[error("{0}")]
     Unreachable(String),
-    /// It admits only members and listed nodes.
+    /// The peer admits only committee members and allowlisted nodes.
     #[error("its network is closed")]
     Closed,
-    /// It has, or has sent, another genesis.
+    /// The peer has a different genesis, or sent a file that does not match.
     #[error("its genesis is not that of the invitation")]
     OtherGenesis,
-    /// It is connected, but the question failed.
+    /// The peer is connected, but the request failed.
     #[error(transparent)]
     Request(#[from] RequestError),
 }
 
-/// Why no genesis was fetched.
+/// The reason why fetching the genesis failed.
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
     /// The network could not start.
     #[error(transparent)]
     Start(#[from] NetworkError),
-    /// Every peer had a problem.
+    /// No peer provided the genesis. The map has the reason for each peer.
     #[error("no peer of the invitation gave the genesis")]
     Peers(BTreeMap<PeerName, PeerProblem>),
 }
 
 impl Network {
-    /// Answers newcomers with this file and the present height, until it is dropped.
+    /// Serves the genesis file and the current height to joining nodes, until the future is dropped.
     pub async fn serve_genesis(self, file: PathBuf, height: impl Fn() -> Height) {
         let mut questions = self.0.services.register(Subject::Genesis);
         while let Some(question) = questions.recv().await {
@@ -140,7 +141,7 @@ async fn download(network: &Network, peer: PeerName, limit: usize) -> Result<(Ve
         if chunk.len() < CHUNK {
             return Ok((file, Height(u64::from_be_bytes(*height))));
         }
-        // A large file must not exceed this node's allowance at the peer.
+        // Pause between chunks, so that a large file does not exceed the peer's rate limit.
         tokio::time::sleep(RETRY / 10).await;
     }
     Err(PeerProblem::OtherGenesis)

@@ -1,15 +1,17 @@
-//! The settings of gossip (P2P-2, P2P-3). Some of libp2p's defaults are bad for us, and this file replaces
-//! them.
+//! The gossipsub configuration (P2P-2, P2P-3), which overrides the libp2p defaults that do not suit Synod.
 //!
-//! Messages carry no author, number or signature. Their id is the SHA-256 of topic and data, so nobody can
-//! give one content several ids, or block another message by taking its id. No message is passed on before
-//! the node's verdict.
+//! Messages carry no author, sequence number or signature. A message's id is the SHA-256 of its topic and
+//! data, so an attacker can neither give the same content several ids nor suppress a message by taking its
+//! id. A message is relayed only after the node has validated it.
 //!
-//! Scores are almost entirely about faults. Time in the mesh and first deliveries earn at most
-//! [`EARNED_CAP`]; with more, a peer could afford many invalid messages. Delivery quotas are off, because our
-//! topics are often quiet, and a quiet peer is not a bad one. Invalid messages cost 20 times the square of
-//! their number. Our own full queues (libp2p's "slow peer") cost nothing: on a busy machine they say more
-//! about this node than about the peer.
+//! Peer scores consist almost entirely of penalties:
+//!
+//! - Time in the mesh and first deliveries earn at most [`EARNED_CAP`]. With more credit, a peer could afford
+//!   many invalid messages.
+//! - Delivery quotas are off, because the topics are often idle.
+//! - Invalid messages cost 20 times the square of their number.
+//! - Full send queues (libp2p's "slow peer") cost nothing, because on a busy machine they say more about this
+//!   node than about the peer.
 
 use super::config::{Clocks, KIB, VERDICT_TIME};
 use super::kind::{OUT, Topic};
@@ -24,15 +26,15 @@ use prometheus_client::registry::Registry;
 use std::time::Duration;
 use synod_types::hash::sha256;
 
-/// The most that good behaviour can earn.
+/// The highest peer score that good behaviour can earn.
 const EARNED_CAP: f64 = 5.0;
 /// The bytes that libp2p adds to a message's data: tags, lengths, the topic's name.
 const ENVELOPE: usize = KIB;
-/// How many messages may be queued for one peer. They expire within seconds, so only a peer that does not
-/// read reaches this.
+/// The maximum number of gossip messages queued for one peer. Messages expire within seconds, so only a peer
+/// that stops reading reaches the limit.
 const QUEUE: usize = 256;
 
-/// The behaviour, subscribed to every topic.
+/// Creates the gossipsub behaviour and subscribes it to every topic.
 pub(super) fn gossip(genesis: &B256, testnet: bool, registry: &mut Registry) -> Result<Gossip, String> {
     let filter = MaxCountSubscriptionFilter {
         filter: WhitelistSubscriptionFilter(Topic::ALL.map(|topic| topic.topic(genesis).hash()).into()),
@@ -54,8 +56,8 @@ pub(super) fn gossip(genesis: &B256, testnet: bool, registry: &mut Registry) -> 
     Ok(gossip)
 }
 
-/// SHA-256 of topic and data. The topic's length comes first, so that two different pairs never hash the same
-/// bytes.
+/// Returns a message's id, the SHA-256 of its topic and data. The topic is length-prefixed, so that different
+/// pairs never hash the same bytes.
 pub(super) fn content_id(topic: &str, data: &[u8]) -> [u8; 32] {
     sha256(&[&(topic.len() as u64).to_be_bytes(), topic.as_bytes(), data]).0
 }
@@ -129,19 +131,20 @@ fn scores(genesis: &B256, clocks: Clocks) -> PeerScoreParams {
         topics: Topic::ALL.map(|name| (name.topic(genesis).hash(), topic.clone())).into(),
         topic_score_cap: EARNED_CAP,
         app_specific_weight: 1.0,
-        // Members and configured peers may share an address, and libp2p cannot exempt single peers. Strangers need no
-        // penalty, because the gate admits only a few of them from one subnet.
+        // Members and configured peers may share an address, and libp2p cannot exempt individual peers.
+        // Untrusted peers need no penalty, because the gate admits only a few of them per subnet.
         ip_colocation_factor_weight: 0.0,
         ip_colocation_factor_threshold: 1.0,
         ip_colocation_factor_whitelist: Default::default(),
-        // A slow machine breaks a promise now and then. Twenty broken promises within seconds are an attack.
+        // A slow machine occasionally fails to deliver a message that it advertised. Twenty such failures
+        // within seconds are an attack.
         behaviour_penalty_weight: -1.0,
         behaviour_penalty_threshold: 10.0,
         behaviour_penalty_decay: 0.9,
         decay_interval: Duration::from_secs(1),
         decay_to_zero: 0.01,
-        // Peer names are free, and remembering those that left costs memory. So they are kept as long as a
-        // ban, and no longer.
+        // Peer ids cost nothing to create, and remembering departed peers costs memory. Keep their scores
+        // only as long as a ban lasts.
         retain_score: clocks.ban,
         slow_peer_weight: 0.0,
         slow_peer_threshold: 0.0,

@@ -1,4 +1,5 @@
-//! The node's handle to the network. It is cheap to clone. Only `request` and `shutdown` wait.
+//! The `Network` handle, through which the node uses the network. It is cheap to clone, and only requests and
+//! `shutdown` wait.
 
 use super::config::{LearntPeer, MESSAGE_LIMIT, REQUEST_LIMIT};
 use super::driver::Command;
@@ -23,10 +24,10 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
 
-/// How many of this node's requests may be in flight. Each answer may have 8 MiB.
+/// The maximum number of concurrent outgoing requests. The limit is low because each response may be 8 MiB.
 pub(super) const ASKING: usize = 8;
 
-/// The handle. When the last clone is dropped, the network shuts down.
+/// A cloneable handle to the peer-to-peer network. The network shuts down when the last clone is dropped.
 #[derive(Clone)]
 pub struct Network(pub(super) Arc<Shared>);
 
@@ -47,36 +48,38 @@ pub(super) struct Shared {
     pub(super) patience: Duration,
     pub(super) metrics: Metrics,
     pub(super) shutdown: watch::Sender<bool>,
-    /// Closes when the driver ends.
+    /// A channel that closes when the driver task has exited.
     pub(super) over: watch::Receiver<()>,
 }
 
 impl Network {
-    /// This node's name.
+    /// Returns this node's peer id.
     pub fn name(&self) -> PeerName {
         self.0.name
     }
 
-    /// The sockets that this node listens on, with the real ports.
+    /// Returns the addresses that this node listens on, with the ports that were actually bound.
     pub fn listening(&self) -> &[SocketAddr] {
         &self.0.listening
     }
 
-    /// How many direct messages were sent so far, and how many bytes.
+    /// Returns the number of direct messages sent so far, and their total size in bytes.
     pub fn directly_sent(&self) -> (u64, u64) {
         self.0.metrics.directly_sent()
     }
 
-    /// The addresses under which another node's configuration can name this one.
+    /// Returns this node's listen addresses with its peer id, in the form used in another node's
+    /// configuration.
     pub fn addresses(&self) -> Vec<PeerAddress> {
         self.0.listening.iter().map(|socket| PeerAddress::new(self.0.name, *socket)).collect()
     }
 
-    /// Gossips a message. It is sent when the network's task next runs. Without a connected peer it is
-    /// dropped and counted. A message that was gossiped before is not sent again.
+    /// Queues a message for gossip. If no peer is connected, the message is dropped and counted. A message
+    /// that was gossiped before is not sent again.
     ///
     /// # Errors
-    /// [`GossipError`]: too large for the topic, queue full, or shut down.
+    /// Fails with a [`GossipError`] if the message is too large for the topic, the queue is full, or the
+    /// network has shut down.
     pub fn gossip(&self, topic: Topic, data: Bytes) -> Result<(), GossipError> {
         let bytes = data.len();
         let limit = topic.limit();
@@ -92,15 +95,18 @@ impl Network {
         })
     }
 
-    /// Queues a direct message. It arrives after those that were sent to this peer before. Returns whether it
-    /// was queued. Otherwise it was dropped and counted: it was too long, the peer is unknown, the queue is
-    /// full of more important messages, or the link is down and it is not a vote. Queued messages may still
-    /// be lost with the link, so protocols repeat what they need. A [sync-only peer](Self::is_sync_only) gets nothing.
+    /// Queues a direct message, and returns true if it was queued. Messages to one peer arrive in order.
+    ///
+    /// A message is dropped and counted if it is too long, if the peer is unknown, if the queue is full of
+    /// more important messages, or if the link is down and the message is not a vote. A [sync-only
+    /// peer](Self::is_sync_only) is sent nothing. Queued messages can still be lost with the connection, so
+    /// protocols must retransmit.
     pub fn send(&self, peer: PeerName, class: Class, data: Bytes) -> bool {
         !self.is_sync_only(peer) && self.send_to_any(peer, class, data)
     }
 
-    /// As [`Network::send`], but a sync-only peer gets it, too. Only for saying how far this node is.
+    /// Like [`Network::send`], but also sends to sync-only (not admitted) peers. Use it only to announce this
+    /// node's chain progress.
     pub fn send_to_any(&self, peer: PeerName, class: Class, data: Bytes) -> bool {
         let metrics = &self.0.metrics;
         if data.is_empty() || data.len() > MESSAGE_LIMIT {
@@ -119,25 +125,26 @@ impl Network {
         pushed.queued
     }
 
-    /// As [`Network::send`], for a kind of message that older releases cannot read. Only a connected peer of a newer
-    /// release gets it. It is never kept for the next connection, which may be to another release.
+    /// Like [`Network::send`], for messages that older releases cannot decode. The message is sent only to a
+    /// connected peer with a newer release. It is never kept for the next connection, because the peer may
+    /// then run a different release.
     pub fn send_new(&self, peer: PeerName, data: Bytes) -> bool {
         let is_new = self.0.links.find(&peer).is_some_and(|link| link.is_old() == Some(false));
         is_new && self.send(peer, Class::Block, data)
     }
 
-    /// Asks a connected peer, and waits for its answer.
+    /// Sends a sync request to a connected peer, and waits for the response.
     ///
     /// # Errors
-    /// [`RequestError`]. After any of them, another peer may have the answer.
+    /// Fails with a [`RequestError`]. After any error, the request can be retried at another peer.
     pub async fn request(&self, peer: PeerName, question: Bytes) -> Result<Bytes, RequestError> {
         self.request_about(peer, Subject::Sync, question).await
     }
 
-    /// As [`Network::request`], about another subject.
+    /// Like [`Network::request`], but uses the request protocol of `subject`.
     ///
     /// # Errors
-    /// [`RequestError`]. It is `Unsupported` if the peer's release does not know the subject.
+    /// Fails with a [`RequestError`], which is `Unsupported` if the peer's release does not know the subject.
     pub async fn request_about(
         &self,
         peer: PeerName,
@@ -149,8 +156,8 @@ impl Network {
         if bytes > limit {
             return Err(RequestError::TooLarge { bytes, limit });
         }
-        // The timeout starts when the request may be sent, because this node's other requests are not the
-        // peer's fault. Questions about members are short, and must not wait behind blocks.
+        // Start the timeout only after acquiring a slot, because the peer is not to blame for this node's
+        // other requests. Requests about members are small, and must not wait behind block downloads.
         let _place = match subject {
             Subject::Members | Subject::Readiness | Subject::Membership | Subject::Seats => None,
             _ => Some(self.0.asking.acquire().await.map_err(|_| RequestError::Stopped)?),
@@ -193,56 +200,58 @@ impl Network {
         Ok(answer)
     }
 
-    /// Charges a peer for a question that came as a direct message. This node pauses reading from a peer that
-    /// asks for more than its share (P2P-5).
+    /// Counts a request that arrived as a direct message against the peer's rate limit. Reading from the peer
+    /// pauses while it exceeds the limit (rule P2P-5).
     pub fn charge_question(&self, peer: PeerName) {
         if let Some(link) = self.0.links.find(&peer) {
             link.charge(1);
         }
     }
 
-    /// Charges a peer for an answer of this many bytes.
+    /// Counts a response of `bytes` bytes against the peer's rate limit.
     pub fn charge_answer(&self, peer: PeerName, bytes: usize) {
         if let Some(link) = self.0.links.find(&peer) {
             link.charge_bytes(bytes);
         }
     }
 
-    /// Reports the node's verdict on a gossiped message. Every message needs one, within ten seconds.
+    /// Reports the validation result of a gossiped message. The node must report every message within ten
+    /// seconds.
     pub fn report(&self, id: GossipId, verdict: Verdict) {
         if self.0.commands.try_send(Command::Judge(id, verdict)).is_err() {
             self.0.metrics.gossip_dropped(id.topic, "verdict_lost");
         }
     }
 
-    /// Reports a peer's fault. At −80 points the peer is dropped and banned for a while.
+    /// Lowers a peer's score for a fault. At −80 points the peer is disconnected and temporarily banned.
     pub fn demote(&self, peer: PeerName, demerit: Demerit) {
         if self.0.commands.try_send(Command::Demote(peer, demerit)).is_err() {
-            tracing::debug!(%peer, ?demerit, "the network is busy: a demerit was lost");
+            tracing::debug!(%peer, ?demerit, "the network is busy: a peer's penalty was not recorded");
         }
     }
 
-    /// Stays connected to these members from now on, and no longer to learnt members that are not among them.
-    /// If a peer is configured, only its configured addresses are dialled.
+    /// Replaces the set of committee members that this node stays connected to. A member that is also a
+    /// configured peer is dialled only at its configured addresses.
     pub fn learn(&self, members: Vec<LearntPeer>) {
         if self.0.commands.try_send(Command::Learn(members)).is_err() {
             tracing::debug!("the network is busy: the members' addresses are sent again later");
         }
     }
 
-    /// Admits only these peers from now on, or everybody. The connections of all others end.
+    /// Sets the allowlist as of `epoch`, and disconnects the peers that it does not admit. `None` admits all
+    /// peers.
     pub fn admit(&self, epoch: Epoch, allowlist: Option<Allowlist>) {
         self.0.policy.send_modify(|policy| (policy.epoch, policy.guests) = (epoch, allowlist));
     }
 
-    /// Proves these validator keys to each peer that connects from now on.
+    /// Sets the validator keys whose possession this node proves in future handshakes.
     pub fn prove(&self, keys: &[SecretKey]) {
         let proof = KeyProof::new(self.0.genesis, self.0.name, keys);
         self.0.policy.send_modify(|policy| policy.pass = proof);
     }
 
-    /// Whether a peer of a closed network is not admitted, and connected only because it claims a later epoch. This node
-    /// may fetch from it. It must take nothing from it that does not prove itself.
+    /// Returns true if the peer is not on this node's allowlist, and is connected only because it claims a
+    /// later epoch. This node may sync from such a peer, but must accept only data that it can verify.
     pub fn is_sync_only(&self, peer: PeerName) -> bool {
         self.0.links.find(&peer).is_some_and(|link| link.is_sync_only())
     }
@@ -253,37 +262,38 @@ impl Network {
         self.is_sync_only(peer)
     }
 
-    /// Whether a peer is connected.
+    /// Returns true if the peer is connected.
     pub fn is_connected(&self, peer: PeerName) -> bool {
         self.0.links.find(&peer).is_some_and(|link| link.is_up())
     }
 
-    /// Whether a peer is connected over loopback, and so on this machine.
+    /// Returns true if the peer is connected over loopback, and therefore runs on this machine.
     pub fn is_near(&self, peer: PeerName) -> bool {
         self.0.links.find(&peer).is_some_and(|link| link.is_near())
     }
 
-    /// The widest scope from which a peer has connected to this node since it started.
+    /// Returns the widest network scope (loopback, private or public) from which a peer has connected since
+    /// the node started.
     pub fn reached_from(&self) -> Option<Scope> {
         *self.0.reached_from.borrow()
     }
 
-    /// The connected peers, by name.
+    /// Returns the connected peers, ordered by peer id.
     pub fn peers(&self) -> Vec<PeerInfo> {
         self.0.links.infos()
     }
 
-    /// The peers that are connected or should be, and how their links behaved lately.
+    /// Returns recent link statistics for each peer that is connected or should be.
     pub fn links(&self) -> Vec<LinkInfo> {
         self.0.links.healths()
     }
 
-    /// Sends what is queued, closes every connection, and frees the port. Returns when this is done, within
+    /// Flushes the queued messages, closes all connections and releases the port. Completes within a few
     /// seconds.
     pub async fn shutdown(&self) {
         self.0.shutdown.send_replace(true);
         let mut over = self.0.over.clone();
-        // Nothing is ever sent there. The driver's end closes it.
+        // Nothing is ever sent on this channel; it closes when the driver exits.
         let _ = over.changed().await;
     }
 }

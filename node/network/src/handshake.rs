@@ -1,12 +1,14 @@
-//! The handshake after the hello. In a closed network, only members and listed nodes get anything.
+//! The admission handshake, which follows the hello. A closed network serves only committee members and
+//! allowlisted nodes.
 //!
-//! After the hellos, each side shows a proof of its validator keys (`key_proof`). If either
-//! side is closed, both then say whether they admit the other. All this happens before the node hears of the peer.
+//! After the hellos, each side sends a proof of its validator keys (`key_proof`). If either side has an
+//! allowlist, both then state whether they admit the other. The rest of the node learns about the peer only
+//! after this exchange.
 //!
-//! A node's own list may be out of date. So it keeps a peer that it does not know, if that peer admits it and claims a
-//! later epoch. Such a *sync-only peer* gets no gossip, no answer and no message, except the questions that catching up needs. It
-//! can send certificates and blocks, which prove themselves. A peer that lies about its epoch thus learns how high this
-//! node's chain is, and nothing else.
+//! A node's allowlist may be out of date. The node therefore keeps an unknown peer if that peer admits the
+//! node and claims a later epoch. Such a *sync-only peer* is sent no gossip, responses or messages, only the
+//! requests needed for catching up. It can supply certificates and blocks, which are verifiable. A peer that
+//! claims a false epoch thus learns only the height of this node's chain.
 
 use std::time::Duration;
 
@@ -23,7 +25,7 @@ use super::name::PeerName;
 use super::policy::{AdmissionPolicy, Outcome};
 use super::session_end::End;
 
-/// The longest frame of the exchange.
+/// The maximum size of a handshake frame, in bytes.
 const LIMIT: usize = 256;
 
 #[derive(Serialize, Deserialize)]
@@ -34,17 +36,18 @@ struct Credentials {
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 enum Verdict {
-    /// The peer is admitted, by the list of this epoch.
+    /// The sender admits the peer, according to the allowlist of the given epoch.
     Admitted(Epoch),
-    /// It is not on the list. One of the next two follows.
+    /// The peer is not on the sender's allowlist. `SyncOnly` or `Refused` may follow.
     Unknown,
-    /// It stays as a sync-only peer.
+    /// The sender keeps the connection, but only to sync from the peer.
     SyncOnly,
-    /// It must go.
+    /// The sender rejects the peer and closes the connection.
     Refused,
 }
 
-/// Exchanges key proofs and verdicts with a peer. An older release knows neither, and gets in only if it is listed.
+/// Exchanges key proofs and admission decisions with a peer. Older releases support neither, so a closed
+/// network admits them only by peer id.
 pub(super) async fn exchange(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     policy: &watch::Receiver<AdmissionPolicy>,
@@ -77,7 +80,8 @@ pub(super) async fn exchange(
         }
         (false, Verdict::Admitted(_)) => {
             send(stream, &Verdict::Refused, patience).await?;
-            // The peer closes when it has read that. Closing first could discard it.
+            // Wait for the peer to close after it has read the verdict. Closing first could discard the
+            // verdict.
             let _ = frame::read_length(stream, LIMIT, patience).await;
             return Err(End::NotAdmitted);
         }

@@ -1,7 +1,7 @@
-//! How the connection to a peer behaved lately: the evidence from which the diagnosis names a bad link.
+//! Recent statistics of the link to each peer, from which the diagnosis identifies bad links.
 //!
-//! Nodes ask each other short questions about once a second anyway, and the time until the answer is measured. Only
-//! the bandwidth needs questions of its own (`probe`).
+//! Nodes exchange small requests about once per second anyway, so their round-trip times are measured
+//! passively. Only the bandwidth measurement needs requests of its own (`probe`).
 
 use super::config::KIB;
 use libp2p::swarm::ConnectionError;
@@ -11,49 +11,55 @@ use std::io::{self, ErrorKind};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How many answers are remembered.
+/// The number of round-trip samples kept per peer.
 const ANSWERS: usize = 32;
-/// The usual time is that of the latest answers, so that it soon follows a link that has changed.
+/// The number of latest samples from which the typical round-trip time is computed. It is small, so that the
+/// value adapts quickly.
 const LATEST: usize = 16;
-/// Timeouts follow the median of still fewer answers.
+/// The number of latest round-trip samples whose median is used to calculate timeouts.
 const RECENT: usize = 3;
-/// Lost data delays single answers. If the late ones come in fewer runs than this, the usual time has changed instead.
+/// The minimum number of separate bursts of late responses that indicates packet loss. Fewer bursts mean that
+/// the link's latency has changed instead.
 const RUNS: usize = 3;
-/// How many broken connections are remembered.
+/// The number of corrupted connections, and of replaced connections, that are remembered per peer.
 const EVENTS: usize = 64;
-/// How long they are remembered.
+/// How long round-trip samples and connection failures count towards a link's statistics.
 const MEMORY: Duration = Duration::from_secs(30);
-/// Questions and answers that are longer together are not measured, because their transfer takes time.
+/// The maximum combined size of a request and its response for a round-trip sample. Larger transfers would
+/// distort the measurement.
 pub(super) const SHORT: usize = 4 * KIB;
-/// An answer that comes this much after the usual time counts as late. TCP sends lost data again after 200 ms.
+/// The delay beyond the median round-trip time at which a response counts as late. TCP retransmits lost data
+/// after 200 ms.
 const LATE: Duration = Duration::from_millis(180);
 
-/// A summary of the last half minute.
+/// The statistics of the link to a peer over the last 30 seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkHealth {
-    /// How many answers were measured, at most 32.
+    /// The number of measured round trips, at most 32.
     pub answers: u32,
-    /// The median time from a question to its answer, in milliseconds, for the latest 16.
+    /// The median of the latest 16 round-trip times, in milliseconds.
     pub answer_ms: u32,
-    /// The same for the latest 3.
+    /// The median of the latest 3 round-trip times, in milliseconds.
     pub recent_ms: u32,
-    /// How many of the answers came at least 180 ms after the median, here and there, as after a loss.
+    /// The number of sporadic responses that took at least 180 ms longer than the median, which suggests
+    /// packet loss.
     pub late: u32,
-    /// How many connections ended because data arrived damaged.
+    /// The number of connections that ended because corrupt data arrived.
     pub damaged: u32,
-    /// How fast data reaches the peer, if the last probe found the link narrow.
+    /// The throughput to the peer, if the last probe found the bandwidth to be low.
     pub bytes_per_second: Option<u64>,
-    /// Whether the last connection ended because nothing more came from the peer.
+    /// True if the last connection ended because the peer stopped sending data.
     pub fell_silent: bool,
-    /// How often the peer connected again while it was still connected, as two machines with one key do.
+    /// The number of times that the peer reconnected while still connected, which happens when two machines
+    /// share a node key.
     pub replaced: u32,
     /// Whether the peer has another genesis.
     pub is_foreign: bool,
-    /// Whether the peer refused this node, because its network is closed.
+    /// True if the peer rejected this node because this node is not on its allowlist.
     pub has_refused: bool,
 }
 
-/// The memory behind the summary.
+/// The recorded measurements of one link, from which `LinkHealth` is computed.
 #[derive(Default)]
 pub(super) struct Health(Mutex<Record>);
 
@@ -68,9 +74,10 @@ struct Record {
     fell_silent: bool,
 }
 
-/// Whether a connection ended because the data did not pass its checks: it was changed on the way.
+/// Returns true if a connection ended because data failed its integrity check, which means that it was
+/// altered in transit.
 pub(super) fn is_damage(cause: &ConnectionError) -> bool {
-    // The encryption reports it, and each layer above wraps that error in its own.
+    // The encryption layer reports the failure, and each layer above wraps that error in its own.
     let causes = std::iter::successors(cause.source(), |&error| error.source());
     causes
         .filter_map(|error| error.downcast_ref::<io::Error>())
@@ -82,42 +89,42 @@ impl Health {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A short question was answered.
+    /// Records the round-trip time of a small request.
     pub(super) fn answered(&self, after: Duration, now: Instant) {
         keep(&mut self.record().answers, (now, after), ANSWERS);
     }
 
-    /// A connection ended because of damaged data.
+    /// Records that a connection ended because of corrupt data.
     pub(super) fn damaged(&self, now: Instant) {
         keep(&mut self.record().damaged, now, EVENTS);
     }
 
-    /// The peer connected again while it was still connected.
+    /// Records that the peer reconnected while it was still connected.
     pub(super) fn replaced(&self, now: Instant) {
         keep(&mut self.record().replaced, now, EVENTS);
     }
 
-    /// The peer has another genesis.
+    /// Records that the peer has a different genesis.
     pub(super) fn found_foreign(&self) {
         self.record().is_foreign = true;
     }
 
-    /// The peer did not admit this node. Returns whether that is news.
+    /// Records that the peer did not admit this node. Returns true if that was not already recorded.
     pub(super) fn refused(&self) -> bool {
         !std::mem::replace(&mut self.record().has_refused, true)
     }
 
-    /// A probe has ended, with the link's speed if it is narrow.
+    /// Records the result of a bandwidth probe: the measured speed if it is low, and otherwise `None`.
     pub(super) fn probed(&self, bytes_per_second: Option<u64>) {
         self.record().bytes_per_second = bytes_per_second;
     }
 
-    /// A connection ended because nothing more came.
+    /// Records that a connection ended because the peer stopped sending data.
     pub(super) fn fell_silent(&self) {
         self.record().fell_silent = true;
     }
 
-    /// The peer is connected again.
+    /// Clears the reasons for the last disconnection, after the peer has reconnected.
     pub(super) fn is_back(&self) {
         let mut record = self.record();
         record.fell_silent = false;
@@ -125,7 +132,7 @@ impl Health {
         record.has_refused = false;
     }
 
-    /// What is known now.
+    /// Returns the link's statistics as of `now`.
     pub(super) fn summary(&self, now: Instant) -> LinkHealth {
         let record = self.record();
         let is_recent = |at: &Instant| now.saturating_duration_since(*at) < MEMORY;
@@ -150,7 +157,8 @@ impl Health {
     }
 }
 
-/// How many answers took at least `limit`, if they are scattered.
+/// Returns the number of round trips that took at least `limit`, or 0 if they occurred in fewer than `RUNS`
+/// separate bursts.
 fn late(answers: &[Duration], limit: Duration) -> usize {
     let runs = answers.chunk_by(|one, next| (*one >= limit) == (*next >= limit));
     let late: Vec<usize> = runs.filter(|run| run[0] >= limit).map(<[Duration]>::len).collect();

@@ -1,7 +1,7 @@
-//! An invitation: a genesis hash and a few peers, as one word of letters and digits.
+//! Invitation codes, which encode a genesis hash and a few peers as one alphanumeric string.
 //!
-//! After `synod1` comes base58 of the hash, the peers and a checksum. A peer is its name and its multiaddress, with two bytes
-//! of length before the latter.
+//! A code is `synod1` followed by the base58 encoding of the hash, the peers and a checksum. Each peer is
+//! encoded as its id, a two-byte length, and its multiaddress.
 
 use std::fmt;
 use std::str::FromStr;
@@ -14,34 +14,34 @@ use crate::{Endpoint, PeerAddress, PeerName, Scope};
 
 const PREFIX: &str = "synod1";
 const CHECKSUM: usize = 4;
-/// Room for four of the longest host names.
+/// The maximum length of an invitation code. It is enough for four host names of maximum length.
 const LENGTH_LIMIT: usize = 2_000;
 
-/// All that a newcomer needs to find a network. It holds no secret.
+/// The information that a new node needs to join a network. It contains no secret.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Invitation {
     /// The network's genesis hash.
     pub genesis: B256,
-    /// One to [`Invitation::PEERS`] addresses, the inviter's first.
+    /// One to [`Invitation::PEERS`] peer addresses, starting with the inviting node's address.
     pub peers: Vec<PeerAddress>,
 }
 
-/// Why a text is refused as an invitation.
+/// The reason why an invitation code is invalid.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum InvitationError {
-    /// It is something else.
-    #[error("an invitation is one word that begins with {PREFIX}; `synod invite` prints it")]
+    /// The text does not start with the invitation prefix.
+    #[error("an invitation is a code that begins with {PREFIX}; `synod invite` prints it")]
     NotAnInvitation,
-    /// Its checksum or its content is wrong.
-    #[error("the invitation is cut short or mistyped; copy the whole word again")]
+    /// The code has a wrong checksum or malformed content.
+    #[error("the invitation is cut short or mistyped; copy the whole code again")]
     Damaged,
-    /// It names a link-local, multicast or reserved address, or port 0.
-    #[error("the invitation names {0}, where no peer can be; ask for another one")]
+    /// The code contains a link-local, multicast or reserved address, or port 0.
+    #[error("the invitation names {0}, which is not a valid peer address; ask for another invitation")]
     Address(Endpoint),
 }
 
 impl Invitation {
-    /// The most peers.
+    /// The maximum number of peers in an invitation.
     pub const PEERS: usize = 4;
 
     fn decode(text: &str) -> Option<Self> {
@@ -93,7 +93,8 @@ impl FromStr for Invitation {
 }
 
 impl Endpoint {
-    /// From where it can be reached; `None` if no peer can be there. A host name is judged by its ending.
+    /// Returns the network scope from which the endpoint is reachable, or `None` if it is not a valid peer
+    /// address. A host name is classified by its suffix.
     pub fn scope(&self) -> Option<Scope> {
         let scope = match self.host_name().map(|name| name.trim_end_matches('.')) {
             None => Scope::of(self.socket()?.ip())?,

@@ -1,4 +1,5 @@
-//! A node proves that it holds validator keys by signing its own name with each. No other node can use the proof.
+//! Proofs that a node holds validator keys. The node signs its own peer id with each key, so no other node
+//! can reuse the proof.
 
 use alloy_primitives::B256;
 use serde::{Deserialize, Serialize};
@@ -7,29 +8,29 @@ use synod_types::{PublicKey, SecretKey};
 
 use super::name::PeerName;
 
-/// The domain tag of the proof in a handshake.
+/// The domain separation tag of the key proof in the admission handshake.
 pub(super) const HANDSHAKE_TAG: &[u8] = b"synod/pass/v1";
 
-/// Validator keys, each with its signature of a node's name.
+/// A proof that a node holds validator keys: each key with its signature over the node's peer id.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyProof(Vec<(PublicKey, Signature)>);
 
 impl KeyProof {
-    /// The most keys in a proof: a node has a present and a next key.
+    /// The maximum number of keys in a proof. A node has a current key and possibly a next key.
     pub const KEYS: usize = 2;
 
-    /// The proof that the node with this name shows in a handshake.
+    /// Creates the key proof that the node `name` sends in the admission handshake.
     pub fn new(genesis: B256, name: PeerName, keys: &[SecretKey]) -> Self {
         Self::with_tag(HANDSHAKE_TAG, genesis, name, keys)
     }
 
-    /// A proof for the purpose that the domain tag names.
+    /// Creates a key proof under the given domain separation tag.
     pub fn with_tag(tag: &[u8], genesis: B256, name: PeerName, keys: &[SecretKey]) -> Self {
         let signed = signed_bytes(tag, genesis, name);
         Self(keys.iter().take(Self::KEYS).map(|key| (key.public(), key.sign(&signed))).collect())
     }
 
-    /// The keys whose signatures are valid for this purpose, network and node.
+    /// Returns the keys whose signatures are valid for the given domain tag, genesis and peer id.
     pub fn proven(&self, tag: &[u8], genesis: B256, name: PeerName) -> Vec<PublicKey> {
         let signed = signed_bytes(tag, genesis, name);
         let valid =

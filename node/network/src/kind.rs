@@ -1,5 +1,5 @@
-//! The kinds of traffic: gossip topics, subjects of requests, classes of direct messages, verdicts and
-//! demerits.
+//! The enums that classify network traffic: gossip topics, request protocols, priorities of direct messages,
+//! validation results, and peer faults.
 
 use super::config::{KIB, MIB};
 use super::name::PeerName;
@@ -9,7 +9,7 @@ use libp2p::gossipsub::{IdentTopic, TopicHash};
 /// A gossip topic.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Topic {
-    /// Batches of transactions. A batch normally has at most 64 KiB; a larger transaction travels alone.
+    /// Batches of transactions. A batch normally has at most 64 KiB; a larger transaction is sent on its own.
     Transactions,
     /// Mined blocks.
     Blocks,
@@ -19,7 +19,7 @@ impl Topic {
     /// All topics. Peers may subscribe to no others.
     pub const ALL: [Self; 2] = [Self::Transactions, Self::Blocks];
 
-    /// The longest message, in bytes.
+    /// Returns the maximum size of a message on this topic, in bytes.
     pub const fn limit(self) -> usize {
         match self {
             Self::Transactions => 256 * KIB,
@@ -27,7 +27,7 @@ impl Topic {
         }
     }
 
-    /// Its name on the wire.
+    /// Returns the gossipsub topic for the network with this genesis hash.
     pub(super) fn topic(self, genesis: &B256) -> IdentTopic {
         let word = match self {
             Self::Transactions => "batch",
@@ -41,32 +41,34 @@ impl Topic {
     }
 }
 
-/// The subject of a request. Each one has a protocol name of its own, so peers of an older release are never
-/// sent requests that they cannot read.
+/// The kind of a request. Each kind has its own libp2p protocol name, so peers with an older release never
+/// receive requests that they cannot decode.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Subject {
-    /// Blocks, snapshots, and members' heights.
+    /// Requests for blocks, snapshots, and the chain heights of committee members.
     Sync,
-    /// Waiting transactions.
+    /// Requests for pending transactions from a peer's mempool.
     Pool,
-    /// The addresses of a committee's members.
+    /// Requests for the addresses of committee members.
     Members,
-    /// A member's readiness for a change of its committee's ordering.
+    /// Requests that check whether a member is ready for a change of the consensus protocol.
     Readiness,
-    /// Bytes without meaning, which measure a link. The network answers them itself.
+    /// Requests with filler bytes that measure a link's bandwidth. The network layer responds without
+    /// involving the node.
     Probe,
-    /// Which keys a node could vote with, and what members have signed.
+    /// Requests for the validator keys that a node could vote with, and for statements that members have
+    /// signed.
     Membership,
-    /// With which incarnations a node could vote.
+    /// Requests for the incarnations (rejoin counters) with which a node's validator keys could vote.
     Seats,
-    /// The addresses of peers ([`Network::discover`](super::Network::discover)).
+    /// Peer exchange requests ([`Network::discover`](super::Network::discover)).
     Peers,
-    /// The genesis file ([`Network::serve_genesis`](super::Network::serve_genesis)).
+    /// Requests for the genesis file ([`Network::serve_genesis`](super::Network::serve_genesis)).
     Genesis,
 }
 
 impl Subject {
-    /// All subjects.
+    /// All kinds of request.
     pub const ALL: [Self; 9] = [
         Self::Sync,
         Self::Pool,
@@ -79,7 +81,7 @@ impl Subject {
         Self::Genesis,
     ];
 
-    /// Its protocol's name on the wire.
+    /// Returns the libp2p protocol name for this kind of request.
     pub(super) fn name(self, genesis: &B256) -> String {
         let word = match self {
             Self::Sync => "sync",
@@ -96,29 +98,30 @@ impl Subject {
     }
 }
 
-/// The class of a direct message. A full queue drops in this order: transactions first, votes last.
+/// The priority class of a direct message. A full queue drops transactions first and votes last.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Class {
-    /// Transactions that are passed on.
+    /// Forwarded transactions.
     Transaction,
     /// Blocks, bodies and their parts.
     Block,
-    /// Messages that ordering depends on: votes, headers, locators.
+    /// Messages that consensus depends on: votes, headers and block locators.
     Vote,
 }
 
-/// The node's verdict on a gossiped message.
+/// The result of validating a gossiped message.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Verdict {
-    /// Valid: it is passed on.
+    /// The message is valid, and is relayed.
     Accept,
-    /// Provably wrong: it is not passed on, and the peer that sent it loses score.
+    /// The message is provably invalid. It is not relayed, and the peer that sent it is penalised.
     Reject,
-    /// Neither: it is not passed on, and no peer loses score.
+    /// The message is not relayed, but no peer is penalised.
     Ignore,
 }
 
-/// A gossiped message that waits for its verdict: its topic, its content's hash, and the peer that sent it.
+/// Identifies a gossiped message that awaits validation, by its topic, its content hash and the peer that
+/// sent it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct GossipId {
     pub(super) topic: Topic,
@@ -126,22 +129,23 @@ pub struct GossipId {
     pub(super) from: PeerName,
 }
 
-/// A fault of a peer (P2P-9).
+/// A fault that lowers a peer's score (rule P2P-9).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Demerit {
-    /// It sent more requests or gossip than its share. This costs little, but a flood adds up.
+    /// The peer exceeded its rate limit for requests or gossip. The penalty is small, but adds up during a
+    /// flood.
     Eager,
-    /// It did not answer in time, or sent less than it had announced.
+    /// The peer did not respond in time, or sent less than it had announced.
     Slow,
-    /// It sent something with a gap, stale or useless.
+    /// The peer sent data that is incomplete, stale or otherwise useless.
     Useless,
-    /// It sent something provably wrong. After two of these it is banned for a while.
+    /// The peer sent provably invalid data. Two such faults lead to a temporary ban.
     Invalid,
 }
 
 impl Demerit {
-    /// The points that the fault costs. A peer starts at 0, earns back one point a second, and is dropped at
-    /// [`OUT`].
+    /// Returns the penalty for the fault. A peer's score starts at 0 and recovers one point per second. The
+    /// peer is banned at [`OUT`].
     pub(super) const fn points(self) -> f64 {
         match self {
             Self::Eager => 0.25,
@@ -161,15 +165,16 @@ impl Demerit {
     }
 }
 
-/// At this score a peer is dropped and banned for a while. Gossip ignores a peer from the same score on.
+/// The score at which a peer is disconnected and temporarily banned. It is also gossipsub's graylist
+/// threshold.
 pub(super) const OUT: f64 = -80.0;
 
-/// `/synod/<first 8 hex digits of the genesis hash>/<word>/1`.
+/// Returns a protocol or topic name of the form `/synod/<first 8 hex digits of the genesis hash>/<word>/1`.
 pub(super) fn wire_name(genesis: &B256, word: &str) -> String {
     versioned_name(genesis, word, 1)
 }
 
-/// The same with another version.
+/// Returns a protocol name like `wire_name`, but with the given version number.
 pub(super) fn versioned_name(genesis: &B256, word: &str, version: u8) -> String {
     format!("/synod/{}/{word}/{version}", alloy_primitives::hex::encode(&genesis[..4]))
 }

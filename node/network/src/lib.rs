@@ -1,36 +1,40 @@
-//! The network: libp2p, behind types of our own. Only this crate names libp2p.
+//! The peer-to-peer network. This crate wraps libp2p in its own types, and no other crate uses libp2p
+//! directly.
 //!
-//! This crate carries bytes and does not interpret them. There are three ways to reach other nodes:
+//! The crate transports bytes without interpreting them. There are three ways to reach other nodes:
 //!
 //! - **Gossip** ([`Network::gossip`]) carries batches of transactions and mined blocks to all nodes. The node
-//!   judges each message ([`Network::report`]) before it is passed on.
-//! - **Direct messages** ([`Network::send`]) go to one peer over one long-lived stream, in order and without
-//!   an answer: votes, headers, locators, bodies. The queue to each peer is bounded. It drops transactions
-//!   first and votes last.
-//! - **Requests** ([`Network::request`]) ask one peer and get an answer, each on a stream of its own. They
-//!   serve synchronisation.
+//!   validates each message ([`Network::report`]) before it is relayed.
+//! - **Direct messages** ([`Network::send`]) go to one peer over a long-lived stream, in order and without a
+//!   response. They carry votes, headers, locators and bodies. The queue to each peer is bounded, and drops
+//!   transactions first and votes last.
+//! - **Requests** ([`Network::request`]) query one peer and return its response. Each request has its own
+//!   stream. They are used for synchronisation.
 //!
-//! | on the wire | what |
+//! | name on the wire | content |
 //! |---|---|
-//! | `/synod/<8 hex of genesis>/vote/3`, or `…/vote/1` with an older peer | the direct stream: a hello, a key proof (`handshake`), then frames (`frame`, `session`). Only the first carries [`Network::send_new`]. |
-//! | `/synod/<8 hex of genesis>/sync/1`, `…/pool/1`, `…/members/1`, `…/readiness/1`, `…/membership/1`, `…/probe/1`, `…/peers/1`, `…/genesis/1` | one request and its answer, by [`Subject`] (`request`) |
+//! | `/synod/<8 hex of genesis>/vote/3`, or `…/vote/1` with an older peer | the direct stream: a hello, a key proof (`handshake`), then frames (`frame`, `session`). Only version 3 carries [`Network::send_new`]. |
+//! | `/synod/<8 hex of genesis>/sync/1`, `…/pool/1`, `…/members/1`, `…/readiness/1`, `…/membership/1`, `…/seats/1`, `…/probe/1`, `…/peers/1`, `…/genesis/1` | one request and its response, by [`Subject`] (`request`) |
 //! | `/synod/<8 hex of genesis>/batch/1`, `…/block/1` | gossip topics (`gossip`) |
 //!
-//! **Rules.** Peers with another genesis are recognised by the protocols' names, or at the latest by the
-//! hello, and are dropped with a line in the log. The node dials configured addresses, and those that a
-//! committee's members signed ([`Network::learn`]). It repeats this with back-off (`peers`), and looks up
-//! host names at each dial (`lookup`). Everything that a peer can make grow has a bound: connections and
-//! handshakes (`swarm`, `gate`), streams and their buffers (`multiplexer`), frames, events that wait for the
-//! node (`event`), gossip (`throttle`), outgoing messages (`outbox`), requests and questions (`bucket`). A
-//! peer that breaks the framing is dropped and banned for a while. So is one that collects too many demerits
-//! ([`Network::demote`]) or ruins its gossip score.
+//! **Connections.** The node dials the configured addresses, and the addresses that committee members have
+//! signed ([`Network::learn`]). It redials with back-off (`peers`), and resolves host names for each dial
+//! (`lookup`). Peers with another genesis are recognised by their protocol names or by the hello, and are
+//! dropped with a log message.
 //!
-//! In a closed network, only members and listed nodes get past the hello (`handshake`).
+//! **Limits.** Every resource that a peer can consume is bounded: connections and handshakes (`swarm`,
+//! `gate`), streams and their buffers (`multiplexer`), frames, unprocessed events (`event`), gossip
+//! (`throttle`), outgoing messages (`outbox`) and requests (`bucket`). A peer is disconnected and temporarily
+//! banned if it violates the framing, collects too many penalties ([`Network::demote`]), or has too low a
+//! gossip score.
 //!
-//! In an open one, nodes learn of each other (`discovery`, `scope`), and a newcomer with an `invitation` gets the `genesis`.
+//! **Admission.** In a closed network, only members and allowlisted nodes get past the hello (`handshake`).
+//! In an open network, nodes discover each other (`discovery`, `scope`), and a new node with an `invitation`
+//! can download the `genesis`.
 //!
-//! **Not built yet.** There is no alarm when two peers use one network identity (P2P-12): a second connection of the same
-//! peer simply replaces the first.
+//! **Duplicate identities.** This crate does not prevent two machines from using one network identity
+//! (P2P-12). A second connection from the same peer replaces the first. The replacements are counted
+//! (`health`), so that `synod doctor` can report them.
 
 mod admission;
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! The state of one peer that the handle, the driver and the peer's session share. Each connected or
-//! configured peer has one.
+//! The per-peer state that the `Network` handle, the driver and the peer's session share. Every connected or
+//! configured peer has one `Link`.
 
 use super::bucket::Bucket;
 use super::config::{KIB, NetworkLimits};
@@ -17,59 +17,61 @@ use std::time::{Duration, Instant};
 use synod_types::PublicKey;
 use tokio::sync::{Semaphore, watch};
 
-/// An answer of this many bytes costs as much as one request.
+/// The number of response bytes that count as one request in a peer's rate limit.
 pub(super) const BYTES_PER_TOKEN: usize = 32 * KIB;
 
-/// A connected peer, as the node sees it.
+/// Information about a connected peer.
 #[derive(Clone, Debug)]
 pub struct PeerInfo {
-    /// The peer.
+    /// The peer's id.
     pub name: PeerName,
-    /// The socket on its side of the connection (or a proxy's).
+    /// The remote address of the connection, which may belong to a proxy.
     pub address: SocketAddr,
-    /// Whether we dialled.
+    /// True if this node dialled the connection.
     pub outbound: bool,
-    /// Whether it is configured, reserved, or a learnt member.
+    /// True if the peer is a configured peer or a committee member.
     pub trusted: bool,
-    /// The program and version that it sent.
+    /// The software name and version that the peer reported.
     pub agent: String,
-    /// How long ago it sent its hello.
+    /// The time since the peer completed the handshake.
     pub connected_for: Duration,
-    /// Its score from the node's demerits: 0 is good, and at −80 it is dropped.
+    /// The peer's score from the faults that the node has reported. The best score is 0, and the peer is
+    /// banned at −80.
     pub standing: f64,
-    /// Its gossip score, which includes `standing`.
+    /// The peer's gossipsub score, which includes the score from reported faults.
     pub score: f64,
-    /// How many direct messages wait to be sent to it.
+    /// The number of direct messages queued for the peer.
     pub queued: usize,
-    /// The validator keys that it has proved to have. An older release proves none.
+    /// The validator keys that the peer has proven to hold. Empty for peers with an older release.
     pub keys: Vec<PublicKey>,
 }
 
-/// A peer that is connected or should be, and how its link behaved lately.
+/// The status and recent statistics of the link to a peer that is connected or should be.
 #[derive(Clone, Copy, Debug)]
 pub struct LinkInfo {
-    /// The peer.
+    /// The peer's id.
     pub name: PeerName,
-    /// Whether it is connected.
+    /// True if the peer is connected.
     pub connected: bool,
-    /// Whether it is connected, and its release reads nothing of [`Network::send_new`](super::Network::send_new).
+    /// True if the peer is connected, and its release is too old for messages sent with
+    /// [`Network::send_new`](super::Network::send_new).
     pub is_old: bool,
-    /// The evidence.
+    /// The link's recent round-trip times and failures.
     pub health: LinkHealth,
 }
 
-/// The shared state of one peer.
+/// The state of one peer, shared by the network handle, the driver and the peer's session.
 pub(super) struct Link {
     pub(super) name: PeerName,
-    /// Whether it is configured, reserved, or a learnt member.
+    /// True if the peer is a configured peer or a committee member.
     trusted: AtomicBool,
     pub(super) outbox: Outbox,
-    /// How many of its events wait for the node.
+    /// The number of the peer's events that the node has not finished handling.
     pub(super) waiting: Waiting,
-    /// How many of its requests may be served at a time.
+    /// Limits the number of the peer's requests that are served concurrently.
     pub(super) serving: Arc<Semaphore>,
     pub(super) health: Health,
-    /// Why the last dial led to no session, for people.
+    /// A human-readable reason why the last dial did not lead to a session.
     pub(super) dial_problem: watch::Sender<String>,
     bucket: Mutex<Bucket>,
     live: Mutex<Option<Live>>,
@@ -78,7 +80,7 @@ pub(super) struct Link {
     topics: watch::Sender<u8>,
 }
 
-/// Known only while the link is up.
+/// The details of a peer's connection, which exist only while the peer is connected.
 struct Live {
     address: SocketAddr,
     outbound: bool,
@@ -86,7 +88,7 @@ struct Live {
     since: Instant,
     is_old: bool,
     outcome: Outcome,
-    /// When it last answered a question.
+    /// The time when the peer last responded to a request.
     answered_at: Instant,
 }
 
@@ -97,7 +99,8 @@ struct Scores {
 }
 
 impl Link {
-    /// A peer's link. A stranger's queue also counts towards the limit of `quota`.
+    /// Creates the state for a peer. The send queue of an untrusted peer also counts against the shared
+    /// `quota`.
     pub(super) fn new(
         name: PeerName,
         trusted: bool,
@@ -124,7 +127,7 @@ impl Link {
         self.trusted.load(Ordering::Relaxed)
     }
 
-    /// Trusts the peer from now on, because it turned out to be a member.
+    /// Marks the peer as trusted, after it has been identified as a committee member.
     pub(super) fn trust(&self) {
         self.trusted.store(true, Ordering::Relaxed);
         self.outbox.leave_quota();
@@ -142,13 +145,14 @@ impl Link {
         let since = Instant::now();
         *lock(&self.live) =
             Some(Live { address, outbound, agent, since, is_old, outcome, answered_at: since });
-        // Votes wait while a link is down, and the peer may have lost its place since.
+        // Votes stay queued while a link is down. Discard them if the peer is no longer admitted.
         while is_sync_only && self.outbox.try_next().is_some() {}
         self.outbox.open();
         self.health.is_back();
     }
 
-    /// Whether the peer is connected only to help this node catch up (`handshake`).
+    /// Returns true if the peer is not admitted, and is connected only so that this node can sync from it
+    /// (see `handshake`).
     pub(super) fn is_sync_only(&self) -> bool {
         lock(&self.live).as_ref().is_some_and(|live| live.outcome.sync_only_epoch.is_some())
     }
@@ -157,7 +161,8 @@ impl Link {
         lock(&self.live).iter_mut().for_each(|live| live.answered_at = now);
     }
 
-    /// Whether the peer is connected, and would not get its present role under this policy.
+    /// Returns true if the connected peer must be dropped, because `policy` would give it a different role or
+    /// because it is an idle sync-only peer.
     pub(super) fn has_lost_role(&self, policy: &AdmissionPolicy, now: Instant) -> bool {
         lock(&self.live).as_ref().is_some_and(|live| {
             let is_idle = now.saturating_duration_since(live.answered_at) > SYNC_ONLY_TIMEOUT;
@@ -174,7 +179,8 @@ impl Link {
         lock(&self.live).is_some()
     }
 
-    /// Whether the peer's release is an older one; `None` while the link is down.
+    /// Returns whether the peer uses the older version of the direct stream protocol, or `None` if it is not
+    /// connected.
     pub(super) fn is_old(&self) -> Option<bool> {
         lock(&self.live).as_ref().map(|live| live.is_old)
     }
@@ -201,22 +207,23 @@ impl Link {
         assert!(reached, "the sender lives as long as the link");
     }
 
-    /// Takes one token for a request.
+    /// Takes a token from the peer's rate limiter. Returns false if the peer has exceeded its request rate.
     pub(super) fn may_ask(&self) -> bool {
         lock(&self.bucket).take(Instant::now())
     }
 
-    /// How long to pause reading from the peer, because it asked for more than its share.
+    /// Returns how long to pause reading from the peer until it is back within its rate limit.
     pub(super) fn debt(&self) -> Duration {
         lock(&self.bucket).debt(Instant::now())
     }
 
-    /// Charges a question, or an answer's size.
+    /// Deducts the cost of a request or a response from the peer's rate limiter.
     pub(super) fn charge(&self, tokens: u32) {
         lock(&self.bucket).charge(tokens);
     }
 
-    /// Takes the cost of so many bytes, which may be less than a token.
+    /// Deducts the cost of `bytes` response bytes, which may be a fraction of a token, from the peer's rate
+    /// limiter.
     pub(super) fn charge_bytes(&self, bytes: usize) {
         lock(&self.bucket).charge_fraction(bytes, BYTES_PER_TOKEN);
     }
@@ -244,7 +251,7 @@ impl Link {
     }
 }
 
-/// All links, by name.
+/// The shared state of all peers, keyed by peer id.
 #[derive(Default)]
 pub(super) struct Links(Mutex<BTreeMap<PeerName, Arc<Link>>>);
 
@@ -265,7 +272,7 @@ impl Links {
         lock(&self.0).values().filter_map(|link| link.info()).collect()
     }
 
-    /// The links to peers that are connected or should be.
+    /// Returns the link statistics of all connected or trusted peers.
     pub(super) fn healths(&self) -> Vec<LinkInfo> {
         let now = Instant::now();
         let info = |link: &Arc<Link>| LinkInfo {
@@ -277,13 +284,14 @@ impl Links {
         lock(&self.0).values().filter(|link| link.is_trusted() || link.is_up()).map(info).collect()
     }
 
-    /// The members and the configured peers, connected or not.
+    /// Returns the committee members and configured peers, whether or not they are connected.
     pub(super) fn trusted(&self) -> std::collections::BTreeSet<PeerName> {
         lock(&self.0).values().filter(|link| link.is_trusted()).map(|link| link.name).collect()
     }
 }
 
-/// No code that holds these locks can fail half-way, so the value is intact even if a lock is poisoned.
+/// Locks a mutex and ignores poisoning. No code that holds these locks can fail half-way, so the value is
+/// always consistent.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,20 +1,20 @@
-//! Opens a port, for peers and for the node's other listeners.
+//! Opens TCP listeners, for peer connections and for the node's other servers.
 //!
-//! `[::]` also accepts IPv4, as with most programs. If another program has the port for IPv4 already, it only
-//! accepts IPv6. So `0.0.0.0` and `[::]` can share a port, whichever is opened first.
+//! As in most programs, `[::]` also accepts IPv4. If the IPv4 port is already taken, the listener accepts
+//! only IPv6. `0.0.0.0` and `[::]` can therefore share a port, whichever is opened first.
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener};
 
 use socket2::{Domain, Protocol, Socket, Type};
 
-/// How many connections the system accepts before this node does.
+/// The listen backlog: the number of connections that the kernel queues until the node accepts them.
 const BACKLOG: i32 = 1024;
 
-/// Opens a port.
+/// Opens a TCP listener. For `[::]`, the listener also accepts IPv4 if that port is free.
 ///
 /// # Errors
-/// The system's error: the address is in use, or does not belong to this machine.
+/// Fails if the address is in use or does not belong to this machine.
 pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let everywhere = address.is_ipv6() && address.ip().is_unspecified();
     match socket(address, false) {
@@ -29,15 +29,16 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     }
 }
 
-/// Opens a port for IPv4, or for IPv6 without IPv4. The p2p listener works this way.
+/// Opens a TCP listener for only the address's own IP family, as the p2p listener does.
 ///
 /// # Errors
-/// The system's error: the address is in use, or does not belong to this machine.
+/// Fails if the address is in use or does not belong to this machine.
 pub fn bind_alone(address: SocketAddr) -> io::Result<TcpListener> {
     socket(address, true)
 }
 
-/// Whether this machine lacks the address's family, as when IPv6 is switched off.
+/// Returns true if this machine does not support the address's IP family, for example because IPv6 is
+/// disabled.
 pub fn is_family_missing(address: SocketAddr) -> bool {
     match if_addrs::get_if_addrs() {
         Ok(interfaces) => interfaces.iter().all(|interface| interface.ip().is_ipv4() != address.is_ipv4()),
@@ -45,10 +46,10 @@ pub fn is_family_missing(address: SocketAddr) -> bool {
     }
 }
 
-/// The peer listeners whose address family this machine has.
+/// Returns the addresses whose IP family this machine supports.
 ///
 /// # Errors
-/// The first address, if none of them can be used.
+/// Fails with the first address if none of the addresses can be used.
 pub fn of_present_families(addresses: &[SocketAddr]) -> Result<Vec<SocketAddr>, SocketAddr> {
     let usable: Vec<_> = addresses.iter().copied().filter(|address| !is_family_missing(*address)).collect();
     match addresses.first() {
@@ -57,7 +58,7 @@ pub fn of_present_families(addresses: &[SocketAddr]) -> Result<Vec<SocketAddr>, 
     }
 }
 
-/// `IPv4` or `IPv6`.
+/// Returns the name of the address's family, `IPv4` or `IPv6`.
 pub fn family_name(address: SocketAddr) -> &'static str {
     if address.is_ipv4() { "IPv4" } else { "IPv6" }
 }

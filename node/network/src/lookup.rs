@@ -1,8 +1,9 @@
-//! Resolves peers' host names with the system's resolver, again at each dial.
+//! Resolves peers' host names with the system resolver, anew for each dial.
 //!
-//! Configured addresses are dialled as they are. A member's addresses are restricted: a dishonest member must not send this node to
-//! services on its own machine, or to those that clouds offer at link-local addresses. No public host name leads to the latter
-//! either, since it may come from an invitation.
+//! Configured addresses are dialled as given. Addresses that a member announces are filtered, so that a
+//! Byzantine member cannot direct this node to services on the local machine or to cloud services at
+//! link-local addresses. A public host name may never resolve to a link-local address either, because the
+//! name may come from an invitation.
 
 use super::endpoint::Endpoint;
 use super::scope::Scope;
@@ -14,33 +15,34 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How many addresses of one peer are tried.
+/// The maximum number of socket addresses dialled for one peer.
 const SOCKETS: usize = 8;
 
-/// The resolver's answer.
+/// The future result of a DNS lookup.
 type Answer = Pin<Box<dyn Future<Output = io::Result<Vec<SocketAddr>>> + Send>>;
 
-/// Where a peer's address comes from.
+/// The origin of a peer's address, which determines the IP ranges that may be dialled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Source {
-    /// The operator.
+    /// The operator configured the address.
     Configuration,
-    /// Any peer of this scope, about itself.
+    /// An untrusted peer in the given network scope advertised the address as its own.
     Peer(Scope),
-    /// The member itself.
+    /// A committee member announced the address as its own.
     Member {
-        /// Whether it is on this machine.
+        /// True if the member runs on this machine.
         is_near: bool,
     },
 }
 
 impl Source {
-    /// The same for a follower that has only public peers: they cannot make it dial a member's private address.
+    /// Restricts a remote member's addresses to public ones. Used by followers that have only public peers,
+    /// so that those peers cannot make the node dial a private address.
     pub(super) fn through_public_peers(self) -> Self {
         if self == (Self::Member { is_near: false }) { Self::Peer(Scope::Public) } else { self }
     }
 
-    /// Whether an address from this source may be dialled.
+    /// Returns true if `socket` may be dialled when it comes from this source.
     fn allows(self, socket: SocketAddr) -> bool {
         match self {
             Self::Configuration => true,
@@ -61,17 +63,17 @@ fn may_be_peer(ip: IpAddr) -> bool {
     }
 }
 
-/// The resolver.
+/// A DNS resolver, which tests can replace.
 #[derive(Clone)]
 pub(super) struct Lookup(Arc<dyn Fn(String, u16) -> Answer + Send + Sync>);
 
 impl Lookup {
-    /// The system's own.
+    /// Returns the operating system's resolver.
     pub(super) fn system() -> Self {
         Self::with(|name, port| async move { Ok(tokio::net::lookup_host((name, port)).await?.collect()) })
     }
 
-    /// Another resolver, for tests.
+    /// Creates a resolver from a lookup function.
     pub(super) fn with<F>(ask: impl Fn(String, u16) -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
@@ -79,7 +81,8 @@ impl Lookup {
         Self(Arc::new(move |name, port| Box::pin(ask(name, port))))
     }
 
-    /// The sockets to dial for these endpoints. Empty when none can be resolved now.
+    /// Resolves endpoints to the socket addresses that may be dialled. The result is empty if none can be
+    /// resolved.
     pub(super) async fn sockets(
         &self,
         places: &[Endpoint],
@@ -95,7 +98,7 @@ impl Lookup {
             let fits = |ip| place.takes(ip) && (may_be_peer(ip) || place.scope() != Some(Scope::Public));
             match timeout(patience, (self.0)(name.to_owned(), place.port())).await {
                 Ok(Ok(found)) => sockets.extend(found.into_iter().filter(|socket| fits(socket.ip()))),
-                // A stranger must not fill the log.
+                // Stay silent, so that an untrusted peer cannot fill the log.
                 _ if matches!(source, Source::Peer(_)) => {}
                 Ok(Err(error)) => tracing::warn!(name, %error, "a peer's host name cannot be resolved now"),
                 Err(_) => tracing::warn!(name, "the resolver did not answer in time for a peer's host name"),
@@ -105,7 +108,7 @@ impl Lookup {
     }
 }
 
-/// The sockets of endpoints that need no resolver. `None` if one does.
+/// Returns the socket addresses to dial without a DNS lookup, or `None` if any endpoint has a host name.
 pub(super) fn known(places: &[Endpoint], source: Source) -> Option<Vec<SocketAddr>> {
     let sockets: Option<Vec<SocketAddr>> = places.iter().map(Endpoint::socket).collect();
     sockets.map(|sockets| permitted(sockets, source))

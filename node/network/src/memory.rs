@@ -1,9 +1,9 @@
-//! How much memory this process may use before untrusted peers are rejected (P2P-7).
+//! Determines how much memory this process may use before untrusted peers are rejected (P2P-7).
 //!
-//! A container often has less memory than its machine, and the system kills a process that uses more. The
-//! limit is in the control groups of the process: in its own and in all that contain it, of version 2 or 1.
-//! Inside a container, the root of the mounted tree is often the container's own group, while the process
-//! sees the path that the machine uses.
+//! A container often has less memory than its host, and the kernel kills a process that exceeds the
+//! container's limit. The limit is read from the process's cgroup and all of its ancestors, in cgroup version
+//! 2 or 1. Inside a container, the root of the mounted tree is often the container's own cgroup, although the
+//! process sees the path that the host uses.
 
 use libp2p::Multiaddr;
 use libp2p::memory_connection_limits::Behaviour;
@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 pub(super) struct MemoryGuard(Behaviour);
 
 impl MemoryGuard {
-    /// A guard at this share of the memory of the machine or container.
+    /// Creates a guard whose limit is the given fraction of the machine's or container's memory.
     pub(super) fn at_share(share: f64) -> Self {
         let machine_bytes = Behaviour::with_max_percentage(1.0).max_allowed_bytes() as u64;
         Self::at_bytes(allowed_bytes(share, machine_bytes, container_limit(Path::new("/"))))
@@ -36,21 +36,23 @@ impl MemoryGuard {
     }
 }
 
-/// The share of the lowest known limit. A machine whose `/proc/meminfo` cannot be read reports 0 bytes, which is no limit.
+/// Returns `share` times the lowest known memory limit. A value of 0, which is reported if `/proc/meminfo` is
+/// unreadable, means no limit.
 fn allowed_bytes(share: f64, machine_bytes: u64, container_bytes: Option<u64>) -> usize {
     let known = container_bytes.into_iter().chain([machine_bytes]).filter(|bytes| *bytes > 0);
     known.min().map_or(usize::MAX, |bytes| (bytes as f64 * share) as usize)
 }
 
-/// The lowest limit of this process's control groups, in bytes. The system's files are read below `root`.
+/// Returns the lowest memory limit among this process's cgroups, in bytes. System files are read relative to
+/// `root`.
 fn container_limit(root: &Path) -> Option<u64> {
     let groups = fs::read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
     let mounted = root.join("sys/fs/cgroup");
     groups.lines().flat_map(|line| limit_files(&mounted, line)).filter_map(|file| read_limit(&file)).min()
 }
 
-/// The files with the limits for one line of `/proc/self/cgroup`: `0::/path` in version 2, `4:memory:/path`
-/// in version 1.
+/// Returns the paths of the memory limit files for one line of `/proc/self/cgroup`, such as `0::/path`
+/// (version 2) or `4:memory:/path` (version 1).
 fn limit_files(mounted: &Path, line: &str) -> Vec<PathBuf> {
     let mut parts = line.splitn(3, ':').skip(1);
     let (Some(controllers), Some(path)) = (parts.next(), parts.next()) else { return Vec::new() };
@@ -65,7 +67,7 @@ fn limit_files(mounted: &Path, line: &str) -> Vec<PathBuf> {
     trees.iter().flat_map(|tree| own.ancestors().map(|group| tree.join(group).join(file))).collect()
 }
 
-/// A group's limit. `None` if the file says `max` or does not exist.
+/// Reads a cgroup's memory limit. Returns `None` if the file contains `max` or does not exist.
 fn read_limit(file: &Path) -> Option<u64> {
     fs::read_to_string(file).ok()?.trim().parse().ok()
 }
@@ -75,7 +77,8 @@ fn read_limit(file: &Path) -> Option<u64> {
 mod tests {
     use super::*;
 
-    /// The system's files as a container sees them.
+    /// Writes the given files into a temporary root directory, and returns the container's memory limit as
+    /// read from there.
     fn limit(files: &[(&str, &str)]) -> Option<u64> {
         let root = tempfile::tempdir().unwrap();
         for (path, text) in files {

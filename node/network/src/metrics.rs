@@ -1,5 +1,5 @@
-//! The network's metrics, `synod_network_…` in the node's registry. libp2p's own gossip metrics are beside
-//! them.
+//! The network's Prometheus metrics, registered with the prefix `synod_network_`. libp2p's gossipsub metrics
+//! are in the same registry.
 
 use super::kind::{Class, Topic, Verdict};
 use prometheus_client::encoding::EncodeLabelSet;
@@ -49,7 +49,7 @@ struct Why {
     reason: &'static str,
 }
 
-/// How a message travelled.
+/// The transport mechanism of a message, used as a metric label.
 #[derive(Clone, Copy)]
 pub(super) enum Carrier {
     Gossip(Topic),
@@ -62,14 +62,26 @@ impl Metrics {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let metrics = Self::default();
         let registry = registry.sub_registry_with_prefix("synod_network");
-        registry.register("peers", "Peers whose hello was valid", metrics.peers.clone());
+        registry.register(
+            "peers",
+            "Connected peers that completed the handshake, by direction",
+            metrics.peers.clone(),
+        );
         registry.register("bytes", "Payload bytes, by direction and class", metrics.bytes.clone());
         registry.register("messages", "Messages, by direction and class", metrics.messages.clone());
         registry.register("dropped", "Messages dropped, by class and reason", metrics.dropped.clone());
-        registry.register("gossip_verdicts", "Verdicts on gossiped messages", metrics.verdicts.clone());
-        registry.register("paused", "Pauses of peers that ask more than their share", metrics.paused.clone());
-        registry.register("refused", "Connections refused or ended, by reason", metrics.refused.clone());
-        registry.register("demerits", "Faults of peers reported by the node", metrics.demerits.clone());
+        registry.register(
+            "gossip_verdicts",
+            "Validation results of gossiped messages, by topic and verdict",
+            metrics.verdicts.clone(),
+        );
+        registry.register(
+            "paused",
+            "Times that reading from a peer was paused because it exceeded its request rate",
+            metrics.paused.clone(),
+        );
+        registry.register("refused", "Connections rejected or closed, by reason", metrics.refused.clone());
+        registry.register("demerits", "Penalties applied to peers, by reason", metrics.demerits.clone());
         metrics
     }
 
@@ -98,7 +110,7 @@ impl Metrics {
         self.messages.get_or_create(&traffic).inc();
     }
 
-    /// How many direct messages were sent so far, and how many bytes.
+    /// Returns the number of direct messages sent so far, and their total size in bytes.
     pub(super) fn directly_sent(&self) -> (u64, u64) {
         let traffic = Traffic { direction: "out", class: "direct" };
         (self.messages.get_or_create(&traffic).get(), self.bytes.get_or_create(&traffic).get())
@@ -117,7 +129,7 @@ impl Metrics {
         self.dropped.get_or_create(&Dropped { class: topic_label(topic), reason }).inc();
     }
 
-    /// Gossip that was dropped because its sender exceeded its rate.
+    /// Counts gossip messages that were dropped because their sender exceeded its rate limit.
     pub(super) fn gossip_throttled(&self, times: u64) {
         if times > 0 {
             self.dropped.get_or_create(&Dropped { class: "gossip", reason: "throttled" }).inc_by(times);
@@ -128,7 +140,7 @@ impl Metrics {
         self.dropped.get_or_create(&Dropped { class: "request", reason }).inc();
     }
 
-    /// A peer asked for more than its share, and this node pauses reading from it.
+    /// Counts a pause in reading from a peer that exceeded its request rate.
     pub(super) fn paused(&self) {
         self.paused.inc();
     }

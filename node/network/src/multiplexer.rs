@@ -1,7 +1,7 @@
-//! Many streams over one connection: yamux with bounded windows.
+//! Stream multiplexing with yamux and a bounded receive window.
 //!
-//! libp2p's own wrapper uses the same protocol but hides the setting for the window. A fast peer could then
-//! make the streams of one connection buffer up to 1 GiB. This wrapper only sets the window.
+//! libp2p's own yamux wrapper does not expose the window size, so a fast peer could make one connection
+//! buffer up to 1 GiB. This wrapper speaks the same protocol, and exists only to set the window.
 
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
 use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade, UpgradeInfo};
@@ -17,17 +17,18 @@ use super::config::{KIB, MIB};
 /// How many streams a peer may hold open on one connection. Honest peers need one for direct messages, one
 /// each way for gossip, and some for requests.
 pub(super) const STREAMS: usize = 32;
-/// How much all streams of a connection may buffer beyond 256 KiB each, while nobody reads. With this, the
-/// stream that carries payloads takes a whole one in a single round trip between continents.
+/// The total amount by which a connection's streams may grow their receive windows beyond 256 KiB each. It
+/// lets a full block payload cross an intercontinental link in one round trip.
 const GROWTH: usize = 4 * MIB;
-/// How many bytes may be in flight to one connection's streams, or buffered there.
+/// The total receive window of one connection: the bytes that may be in flight or buffered for all of its
+/// streams.
 pub(super) const WINDOW: usize = STREAMS * DEFAULT_CREDIT as usize + GROWTH;
 
-/// The longest frame that this node sends. It fits into one message of Noise, and takes a quarter of the system
-/// calls that the default takes.
+/// The maximum size of an outgoing yamux frame. Such a frame fits in one Noise message, and needs a quarter
+/// of the system calls of the default size.
 pub(super) const PIECE: usize = 60 * KIB;
 
-/// The upgrade from an encrypted connection to one with streams.
+/// The libp2p upgrade that adds yamux multiplexing to an encrypted connection.
 #[derive(Clone, Debug)]
 pub(super) struct Multiplexer(yamux::Config);
 
@@ -71,13 +72,13 @@ impl<C: AsyncRead + AsyncWrite + Unpin> OutboundConnectionUpgrade<C> for Multipl
     }
 }
 
-/// A connection with streams.
+/// A multiplexed yamux connection.
 pub(super) struct Muxer<C> {
     connection: Connection<C>,
-    /// Streams that the peer opened while no task asked for one. Reading from the connection returns new
-    /// streams together with the data of the others. The connection holds at most [`STREAMS`].
+    /// Inbound streams that have not been accepted yet, at most [`STREAMS`]. They must be buffered, because
+    /// polling the connection for data also yields new streams.
     opened: VecDeque<Stream>,
-    /// The task that waits for such a stream.
+    /// The waker of the task that is waiting for an inbound stream.
     waiting: Option<Waker>,
 }
 
@@ -165,7 +166,7 @@ mod tests {
         header
     }
 
-    /// A node that reads everything on the first stream of a connection, and the peer's socket.
+    /// Starts a yamux server that reads everything from its first stream, and returns the client's socket.
     async fn eager_reader() -> TcpStream {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();

@@ -1,8 +1,8 @@
-//! A peer's identity: its name, its key, its address.
+//! Peer identities: the peer id (`PeerName`), the network key, and the peer's address.
 //!
-//! A node's network identity is an ed25519 key of its own, never a validator's key. The 32 bytes of the
-//! public key are the peer's name. It is written as in libp2p, as a `12D3KooW…` text. Other kinds of libp2p
-//! identity are refused. So every name has the same length and only one spelling.
+//! A node's network identity is a dedicated ed25519 key, never a validator key. The peer id consists of the
+//! 32 bytes of the public key, and is written in libp2p's `12D3KooW…` form. Other kinds of libp2p identity
+//! are rejected, so every id has the same length and exactly one spelling.
 
 use super::endpoint::Endpoint;
 use super::error::AddressError;
@@ -15,28 +15,29 @@ use std::str::FromStr;
 /// The bytes before the key in an ed25519 peer id: identity multihash, 36 bytes, key type 1, 32 bytes.
 const PEER_ID_PREFIX: [u8; 6] = [0x00, 0x24, 0x08, 0x01, 0x12, 0x20];
 
-/// The name of a peer: the 32 bytes of its public ed25519 network key. It is written as in libp2p
+/// A peer id: the 32 bytes of the peer's public ed25519 network key. It is displayed in libp2p's form
 /// (`12D3KooW…`).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct PeerName([u8; 32]);
 
 impl PeerName {
-    /// The name with these bytes. If they are not a public key, no such peer can ever connect.
+    /// Creates a peer id without validation. If the bytes are not a public key, no peer can ever connect with
+    /// this id.
     pub const fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// The public key's bytes.
+    /// Returns the bytes of the peer's public key.
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
 
-    /// The name in a libp2p id, if that id holds an ed25519 key.
+    /// Converts a libp2p `PeerId`. Returns `None` unless the id holds an ed25519 key.
     pub(super) fn of(id: &PeerId) -> Option<Self> {
         id.to_bytes().strip_prefix(&PEER_ID_PREFIX)?.try_into().ok().map(Self)
     }
 
-    /// The libp2p id of this name.
+    /// Converts the name to a libp2p `PeerId`.
     pub(super) fn peer_id(&self) -> PeerId {
         let bytes = [&PEER_ID_PREFIX[..], &self.0[..]].concat();
         PeerId::from_bytes(&bytes).expect("prefix and 32 bytes are a well-formed identity multihash")
@@ -69,19 +70,19 @@ impl FromStr for PeerName {
 pub struct NetworkKey(identity::ed25519::Keypair);
 
 impl NetworkKey {
-    /// The key with this 32-byte secret seed.
+    /// Creates a network key from its 32-byte secret seed.
     pub fn from_bytes(mut secret: [u8; 32]) -> Self {
         let secret = identity::ed25519::SecretKey::try_from_bytes(&mut secret)
             .expect("any 32 bytes are an ed25519 secret seed");
         Self(identity::ed25519::Keypair::from(secret))
     }
 
-    /// The 32-byte secret seed, for the node's key file.
+    /// Returns the 32-byte secret seed, which is stored in the node's key file.
     pub fn to_bytes(&self) -> [u8; 32] {
         self.0.secret().as_ref().try_into().expect("an ed25519 secret seed has 32 bytes")
     }
 
-    /// The name that peers will know this node by.
+    /// Returns the peer id that corresponds to this key.
     pub fn name(&self) -> PeerName {
         PeerName(self.0.public().to_bytes())
     }
@@ -97,21 +98,21 @@ impl fmt::Debug for NetworkKey {
     }
 }
 
-/// A peer's address, and the peer that must answer there: `/ip4/127.0.0.1/tcp/30300/p2p/12D3KooW…`, or
+/// A network address together with the expected peer id, such as `/ip4/127.0.0.1/tcp/30300/p2p/12D3KooW…` or
 /// `/dns4/paris.example/tcp/30300/p2p/12D3KooW…`.
 ///
-/// The address may be a proxy's. A configured address is never replaced by one that the peer gives for
-/// itself.
+/// The address may belong to a proxy. A configured address is never replaced by an address that the peer
+/// advertises.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct PeerAddress {
-    /// The peer that must prove its key there.
+    /// The id with which the peer must authenticate.
     pub name: PeerName,
-    /// Where to dial it.
+    /// The host and port at which to dial the peer.
     pub endpoint: Endpoint,
 }
 
 impl PeerAddress {
-    /// The address of a peer at an endpoint.
+    /// Creates a peer address from a peer id and an endpoint.
     pub fn new(name: PeerName, endpoint: impl Into<Endpoint>) -> Self {
         Self { name, endpoint: endpoint.into() }
     }
@@ -138,12 +139,12 @@ impl FromStr for PeerAddress {
     }
 }
 
-/// `/ip4/…/tcp/…` for a socket.
+/// Converts a socket address to a multiaddress such as `/ip4/…/tcp/…`.
 pub(super) fn multiaddr(socket: SocketAddr) -> Multiaddr {
     Multiaddr::from(socket.ip()).with(Protocol::Tcp(socket.port()))
 }
 
-/// The socket that an address begins with, if it begins with an IP address and a TCP port.
+/// Extracts the socket address from a multiaddress that begins with an IP address and a TCP port.
 pub(super) fn socket(address: &Multiaddr) -> Option<SocketAddr> {
     let mut parts = address.iter();
     let ip = match parts.next()? {

@@ -1,11 +1,12 @@
-//! The queue of messages to one peer: first in, first out, bounded in messages and bytes. When it is full, it
-//! drops by class.
+//! The send queue for one peer. It is first in, first out, and is bounded in both messages and bytes.
 //!
-//! Transactions make room for blocks and votes, and blocks for votes (P2P-8). Among votes the oldest is
-//! dropped, because a newer vote by the same sender usually replaces it. The other messages keep their order
-//! across classes, since a protocol may depend on the order of one sender's messages. While the link is down,
-//! only votes are queued, so that a link that returns within moments loses none. Larger messages would be
-//! stale when the peer comes back.
+//! A full queue drops messages by class: transactions in favour of blocks and votes, and blocks in favour of
+//! votes (P2P-8). Among votes the oldest is dropped, because a newer vote from the same sender usually
+//! supersedes it. The remaining messages keep their order across classes, since a protocol may depend on the
+//! order of one sender's messages.
+//!
+//! While the link is down, only votes are queued, so a brief outage loses none of them. Larger messages would
+//! be stale by the time the peer reconnects.
 
 use super::config::KIB;
 use super::kind::Class;
@@ -15,23 +16,24 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
-/// The queue. Senders share it with the one task that writes.
+/// The bounded send queue for one peer. It has many producers and a single writer task.
 pub(super) struct Outbox {
     state: Mutex<State>,
     pushed: Notify,
     message_limit: usize,
     byte_limit: usize,
     quota: Option<Arc<SharedQuota>>,
-    /// Whether the shared limit no longer applies.
+    /// True once the peer has become trusted, so that the quota for untrusted peers no longer applies.
     has_left: AtomicBool,
 }
 
-/// This much may always wait for a stranger, however much waits for the others. So peers that ask and do not
-/// read cannot keep ordinary blocks from other strangers.
+/// The number of bytes that can always be queued for an untrusted peer, even if the shared quota is
+/// exhausted. Peers that request data and never read it therefore cannot keep ordinary blocks from other
+/// peers.
 const FLOOR: usize = 256 * KIB;
 
-/// Counts what waits for all strangers together, so that many peers that ask and do not read cannot fill a
-/// whole queue each.
+/// Limits the total bytes queued for all untrusted peers, so that many peers that never read cannot each fill
+/// a whole queue.
 #[derive(Debug)]
 pub(super) struct SharedQuota {
     bytes: AtomicUsize,
@@ -48,7 +50,8 @@ impl SharedQuota {
     }
 }
 
-/// The bytes of one message that waits for a stranger. They are given back when it is written or dropped.
+/// A guard that counts one queued message against the quota for untrusted peers, until the message is written
+/// or dropped.
 #[derive(Debug)]
 pub(super) struct Share {
     quota: Arc<SharedQuota>,
@@ -68,7 +71,7 @@ impl Drop for Share {
     }
 }
 
-/// An outgoing message. It is held until it is written.
+/// An outgoing message, which holds its part of the shared quota until it has been written.
 #[derive(Debug)]
 pub(super) struct Outgoing {
     pub(super) data: Bytes,
@@ -82,8 +85,8 @@ struct State {
     up: bool,
 }
 
-/// The result of a push: whether the message was queued, and the classes of those that were dropped to make
-/// room.
+/// The result of queueing a message: whether it was queued, and the classes of all messages that were
+/// dropped.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Pushed {
     pub(super) queued: bool,
@@ -91,7 +94,7 @@ pub(super) struct Pushed {
 }
 
 impl Outbox {
-    /// A queue with these limits. A stranger's queue also counts towards the shared limit.
+    /// Creates a queue with the given limits. `quota` is the additional limit shared by all untrusted peers.
     pub(super) fn new(message_limit: usize, byte_limit: usize, quota: Option<Arc<SharedQuota>>) -> Self {
         let state = Mutex::default();
         let pushed = Notify::new();
@@ -99,7 +102,7 @@ impl Outbox {
         Self { state, pushed, message_limit, byte_limit, quota, has_left }
     }
 
-    /// The peer is no longer a stranger.
+    /// Exempts the queue from the quota for untrusted peers, after the peer has become trusted.
     pub(super) fn leave_quota(&self) {
         self.has_left.store(true, Ordering::Relaxed);
     }
@@ -108,7 +111,7 @@ impl Outbox {
         self.quota.as_ref().filter(|_| !self.has_left.load(Ordering::Relaxed))
     }
 
-    /// Queues a message, and makes room for it if needed.
+    /// Queues a message, dropping less important messages if the queue is full.
     pub(super) fn push(&self, class: Class, message: Bytes) -> Pushed {
         let mut state = self.lock();
         let mut dropped = Vec::new();
@@ -133,7 +136,7 @@ impl Outbox {
         Pushed { queued: true, dropped }
     }
 
-    /// The next message, as soon as there is one. Only one task may wait here.
+    /// Waits for the next message and removes it from the queue. Only one task may wait at a time.
     pub(super) async fn next(&self) -> Outgoing {
         loop {
             if let Some(message) = self.try_next() {
@@ -143,7 +146,7 @@ impl Outbox {
         }
     }
 
-    /// The next message, if there is one now.
+    /// Removes and returns the next message, without waiting.
     pub(super) fn try_next(&self) -> Option<Outgoing> {
         let mut state = self.lock();
         let (_, message) = state.queue.pop_front()?;
@@ -151,12 +154,13 @@ impl Outbox {
         Some(message)
     }
 
-    /// The link is up: messages of every class are queued.
+    /// Marks the link as up, so that messages of every class are accepted.
     pub(super) fn open(&self) {
         self.lock().up = true;
     }
 
-    /// The link is down: everything except votes is dropped. Returns the classes of the dropped messages.
+    /// Marks the link as down, and drops all queued messages except votes. Returns the classes of the dropped
+    /// messages.
     pub(super) fn close(&self) -> Vec<Class> {
         let mut state = self.lock();
         state.up = false;
@@ -168,20 +172,21 @@ impl Outbox {
         others.into_iter().map(|(class, _)| class).collect()
     }
 
-    /// How many messages wait.
+    /// Returns the number of queued messages.
     pub(super) fn len(&self) -> usize {
         self.lock().queue.len()
     }
 
-    /// No code that holds this lock can fail half-way, so the queue is intact even if the lock is poisoned.
+    /// Locks the queue and ignores poisoning. No code that holds the lock can fail half-way, so the queue is
+    /// always consistent.
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl State {
-    /// The message to drop for one of `class`: the oldest of the lowest class below it. For a vote it may
-    /// also be the oldest vote.
+    /// Returns the index of the message to evict for a new message of `class`: the oldest message of the
+    /// lowest class below `class`. A new vote may also evict the oldest vote.
     fn victim(&self, class: Class) -> Option<usize> {
         let (position, lowest) = self
             .queue

@@ -1,15 +1,16 @@
-//! The table of peers: their connections, when to dial them, and their scores.
+//! The peer table, which tracks each peer's connections, dial schedule and score.
 //!
-//! The swarm never redials by itself; this table does. The wait doubles, has jitter, and is reset by a valid
-//! hello. Configured addresses are dialled, and those that a committee's members signed ([`Peers::learn`]).
-//! A configured address comes first, so that a proxy between two nodes stays in use. If it does not answer,
-//! every second attempt uses the address that the member signed: it may have moved. When there are two
-//! connections to one peer, [`survivor`] names the one that stays. Both sides choose the same one.
+//! The libp2p swarm never redials on its own, so this table schedules the dials. The back-off doubles, has
+//! jitter, and is reset by a valid hello. The table dials configured addresses, and addresses that committee
+//! members have signed ([`Peers::learn`]). A configured address is tried first, so that a proxy between two
+//! nodes stays in use. If that address fails, every second attempt uses the signed address, in case the
+//! member has moved.
 //!
-//! Gossip tells a peer its subscriptions only once, over the first connection. So the connection that goes is
-//! left open until the other side surely has the one that stays. If a side lost its first connection before
-//! it had the second, the second would count as a first one there, but no subscriptions would be sent over
-//! it.
+//! If there are two connections to one peer, [`survivor`] picks the connection to keep, and both sides make
+//! the same choice. The redundant connection stays open until the other side is certain to have the surviving
+//! connection. This is necessary because gossipsub sends its subscriptions only once, over the first
+//! connection. A side that lost its first connection before it had the second would forget the subscriptions,
+//! and they would not be sent again.
 
 use super::config::{Clocks, LearntPeer, NetworkLimits, REDIAL_RESERVED};
 use super::endpoint::Endpoint;
@@ -34,50 +35,51 @@ pub(super) struct Connection {
     pub(super) since: Instant,
 }
 
-/// How long a connection that goes is left open, without a session.
+/// How long a redundant connection to a peer stays open, without a session, before it is closed.
 const LINGERING: Duration = Duration::from_secs(1);
-/// The first and the longest pause before a peer is dialled again, after one side has not admitted the other. A node
-/// that has just been listed may wait for the longest one.
+/// The initial and the maximum back-off for redialling a peer after either side denied admission. A newly
+/// allowlisted node may wait up to the maximum.
 const REFUSED_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
 
-/// How many sockets with a wrong node are remembered for one peer.
+/// The maximum number of addresses remembered per peer at which a different node responded.
 const MAX_WRONG_SOCKETS: usize = 16;
 
-/// A running session.
+/// A handle to a peer's running session task.
 pub(super) struct Running {
     pub(super) connection: ConnectionId,
-    /// Dropping it ends the session.
+    /// Cancels the session when dropped.
     pub(super) cancel: Option<oneshot::Sender<()>>,
-    /// The connection is gone. The session reads what has arrived, and then ends by itself.
+    /// True if the connection has closed. The session then reads the data that has already arrived, and ends
+    /// on its own.
     pub(super) draining: bool,
     /// Resolves when the session has ended. The peer's next session waits for it.
     pub(super) over: oneshot::Receiver<()>,
 }
 
-/// Addresses of one peer, and where they come from.
+/// A peer's endpoints and their origin.
 type Place = (Vec<Endpoint>, Source);
 
-/// The state of dialling a peer that this node stays connected to.
+/// The redial state of a peer that this node keeps a connection to.
 pub(super) struct Dialling {
     endpoints: Vec<Endpoint>,
     source: Source,
-    /// Where a configured peer says that it is, if it is a member.
+    /// The addresses that a configured peer has announced for itself, if it is a committee member.
     announced: Option<Place>,
-    /// The sockets at which other nodes answered in the latest attempts. The next attempt skips them.
+    /// The addresses at which a different node responded in the latest attempts. The next attempt skips them.
     wrong_sockets: Vec<SocketAddr>,
-    /// Attempts since the last good hello.
+    /// The number of dial attempts since the last successful handshake.
     failures: u32,
-    /// The pause after the last refusal since then.
+    /// The current back-off after denied admission. A successful handshake resets it.
     refused_pause: Duration,
     /// When to dial. `None` while a dial is in flight or a connection is open.
     due: Option<Instant>,
     cap: Duration,
-    /// The node with the larger name waits this much longer, so that two nodes rarely dial each other at the
-    /// same moment.
+    /// An extra dial delay for the node with the larger peer id, so that two nodes rarely dial each other
+    /// simultaneously.
     stagger: Duration,
 }
 
-/// A dial that is due.
+/// A peer that is due to be dialled, with its endpoints.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Due {
     pub(super) name: PeerName,
@@ -85,19 +87,20 @@ pub(super) struct Due {
     pub(super) source: Source,
 }
 
-/// One row of the table.
+/// One peer's entry in the peer table.
 pub(super) struct Peer {
     pub(super) link: Arc<Link>,
-    /// The connection that stays, if there is one.
+    /// The active connection to the peer, if any.
     pub(super) connection: Option<Connection>,
-    /// The connections that go, and since when.
+    /// The redundant connections that will be closed shortly, each with the time at which it became
+    /// redundant.
     leaving: Vec<(ConnectionId, Instant)>,
     pub(super) running: Option<Running>,
     pub(super) dialling: Option<Dialling>,
     pub(super) standing: f64,
 }
 
-/// The table.
+/// The table of all connected and configured peers.
 pub(super) struct Peers {
     local: PeerName,
     rows: BTreeMap<PeerName, Peer>,
@@ -110,7 +113,7 @@ pub(super) struct Peers {
 }
 
 impl Peers {
-    /// A table with a row for each configured peer. All are dialled at once.
+    /// Creates a table with an entry for each configured peer, and schedules their first dials.
     pub(super) fn new(
         local: PeerName,
         configured: &[PeerAddress],
@@ -135,7 +138,7 @@ impl Peers {
         peers
     }
 
-    /// The first dial of a peer.
+    /// Creates a peer's initial redial state, with the first dial scheduled.
     fn dialling(&self, name: PeerName, source: Source) -> Dialling {
         let stagger = if self.local < name { Duration::ZERO } else { 2 * self.clocks.redial_first };
         let due = Some(Instant::now() + stagger);
@@ -153,8 +156,8 @@ impl Peers {
         }
     }
 
-    /// Dials these members from now on, and stops dialling learnt members that are not among them. Returns
-    /// the members that were added (`true`) and removed (`false`).
+    /// Replaces the set of committee members that are dialled at their announced addresses. Returns the
+    /// members that were added (`true`) and removed (`false`).
     pub(super) fn learn(&mut self, members: Vec<LearntPeer>) -> Vec<(PeerName, bool)> {
         let is_named = |name: &PeerName| members.iter().any(|member| member.name == *name);
         let former = self.rows.iter_mut().filter(|(name, _)| !is_named(name));
@@ -212,12 +215,13 @@ impl Peers {
         })
     }
 
-    /// The peer's row, if there is one.
+    /// Returns the peer's entry, if there is one.
     pub(super) fn find(&mut self, name: &PeerName) -> Option<&mut Peer> {
         self.rows.get_mut(name)
     }
 
-    /// Whether the peer is a committee member. A member is dialled only at configured and signed addresses.
+    /// Returns true if the peer is a committee member. Members are dialled only at configured addresses and
+    /// at addresses that they have signed.
     pub(super) fn is_member(&self, name: &PeerName) -> bool {
         let dialling = self.rows.get(name).and_then(|peer| peer.dialling.as_ref());
         self.reserved.contains(name)
@@ -226,7 +230,7 @@ impl Peers {
             })
     }
 
-    /// Every row.
+    /// Iterates over all peers in the table.
     pub(super) fn all(&mut self) -> impl Iterator<Item = (&PeerName, &mut Peer)> {
         self.rows.iter_mut()
     }
@@ -262,8 +266,8 @@ impl Peers {
         }
     }
 
-    /// Records that a connection is closed. If it was the one that stays, the peer is dialled again, or its
-    /// row is removed. Returns the connections that must be closed then.
+    /// Records that a connection has closed. If it was the peer's active connection, schedules a redial or
+    /// removes the peer's entry. Returns further connections that the caller must close.
     pub(super) fn disconnected(&mut self, name: &PeerName, id: ConnectionId) -> Vec<ConnectionId> {
         let mut closing = Vec::new();
         if let Some(peer) = self.rows.get_mut(name) {
@@ -279,7 +283,7 @@ impl Peers {
         closing
     }
 
-    /// Takes the connections that were left open for long enough.
+    /// Removes and returns the redundant connections whose grace period has ended.
     pub(super) fn take_leaving(&mut self, now: Instant) -> Vec<ConnectionId> {
         let is_over =
             |(_, since): &mut (ConnectionId, Instant)| now.saturating_duration_since(*since) >= LINGERING;
@@ -287,7 +291,8 @@ impl Peers {
         leaving.map(|(id, _)| id).collect()
     }
 
-    /// Records the socket at which another node answered a failed dial. After any other failure, all sockets are tried again.
+    /// Records the address at which a different node responded to a dial. `None`, for any other failure,
+    /// makes all addresses eligible again.
     pub(super) fn note_wrong_socket(&mut self, name: &PeerName, socket: Option<SocketAddr>) {
         let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) else { return };
         match socket {
@@ -298,8 +303,8 @@ impl Peers {
         }
     }
 
-    /// The sockets without those at which other nodes answered, unless none would be left. libp2p ends a dial at its first
-    /// handshake, so a wrong node nearby would always win against the right one.
+    /// Removes the addresses at which a different node responded, unless none would remain. libp2p ends a
+    /// dial at the first handshake, so a nearby wrong node would otherwise always win.
     pub(super) fn without_wrong_sockets(&self, name: &PeerName, sockets: &[SocketAddr]) -> Vec<SocketAddr> {
         let mut remaining = sockets.to_vec();
         if let Some(dialling) = self.rows.get(name).and_then(|peer| peer.dialling.as_ref()) {
@@ -334,14 +339,14 @@ impl Peers {
         }
     }
 
-    /// Does not dial this peer until then.
+    /// Postpones the next dial of a peer to the time `until`.
     pub(super) fn postpone(&mut self, name: &PeerName, until: Instant) {
         if let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) {
             dialling.due = Some(until);
         }
     }
 
-    /// Records that one side has not admitted the other. The pause doubles each time.
+    /// Records that either side denied admission to the other, and doubles the back-off.
     pub(super) fn refused(&mut self, name: &PeerName, now: Instant) {
         if let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) {
             let (first, longest) = REFUSED_PAUSES;
@@ -350,7 +355,7 @@ impl Peers {
         }
     }
 
-    /// A valid hello resets the wait.
+    /// Resets a peer's dial back-off after a successful handshake.
     pub(super) fn greeted(&mut self, name: &PeerName) {
         if let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) {
             dialling.failures = 0;
@@ -358,12 +363,12 @@ impl Peers {
         }
     }
 
-    /// When the next dial is due.
+    /// Returns the time of the earliest scheduled dial.
     pub(super) fn next_due(&self) -> Option<Instant> {
         self.rows.values().filter_map(|peer| peer.dialling.as_ref()?.due).min()
     }
 
-    /// Takes the dials that are due.
+    /// Returns the dials that are due, and removes them from the schedule.
     pub(super) fn take_due(&mut self, now: Instant) -> Vec<Due> {
         let mut taken = Vec::new();
         for (name, peer) in &mut self.rows {
@@ -381,17 +386,18 @@ impl Peers {
 }
 
 impl Peer {
-    /// Whether the address is known only from the peer itself.
+    /// Returns true if the peer's address comes from its own announcement rather than from the configuration.
     fn is_learnt(&self) -> bool {
         self.dialling.as_ref().is_some_and(|dialling| dialling.source != Source::Configuration)
     }
 
-    /// Whether this connection is only left open for a moment.
+    /// Returns true if the connection is redundant and will be closed shortly.
     pub(super) fn is_leaving(&self, id: ConnectionId) -> bool {
         self.leaving.iter().any(|(leaving, _)| *leaving == id)
     }
 
-    /// Ends the session, unless it ends by itself. Its `over` stays, for the next session.
+    /// Cancels the peer's session, unless it is already draining. The `over` signal is kept, so that the next
+    /// session can wait for it.
     pub(super) fn end_session(&mut self) {
         if let Some(running) = self.running.as_mut().filter(|running| !running.draining) {
             running.cancel = None;
@@ -400,7 +406,8 @@ impl Peer {
 }
 
 impl Dialling {
-    /// Where to dial now.
+    /// Returns the endpoints for the next dial, alternating between the configured and the announced
+    /// addresses.
     fn place(&self) -> Place {
         let announced = self.announced.as_ref().filter(|_| self.failures % 2 == 1);
         announced.cloned().unwrap_or_else(|| (self.endpoints.clone(), self.source))
@@ -415,12 +422,12 @@ impl Dialling {
     }
 }
 
-/// Decides which of two connections to one peer stays.
+/// Decides which of two connections to one peer to keep.
 ///
-/// If both sides dialled at the same moment, the one dialled by the node with the smaller name stays; both
-/// sides decide alike. Otherwise a node dials only when it knows of no connection. A newer connection then
-/// means that the other side lost the older one, with everything that was sent over it. In that case neither
-/// stays, and the next connection begins afresh.
+/// If both sides dialled simultaneously, both keep the connection that the node with the smaller peer id
+/// dialled. Otherwise the other side must have lost the older connection and everything sent over it, because
+/// a node dials only when it has no connection. In that case neither is kept, and the next connection starts
+/// from a clean state.
 fn survivor(
     local: PeerName,
     remote: PeerName,
@@ -434,7 +441,8 @@ fn survivor(
     (opposite && simultaneous).then_some(of_smaller.id)
 }
 
-/// Random numbers in [0, 1). They need not be secret, only differ between nodes.
+/// A source of random numbers in [0, 1) for back-off jitter. The numbers need only differ between nodes, and
+/// are not secret.
 #[derive(Default)]
 struct Jitter {
     seed: RandomState,

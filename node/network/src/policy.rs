@@ -8,35 +8,37 @@ use synod_types::{Epoch, PublicKey};
 use super::key_proof::KeyProof;
 use super::name::PeerName;
 
-/// A sync-only peer is dropped when it has not answered a question for this long.
+/// How long a sync-only peer (one that is not admitted, but serves blocks) may go without responding to a
+/// request before it is dropped.
 pub(super) const SYNC_ONLY_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Whom a node admits, and what it shows to be admitted. The default is open, and shows nothing.
+/// The peers that a node admits, and the proof with which it requests admission. The default admits all peers
+/// and has an empty proof.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AdmissionPolicy {
-    /// The epoch from which the list is.
+    /// The epoch that the allowlist belongs to.
     pub epoch: Epoch,
-    /// Whom it admits; `None` for everybody.
+    /// The allowlist, or `None` to admit all peers.
     pub guests: Option<Allowlist>,
-    /// This node's proof of its validator keys.
+    /// This node's proof that it holds its validator keys.
     pub pass: KeyProof,
 }
 
-/// Whom a closed network admits.
+/// The peers that a closed (permissioned) network admits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Allowlist {
-    /// The listed nodes.
+    /// The peer ids of the allowlisted nodes.
     pub nodes: BTreeSet<PeerName>,
-    /// The members' keys.
+    /// The validator keys of the committee members.
     pub keys: BTreeSet<PublicKey>,
 }
 
-/// The result of the exchange.
+/// The result of a successful admission handshake.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outcome {
-    /// The keys that the peer has proved to have.
+    /// The validator keys that the peer has proven to hold.
     pub(super) keys: Vec<PublicKey>,
-    /// The epoch that it claims, if it is sync-only.
+    /// The later epoch that the peer claims, if the peer is not admitted and is kept only to sync from.
     pub(super) sync_only_epoch: Option<Epoch>,
 }
 
@@ -47,7 +49,7 @@ impl AdmissionPolicy {
         self.guests.as_ref().is_none_or(lists)
     }
 
-    /// Whether a connected peer would get the same role, admitted or sync-only, under this policy.
+    /// Returns true if a connected peer would keep its role (admitted or sync-only) under this policy.
     pub(super) fn keeps_role(&self, peer: PeerName, outcome: &Outcome) -> bool {
         let is_admitted = self.admits(peer, &outcome.keys);
         outcome.sync_only_epoch.map_or(is_admitted, |theirs| !is_admitted && theirs > self.epoch)

@@ -1,26 +1,26 @@
-//! Free ports on this machine for the short-lived nodes of a bench or a test.
+//! Allocates free local ports for the short-lived nodes of benchmarks and tests.
 //!
-//! The system's own choice (port 0) is not safe here. Between closing the port and the node's listening on
-//! it, the system may give it to another process's outgoing connection. A client that keeps connecting to a
-//! node which does not listen yet can even connect to itself. The ports here are below the range that the
-//! system uses for connections, and belong to one process until it ends.
+//! Binding to port 0 is not safe for this purpose. Between releasing the port and the node binding it, the
+//! kernel may give it to another process's outgoing connection. A client that retries a node that is not
+//! listening yet can even connect to itself. This module therefore uses ports below the ephemeral range, and
+//! reserves them for one process until it exits.
 
 use std::io::{Error, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::{Mutex, PoisonError};
 
-/// The ports in a block, including its guard.
+/// The number of ports in a reserved range, including the last port, which is held open as a lock.
 const BLOCK: u16 = 64;
-/// The first port of the first block.
+/// The lowest port that this module allocates.
 const FIRST: u16 = 10_000;
-/// The number of blocks. They end at port 31,760.
+/// The number of port ranges that can be reserved. They end at port 31,760.
 const BLOCKS: u16 = 340;
 
-/// The first of 63 free ports in a row. No other process gets them from this function: the 64th port is held
-/// until this process ends.
+/// Reserves 63 consecutive free ports and returns the first. The 64th port is held until the process exits,
+/// so that this function gives the range to no other process.
 ///
 /// # Errors
-/// No block is free.
+/// Fails if no range of ports is free.
 pub fn block() -> std::io::Result<u16> {
     let wanted = (std::process::id() % u32::from(BLOCKS)) as u16;
     for next in 0..BLOCKS {
@@ -36,10 +36,10 @@ pub fn block() -> std::io::Result<u16> {
     Err(Error::new(ErrorKind::AddrNotAvailable, "no 64 ports in a row are free"))
 }
 
-/// A free loopback address. Each call returns another one.
+/// Returns a loopback address with a free port, which is different for each call.
 ///
 /// # Errors
-/// No block is free.
+/// Fails if no range of ports is free.
 pub fn unused() -> std::io::Result<SocketAddr> {
     static LEFT: Mutex<std::ops::Range<u16>> = Mutex::new(0..0);
     let mut left = LEFT.lock().unwrap_or_else(PoisonError::into_inner);

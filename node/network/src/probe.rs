@@ -1,7 +1,8 @@
-//! Finds narrow links, even while the chain is idle.
+//! Detects low-bandwidth links, even while the chain is idle.
 //!
-//! A long question takes more time than an empty one, and the difference shows how fast data passes. Each node tries
-//! one peer at a time, so the probes cost about 2 kB a second however many peers it has.
+//! A probe compares the round-trip time of a padded request with that of an empty request; the difference
+//! gives the bandwidth. Each node probes one peer at a time, so the cost is about 2 kB per second regardless
+//! of the number of peers.
 
 use std::time::{Duration, Instant};
 
@@ -11,17 +12,20 @@ use super::handle::Network;
 use super::kind::Subject;
 use super::name::PeerName;
 
-/// The long question. TCP sends this much without waiting for an acknowledgement, so distance adds nothing.
+/// The padding of a bandwidth probe. TCP sends this much without waiting for an acknowledgement, so latency
+/// does not affect the result.
 static LONG: [u8; 5_000] = [0; 5_000];
-/// A link is narrow if the long question takes this much more time: below 1 Mbit/s.
+/// The extra time for a padded probe at which a link counts as low-bandwidth. It corresponds to 1 Mbit/s.
 const NARROW: Duration = Duration::from_millis(40);
-/// It must do so this often in a row, because a busy machine or a lost packet delays single answers.
+/// The number of consecutive slow probes needed to report low bandwidth, because load or packet loss can
+/// delay a single response.
 const TRIES: usize = 5;
 const BETWEEN_TRIES: Duration = Duration::from_millis(250);
 const BETWEEN_PEERS: Duration = Duration::from_secs(3);
 
 impl Network {
-    /// Measures the links to all peers in turn, until it is dropped. [`Network::links`] shows the results.
+    /// Probes the bandwidth to each peer in turn, until the future is dropped. [`Network::links`] returns the
+    /// results.
     pub async fn probe_links(self) {
         for turn in (0..usize::MAX).cycle() {
             sleep(BETWEEN_PEERS).await;
@@ -34,7 +38,8 @@ impl Network {
         }
     }
 
-    /// The bytes a second that reach a peer; `None` if the link is not narrow, or the peer answers no probes.
+    /// Measures the throughput to a peer in bytes per second. Returns `None` if it is above 1 Mbit/s, or if
+    /// the peer does not respond to probes.
     async fn narrow_speed(&self, peer: PeerName) -> Option<u64> {
         let mut least = Duration::MAX;
         for _ in 0..TRIES {

@@ -1,9 +1,9 @@
-//! Requests: one stream for each, with one frame each way.
+//! The request-response protocol. Each request uses its own stream, with one frame in each direction.
 //!
-//! The server's work is bounded before it begins. A request needs a token from the peer's bucket, and a place
-//! among the few requests of that peer and of all peers that are served at a time. The question may have 64
-//! KiB (P2P-5). A request without a place is answered "busy" at once. The answer's size is charged to the
-//! bucket afterwards, so a peer gets large answers less often.
+//! The server bounds its work before it starts. A request needs a token from the peer's rate limiter, a free
+//! slot among that peer's concurrent requests, and a free slot among all concurrent requests. Otherwise it
+//! immediately gets a "busy" response. A request may be up to 64 KiB (P2P-5). The response's size is charged
+//! to the rate limiter afterwards, so a peer gets large responses less often.
 
 use super::config::{KIB, REQUEST_LIMIT, RESPONSE_LIMIT};
 use super::error::RequestError;
@@ -21,7 +21,8 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
-/// Sends a question over a new stream. `patience` limits each step; the caller limits the whole.
+/// Sends a request over a new stream and reads the response. The timeout applies to each step; the caller
+/// must limit the total time.
 pub(super) async fn ask(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
     question: &[u8],
@@ -53,19 +54,20 @@ impl From<FrameError> for RequestError {
     }
 }
 
-/// A request that a task of this crate answers.
+/// A request that is handled inside this crate instead of by the node.
 pub(super) struct Question {
     pub(super) from: PeerName,
     pub(super) data: Bytes,
     pub(super) reply: Reply,
 }
 
-/// The tasks that answer such requests, by subject.
+/// The channels to this crate's own request handlers (peer exchange and genesis download), keyed by request
+/// kind.
 #[derive(Default)]
 pub(super) struct Services(Mutex<BTreeMap<Subject, mpsc::Sender<Question>>>);
 
 impl Services {
-    /// The questions about a subject from now on.
+    /// Registers the handler for one kind of request, and returns the channel on which those requests arrive.
     pub(super) fn register(&self, subject: Subject) -> mpsc::Receiver<Question> {
         let (sender, questions) = mpsc::channel(1);
         lock(&self.0).insert(subject, sender);
@@ -81,13 +83,13 @@ pub(super) struct Serving {
     pub(super) services: Arc<Services>,
     pub(super) metrics: Metrics,
     pub(super) patience: Duration,
-    /// Its place among the peer's requests, and among all.
+    /// The request's permits from the per-peer and the global concurrency limit.
     pub(super) _places: (OwnedSemaphorePermit, OwnedSemaphorePermit),
 }
 
 impl Serving {
-    /// Reads the question, lets the node answer, and writes the answer. One timeout covers all of it, so a
-    /// peer cannot keep its place by reading the answer very slowly.
+    /// Reads a request, obtains the node's response, and writes it. One timeout covers all steps, so a peer
+    /// cannot hold a slot by reading slowly.
     pub(super) async fn run(self, stream: impl AsyncRead + AsyncWrite + Unpin) -> Result<(), FrameError> {
         let served = timeout(self.patience, self.serve(stream)).await;
         served.unwrap_or(Err(FrameError::Stalled(self.patience)))
@@ -107,7 +109,8 @@ impl Serving {
         reply(&mut stream, &body, self.patience).await
     }
 
-    /// The node's answer. `None` if there is none in time, or if it is too long.
+    /// Passes a request to its handler and returns the response. Returns `None` if the handler rejects the
+    /// request, times out, or returns too much data.
     async fn consult(&self, data: Bytes) -> Option<Bytes> {
         if self.subject == Subject::Probe {
             return Some(Bytes::new());
@@ -136,7 +139,7 @@ impl Serving {
     }
 }
 
-/// Tells a peer that there is no place for its request now.
+/// Responds to a request with the "busy" status.
 pub(super) async fn turn_away(
     mut stream: impl AsyncWrite + Unpin,
     patience: Duration,

@@ -1,21 +1,23 @@
-//! The rules for addresses: how far one reaches, and between which peers it may travel.
+//! Classifies IP addresses as loopback, private or public, and decides which addresses may be exchanged with
+//! which peers.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-/// From where an address can be reached, the narrowest first.
+/// The part of the network from which an address is reachable, ordered from narrowest to widest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Scope {
-    /// From one machine.
+    /// Reachable only from the same machine.
     Loopback,
-    /// From one private network.
+    /// Reachable only within a private network.
     Private,
-    /// From the internet.
+    /// Reachable from the internet.
     Public,
 }
 
 impl Scope {
-    /// The scope of an address. `None` for those where no peer is looked for: link-local, multicast and reserved ones.
+    /// Returns the scope of an IP address, or `None` for link-local, multicast and reserved addresses, which
+    /// are not used for peers.
     pub fn of(ip: IpAddr) -> Option<Self> {
         match ip.to_canonical() {
             ip if ip.is_loopback() => Some(Self::Loopback),
@@ -35,19 +37,20 @@ impl Scope {
         }
     }
 
-    /// The scope of a connected peer. One at an unusual address has no more rights than a public one.
+    /// Returns the scope of a connected peer's address. An unclassified address counts as public, the least
+    /// trusted scope.
     pub(super) fn of_peer(ip: IpAddr) -> Self {
         Self::of(ip).unwrap_or(Self::Public)
     }
 
-    /// Whether an address may be taken from a peer of this scope, or be told to it.
+    /// Returns true if `address` may be accepted from, or sent to, a peer in this scope.
     pub fn may_share(self, address: SocketAddr) -> bool {
         address.port() != 0 && Self::of(address.ip()).is_some_and(|scope| scope >= self)
     }
 }
 
-/// The addresses of this machine at which a listener can be reached, those of real interfaces before those of bridges.
-/// Interfaces that are down, and bridges for containers, are left out.
+/// Returns this machine's addresses at which a listener is reachable, with physical interfaces before
+/// bridges. Skips interfaces that are down, and container bridges.
 pub fn interface_addresses(listen: SocketAddr) -> Vec<SocketAddr> {
     let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
     let interfaces =

@@ -1,10 +1,16 @@
-//! One peer's direct messages over one connection: the hello, then frames both ways until one side ends it.
+//! The session task, which exchanges direct messages with one peer over one connection: first the hello, then
+//! frames in both directions until either side closes.
 //!
-//! A session is one task. It announces the peer (`Connected`) only after three things: both hellos were
-//! valid and the [`handshake`] let it in, gossip reaches the peer, and the peer's earlier session, if any, has reported `Disconnected`. So
-//! the node sees each peer's events in a clear order. While the node has no room for events, the session
-//! stops reading. The peer's own queue then fills, and drops by class. A session also ends after a longer
-//! silence, because a link through a stalled proxy or to a frozen machine gives no other sign.
+//! The session reports `Connected` only when three conditions hold, so that the node sees each peer's events
+//! in a well-defined order:
+//!
+//! - Both hellos were valid, and the [`handshake`] admitted the peer.
+//! - The peer has subscribed to the gossip topics.
+//! - The peer's previous session, if any, has reported `Disconnected`.
+//!
+//! While the node's event queue is full, the session stops reading. The peer's send queue then fills up and
+//! drops messages by class. A session also ends after an idle timeout, because a stalled proxy or a frozen
+//! machine gives no other sign of failure.
 
 use super::config::{Clocks, KIB, MESSAGE_LIMIT};
 use super::disorder::{Disorder, Message};
@@ -25,30 +31,30 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
-/// Small messages that wait are sent together, up to about this many bytes.
+/// The approximate number of bytes up to which small queued messages are combined into one write.
 const GATHER: usize = 64 * KIB;
 /// How long a session may take at shutdown to send what is queued.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Everything that a session needs.
+/// The state of the task that exchanges direct messages with one peer.
 pub(super) struct Session {
     pub(super) link: Arc<Link>,
     pub(super) address: SocketAddr,
     pub(super) outbound: bool,
-    /// Whether the stream has the name of older releases.
+    /// True if the stream negotiated the protocol version of older releases.
     pub(super) is_old: bool,
     pub(super) hello: Hello,
     pub(super) policy: watch::Receiver<AdmissionPolicy>,
-    /// Tells the driver that the peer is admitted, so that it may gossip.
+    /// Notifies the driver when the peer is admitted, so that the driver enables gossip with the peer.
     pub(super) admitted: mpsc::Sender<PeerName>,
     pub(super) clocks: Clocks,
     pub(super) to_node: EventSender,
-    /// How many bytes from this kind of peer may wait for the node.
+    /// The byte budget for unprocessed messages, shared by all trusted or by all untrusted peers.
     pub(super) budget: Budget,
     pub(super) metrics: Metrics,
     /// Resolves when the peer's earlier session has ended.
     pub(super) predecessor: Option<oneshot::Receiver<()>>,
-    /// Dropped when this session ends.
+    /// Dropped when this session ends, which lets the peer's next session start.
     pub(super) over: oneshot::Sender<()>,
 }
 
@@ -61,7 +67,7 @@ pub(super) struct Ending {
 }
 
 impl Session {
-    /// Runs the session to its end.
+    /// Runs the session, and returns the reason why it ended.
     pub(super) async fn run(mut self, mut stream: Stream, mut ending: Ending) -> End {
         let theirs = tokio::select! {
             theirs = self.greet(&mut stream) => theirs,
@@ -82,7 +88,7 @@ impl Session {
         end
     }
 
-    /// From here on, only votes are queued for the peer.
+    /// Marks the link as down, after which only votes are queued for the peer.
     fn fall_silent(&self) {
         self.link.down();
         for class in self.link.outbox.close() {
@@ -90,8 +96,8 @@ impl Session {
         }
     }
 
-    /// Exchanges hellos, and waits for the peer's gossip subscriptions. So after `Connected`, the peer can be
-    /// reached in every way, unless it is sync-only.
+    /// Performs the handshake and waits for the peer's gossip subscriptions, so that gossip reaches the peer
+    /// once `Connected` is reported. Does not wait for a sync-only peer.
     async fn greet(&self, stream: &mut Stream) -> Result<(Hello, Outcome), End> {
         let theirs = self.hello.exchange(stream, self.clocks.hello).await?;
         let genesis = self.hello.genesis;
@@ -108,7 +114,7 @@ impl Session {
         }
     }
 
-    /// The session between `Connected` and `Disconnected`.
+    /// Reports `Connected`, exchanges messages until the session ends, and then reports `Disconnected`.
     async fn announced(&self, stream: Stream, ending: &mut Ending) -> End {
         let peer = self.link.name;
         let event = NetworkEvent::Connected { peer, address: self.address, outbound: self.outbound };
@@ -130,7 +136,7 @@ impl Session {
         end
     }
 
-    /// Reads and writes until one of the two ends, or the session is ended from outside.
+    /// Reads and writes messages until either direction ends or the session is cancelled.
     async fn converse(&self, stream: Stream, ending: &mut Ending) -> End {
         let (reader, writer) = stream.split();
         let shutdown = ending.shutdown.clone();
@@ -153,7 +159,7 @@ impl Session {
         }
     }
 
-    /// Reads one frame and delivers it. Returns `false` when the node is gone.
+    /// Reads one frame and delivers it. Returns `false` if the node has dropped the event receiver.
     async fn read_one(
         &self,
         stream: &mut (impl AsyncRead + Unpin),
@@ -185,9 +191,9 @@ impl Session {
         self.to_node.deliver_message(link.name, data, share, &link.waiting).await.is_ok()
     }
 
-    /// Pauses reading while the peer has a debt for its questions (P2P-5). The questions wait at the peer,
-    /// and none is lost. So a new node fetches a long chain at this pace, without timeouts. The pause is
-    /// never so long that the peer takes this node for dead.
+    /// Pauses reading while the peer exceeds its request rate (rule P2P-5). The requests are delayed rather
+    /// than lost, so a new node can fetch a long chain without timeouts. The pause is always too short for
+    /// the peer to consider this node dead.
     async fn pace(&self) {
         let debt = self.link.debt();
         if !debt.is_zero() {
@@ -216,9 +222,10 @@ impl Session {
         }
     }
 
-    /// Fills the buffer with waiting messages, or with a sign of life after a silence. Returns `true` at
-    /// shutdown, and the messages in the buffer, which count as waiting until they are written. A long message is
-    /// the last one, and only its length is in the buffer.
+    /// Fills the write buffer with queued messages, or with a keep-alive frame if the queue stays empty.
+    ///
+    /// Returns whether the node is shutting down, and the batched messages, which hold their quota until they
+    /// are written. A long message ends the batch, and only its length prefix is put in the buffer.
     async fn gather(
         &self,
         buffer: &mut Vec<u8>,
@@ -250,7 +257,8 @@ impl Session {
     }
 }
 
-/// A long message is written from where it is, without a copy.
+/// Returns true if a message is large enough to be written directly instead of being copied into the write
+/// buffer.
 fn is_long(message: &Outgoing) -> bool {
     message.data.len() >= GATHER
 }
@@ -264,7 +272,7 @@ impl Ending {
         }
     }
 
-    /// The same, but a shutdown leaves the writer some time to send what is queued.
+    /// Like `now`, but on shutdown it first gives the writer time to flush the queue.
     async fn after_drain(&mut self) -> End {
         let end = self.now().await;
         if matches!(end, End::Shutdown) {

@@ -24,19 +24,19 @@ use std::time::Instant;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 
-/// How many commands may wait for the driver.
+/// The capacity of the driver's command queue.
 const COMMANDS: usize = 4096;
-/// How many admitted peers may wait for it.
+/// The capacity of the queue through which sessions report admitted peers to the driver.
 const ADMITTED: usize = 64;
 
 /// Starts the network: listens on every configured address, spawns the task that owns the swarm, and begins
 /// to dial.
 ///
-/// Must be called inside a tokio runtime with time and I/O. The caller must read all events promptly, because
-/// peers wait while events wait.
+/// Must be called inside a tokio runtime with time and I/O enabled. The caller must read events promptly,
+/// because unread events block reading from peers.
 ///
 /// # Errors
-/// [`NetworkError`]: an address that cannot be listened on, or a configuration that contradicts itself.
+/// Fails with a [`NetworkError`] if an address cannot be bound or the configuration is inconsistent.
 pub async fn start(
     config: NetworkConfig,
     registry: &mut Registry,
@@ -44,7 +44,7 @@ pub async fn start(
     start_with(config, registry, Lookup::system()).await
 }
 
-/// As [`start`], with another resolver.
+/// Like [`start`], but with a custom DNS resolver.
 pub(super) async fn start_with(
     config: NetworkConfig,
     registry: &mut Registry,
@@ -132,10 +132,10 @@ fn check(config: &NetworkConfig) -> Result<(), NetworkError> {
     Ok(())
 }
 
-/// The addresses that the node listens on, and the events that arrived meanwhile.
+/// The bound listen addresses, and the swarm events that arrived while they were being bound.
 type Listening = (Vec<SocketAddr>, Vec<SwarmEvent<StackEvent>>);
 
-/// Listens on all sockets, and finds out the real ports.
+/// Listens on all given addresses, and determines the ports that were actually bound.
 async fn listen(swarm: &mut Swarm<Stack>, sockets: &[SocketAddr]) -> Result<Listening, NetworkError> {
     let mut waiting: HashMap<ListenerId, SocketAddr> = HashMap::new();
     let refuse = |address: &SocketAddr, reason: String| NetworkError::Listen { address: *address, reason };

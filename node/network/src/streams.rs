@@ -1,16 +1,17 @@
-//! Opens and accepts libp2p substreams, and hands each one over as a value. Ordinary async tasks then read
-//! and write it.
+//! A libp2p behaviour that opens and accepts substreams, and hands them to ordinary async tasks for reading
+//! and writing.
 //!
-//! This one small mechanism carries both direct messages and requests. The ready-made ones do not fit.
-//! `libp2p-stream` is an alpha version, dials peers by itself (this node chooses whom it dials), and
-//! silently drops accepted streams when its queue is full. `request-response` decodes a whole request before
-//! the node can refuse it, ties the answer to the swarm's own task, and would only cover requests. Here a
-//! stream that nobody wants is reset before a byte of it is read, and back-pressure means that a task stops
-//! reading.
+//! This mechanism carries both direct messages and requests. An unwanted stream is reset before any of it is
+//! read, and a task applies back-pressure simply by not reading. libp2p's own behaviours do not fit:
 //!
-//! Rules: the side that dialled opens the connection's one direct stream at once. Further direct streams on
-//! that connection are reset. A request stream is opened for each request; at most [`OPENING_LIMIT`] may wait
-//! on one connection.
+//! - `libp2p-stream` is an alpha release, dials peers on its own, and silently drops accepted streams when
+//!   its queue is full.
+//! - `request-response` decodes a whole request before the node can reject it, ties the response to the
+//!   swarm's task, and does not cover direct messages.
+//!
+//! The side that dialled immediately opens the connection's single direct stream; further direct streams are
+//! reset. Each request opens its own stream, and at most [`OPENING_LIMIT`] streams may be opening on one
+//! connection.
 
 use super::kind::{Subject, versioned_name, wire_name};
 use alloy_primitives::B256;
@@ -36,19 +37,20 @@ use tokio::sync::oneshot;
 /// How many request streams may wait to be opened on one connection.
 const OPENING_LIMIT: usize = 16;
 
-/// The protocols' names.
+/// The libp2p protocol names of one network.
 #[derive(Clone, Debug)]
 pub(super) struct Names {
-    /// The direct messages.
+    /// The protocol name of the direct message stream.
     pub(super) direct: StreamProtocol,
-    /// The same for older releases, which know fewer kinds of message.
+    /// The protocol name of the direct message stream in older releases, which support fewer kinds of
+    /// message.
     pub(super) old_direct: StreamProtocol,
-    /// The requests, by subject.
+    /// The protocol name for each kind of request.
     pub(super) requests: Vec<(Subject, StreamProtocol)>,
 }
 
 impl Names {
-    /// The protocols' names for this genesis.
+    /// Builds the protocol names for the network with this genesis hash.
     pub(super) fn of(genesis: &B256) -> Self {
         let name = |name| StreamProtocol::try_from_owned(name).expect("a wire name begins with a slash");
         let requests = Subject::ALL.map(|subject| (subject, name(subject.name(genesis)))).to_vec();
@@ -59,7 +61,7 @@ impl Names {
         }
     }
 
-    /// The names of the direct stream, the preferred one first.
+    /// Returns the protocol names of the direct stream, in order of preference.
     fn directs(&self) -> [StreamProtocol; 2] {
         [self.direct.clone(), self.old_direct.clone()]
     }
@@ -70,20 +72,20 @@ impl Names {
     }
 }
 
-/// An event for the driver.
+/// An event that the stream behaviour reports to the network driver.
 #[derive(Debug)]
 pub(super) enum StreamEvent {
     /// The connection's direct stream is open.
     Direct { peer: PeerId, connection: ConnectionId, stream: Stream, is_old: bool },
-    /// The peer does not know our direct protocol: it has another genesis, or does not run Synod.
-    /// Without `has_refused`, the stream failed for another reason.
+    /// The direct stream could not be opened. `has_refused` is true if protocol negotiation failed, which
+    /// means that the peer has another genesis or does not run Synod.
     Foreign { peer: PeerId, connection: ConnectionId, has_refused: bool },
     /// The peer has opened a stream for a request.
     Request { peer: PeerId, subject: Subject, stream: Stream },
 }
 
-/// Waits for a request stream. It gets `None` if the peer does not know the subject, and is dropped if the
-/// stream cannot be opened for another reason.
+/// The channel that delivers a newly opened request stream. It delivers `None` if the peer does not support
+/// the protocol, and is dropped on any other failure.
 type Waiter = oneshot::Sender<Option<Stream>>;
 
 /// A request stream to open.
@@ -93,7 +95,7 @@ pub(super) struct Opening {
     pub(super) waiter: Waiter,
 }
 
-/// Connects the driver with the connections' handlers.
+/// The libp2p behaviour that passes streams between the driver and the connection handlers.
 pub(super) struct Streams {
     names: Names,
     queue: VecDeque<ToSwarm<StreamEvent, Opening>>,
@@ -156,7 +158,7 @@ impl NetworkBehaviour for Streams {
     }
 }
 
-/// A handler's report.
+/// An event that a connection handler reports when a stream was opened or failed to open.
 #[derive(Debug)]
 pub(super) enum Opened {
     Direct { stream: Stream, is_old: bool },
@@ -253,7 +255,7 @@ impl ConnectionHandler for Handler {
         SubstreamProtocol::new(Offer(self.names.directs().into_iter().chain(requests).collect()), ())
     }
 
-    /// Only the driver decides when a connection ends.
+    /// Keeps idle connections open, because only the driver decides when a connection ends.
     fn connection_keep_alive(&self) -> bool {
         true
     }

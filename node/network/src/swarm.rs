@@ -1,9 +1,10 @@
-//! The libp2p swarm of a node: TCP, Noise, yamux, and the behaviours on top. No other protocol is compiled
-//! in.
+//! Builds the node's libp2p swarm from TCP, Noise, yamux and Synod's behaviours. No other protocol is
+//! compiled in.
 //!
-//! There is no identify protocol, since it would tell this node addresses that it must not dial. There is no
-//! Kademlia, since `discovery` needs quotas against eclipse attacks (P2P-11). There is no ping,
-//! since the direct stream sends its own signs of life, on the path that matters.
+//! - Identify is omitted, because it would supply addresses that this node must not dial.
+//! - Kademlia is omitted, because `discovery` needs quotas against eclipse attacks (P2P-11).
+//! - Ping is omitted, because the direct stream sends its own keep-alives, which test the path that consensus
+//!   uses.
 
 use super::config::{Clocks, NetworkConfig};
 use super::gate::Gate;
@@ -20,7 +21,7 @@ use std::collections::HashSet;
 /// How many streams of one connection may still be negotiating their protocol.
 const NEGOTIATING: usize = 16;
 
-/// Everything that handles connections. The first three behaviours may refuse one.
+/// The node's combined libp2p behaviour. The first three fields may reject a connection.
 #[derive(NetworkBehaviour)]
 #[behaviour(prelude = "libp2p::swarm::derive_prelude")]
 pub(super) struct Stack {

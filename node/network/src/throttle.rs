@@ -1,19 +1,18 @@
-//! Limits gossip before it reaches libp2p, because libp2p does not bound some of its memory (P2P-2, P2P-3,
-//! A7).
+//! Rate-limits gossip before it reaches gossipsub, some of whose memory is unbounded (P2P-2, P2P-3, A7).
 //!
-//! libp2p remembers the id of every message for minutes, in two places. It also keeps the content of messages
-//! on topics without a subscriber here, until they leave its history. Both grow as fast as a peer can write.
-//! Two limits prevent that:
+//! Gossipsub remembers the id of every message for minutes, in two places. It also keeps the content of
+//! messages on unsubscribed topics until they leave its history. Both grow as fast as a peer can write. Two
+//! limits prevent that:
 //!
-//! - [`TopicFilter`] refuses messages on other topics, and those that are too long for their topic, before libp2p
-//!   remembers anything of them.
-//! - [`Throttle`] accepts only so much gossip from one peer, and only so many messages from all strangers
-//!   together. The rest is dropped on arrival. Gossip without messages (subscriptions, mesh control) counts
-//!   only for its sender, so a crowd that uses up the strangers' shared limit does not keep another stranger
-//!   out. A peer above its share is ignored. Only a stranger that goes far beyond any honest load is blamed.
+//! - [`TopicFilter`] rejects messages on unknown topics, and messages that are too long for their topic,
+//!   before gossipsub records them.
+//! - [`Throttle`] limits the gossip rate of each peer, and the message rate of all untrusted peers together.
+//!   The excess is dropped on arrival. Control traffic (subscriptions and mesh control) counts only against
+//!   its sender, so peers that exhaust the shared limit cannot lock out another peer. A peer is penalised
+//!   only if it is untrusted and far exceeds any honest load.
 //!
-//! In a closed network, libp2p hears of a peer's subscriptions only once the peer is admitted, and so sends it nothing
-//! before. All its other gossip is dropped until then.
+//! In a closed network, a peer's subscriptions are held back until the peer is admitted, so gossipsub sends
+//! it nothing before then. All other gossip from that peer is dropped until admission.
 
 use super::bucket::Bucket;
 use super::kind::Topic;
@@ -34,29 +33,31 @@ use std::io;
 use std::task::{Context, Poll};
 use std::time::Instant;
 
-/// The gossip behaviour. It accepts our topics only.
+/// The gossipsub behaviour, restricted to Synod's topics.
 pub(super) type Gossip = Behaviour<TopicFilter, MaxCountSubscriptionFilter<WhitelistSubscriptionFilter>>;
 
-/// This many bytes cost as much as a message.
+/// The number of gossip bytes that count as one additional message in the rate limit.
 const BYTES_PER_TOKEN: usize = 64 * 1024;
 
-/// How many subscriptions of a peer are held back. An honest one has one for each topic.
+/// The maximum number of subscriptions buffered for a peer that is not admitted yet. An honest peer sends one
+/// per topic.
 const HELD: usize = 2 * Topic::ALL.len();
 
-/// How many messages are accepted in a burst, and a second.
+/// A gossip rate limit: the burst size, and the sustained number of messages per second.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Share {
     burst: u32,
     per_second: u32,
 }
 
-/// The share of one stranger. A node under full load makes 200 batches a second, each in a frame of its own,
-/// and announces as many messages that others made.
+/// The gossip rate limit for one untrusted peer. A node under full load publishes 200 batches per second,
+/// each in its own frame, and announces as many messages from other nodes.
 const STRANGER: Share = Share { burst: 2_048, per_second: 640 };
-/// The share of all strangers together. At this rate, libp2p's memory of messages stays within 40 MiB.
+/// The gossip rate limit for all untrusted peers together. At this rate, gossipsub's message caches stay
+/// within 40 MiB.
 const STRANGERS: Share = Share { burst: 4_096, per_second: 1_024 };
-/// More than any honest load. It is the share of a configured peer, and what a stranger may send in vain
-/// before it is blamed. The batches of six loaded nodes, passed on one by one, are half of it.
+/// A gossip rate above any honest load; relaying the batches of six fully loaded nodes uses half of it. It is
+/// the limit for a trusted peer, and the excess that an untrusted peer may send before it is penalised.
 const HONEST: Share = Share { burst: 16_384, per_second: 4_096 };
 
 impl Share {
@@ -65,7 +66,8 @@ impl Share {
     }
 }
 
-/// Accepts messages on our topics, within their limits.
+/// A gossipsub filter that rejects messages on unknown topics, and messages that exceed their topic's size
+/// limit.
 #[derive(Clone, Debug)]
 pub(super) struct TopicFilter {
     limits: [(TopicHash, usize); 2],
@@ -95,17 +97,19 @@ impl DataTransform for TopicFilter {
     }
 }
 
-/// An event of libp2p's gossip, as it came from the wire.
+/// A raw event from a gossipsub connection handler.
 type Heard = THandlerOutEvent<Gossip>;
 
-/// The cost of an event: from its sender's own share, and from the strangers' shared one.
+/// The tokens that a gossip event costs: `own` from the sender's limit, and `messages` from the limit that
+/// untrusted peers share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Cost {
     own: u32,
     messages: u32,
 }
 
-/// How much a peer may still send, and how much more a stranger may send in vain before it is blamed.
+/// The gossip rate limiters of one peer: one for accepted traffic, and one for the dropped traffic that is
+/// tolerated without a penalty.
 struct Allowance {
     share: Bucket,
     patience: Bucket,
@@ -117,19 +121,19 @@ impl Allowance {
     }
 }
 
-/// Gossip with limits.
+/// A wrapper around the gossipsub behaviour that rate-limits incoming gossip.
 pub(super) struct Throttle {
     pub(super) gossip: Gossip,
     trusted: HashSet<PeerId>,
-    /// One for each connected peer that has sent something.
+    /// The rate limiters of each connected peer that has sent gossip.
     shares: HashMap<PeerId, Allowance>,
     strangers: Bucket,
-    /// How often each stranger exceeded all limits since the last round.
+    /// For each untrusted peer, the number of rate limit violations that have not been penalised yet.
     eager: BTreeMap<PeerId, u32>,
     dropped: u64,
-    /// Whether new peers must be admitted first.
+    /// True if new peers must pass the admission handshake before they may gossip.
     pub(super) is_closed: bool,
-    /// The subscriptions of the peers that are not admitted.
+    /// The buffered topic subscriptions of peers that are not admitted yet.
     held: HashMap<PeerId, Vec<(ConnectionId, Heard)>>,
 }
 
@@ -141,7 +145,7 @@ impl Throttle {
         Self { gossip, trusted, shares, strangers, eager, dropped: 0, is_closed: false, held: HashMap::new() }
     }
 
-    /// Lets an admitted peer gossip.
+    /// Enables gossip with an admitted peer by passing its buffered subscriptions to gossipsub.
     pub(super) fn release(&mut self, peer: PeerId) {
         for (connection, event) in self.held.remove(&peer).unwrap_or_default() {
             self.gossip.on_connection_handler_event(peer, connection, event);
@@ -152,7 +156,7 @@ impl Throttle {
         self.held.contains_key(peer)
     }
 
-    /// Adds a peer to the trusted ones, or removes it. Its share then starts again.
+    /// Sets whether a peer is trusted. A change resets the peer's rate limiters.
     pub(super) fn trust(&mut self, peer: PeerId, is_trusted: bool) {
         let has_changed = if is_trusted { self.trusted.insert(peer) } else { self.trusted.remove(&peer) };
         if has_changed {
@@ -160,12 +164,13 @@ impl Throttle {
         }
     }
 
-    /// The strangers that exceeded all limits since the last call, and how often; and how much was dropped.
+    /// Returns and resets the number of rate limit violations of each untrusted peer, and the total number of
+    /// dropped events.
     pub(super) fn take_excess(&mut self) -> (BTreeMap<PeerId, u32>, u64) {
         (std::mem::take(&mut self.eager), std::mem::take(&mut self.dropped))
     }
 
-    /// Whether an event of this cost is accepted.
+    /// Charges a gossip event to the rate limiters. Returns false if the event must be dropped.
     fn admit(&mut self, peer: PeerId, cost: Cost, now: Instant) -> bool {
         let trusted = self.trusted.contains(&peer);
         let share = if trusted { HONEST } else { STRANGER };
@@ -187,8 +192,9 @@ impl Throttle {
     }
 }
 
-/// The sender pays one token for the event and one for each message. Strangers together pay one for each
-/// message. Long messages cost one more for every [`BYTES_PER_TOKEN`]. `None` if the event is not gossip.
+/// Returns the rate limit cost of an event, or `None` if the event carries no gossip. The sender pays one
+/// token for the event and one per message. The limit that untrusted peers share pays one token per message.
+/// Every [`BYTES_PER_TOKEN`] bytes count as one more message.
 fn cost(event: &Heard) -> Option<Cost> {
     let Heard::Message { rpc, invalid_messages } = event else { return None };
     let invalid = invalid_messages.iter().map(|(message, _)| message);

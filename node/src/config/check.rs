@@ -1,4 +1,5 @@
-//! Refuses values that do not fit together, and warns of those that an operator should know about.
+//! Validates the configuration. Invalid or inconsistent values are rejected, and risky values produce
+//! warnings.
 
 use std::net::{SocketAddr, TcpListener};
 
@@ -10,14 +11,15 @@ use crate::rpc::hosts;
 use crate::rpc::tokens::Tokens;
 use synod_network::listen;
 
-/// A node without peer exchange and with fewer outbound peers is easy to eclipse (P2P-11).
+/// The number of configured peers below which a node without peer exchange warns that it is easy to eclipse
+/// (rule P2P-11).
 const ENOUGH_PEERS: usize = 3;
 
 impl Config {
-    /// Checks what can be checked without the genesis.
+    /// Validates the settings that do not depend on the genesis.
     ///
     /// # Errors
-    /// [`ConfigError::Value`].
+    /// Fails with [`ConfigError::Value`] for the first invalid setting.
     pub fn check(&self) -> Result<(), ConfigError> {
         let demand = |holds: bool, key: &'static str, problem: &str| {
             if holds { Ok(()) } else { Err(ConfigError::Value { key, problem: problem.to_owned() }) }
@@ -55,11 +57,11 @@ impl Config {
         problem.map_or(Ok(()), |(key, problem)| Err(ConfigError::Value { key, problem }))
     }
 
-    /// Checks what depends on the genesis: only test networks may run without syncs or with a short password, and a
-    /// node cannot mine where a committee orders.
+    /// Validates the settings that depend on the genesis. Only test networks may disable disk syncs or use a
+    /// short getwork password, and a network with a committee cannot be mined.
     ///
     /// # Errors
-    /// [`ConfigError::Value`].
+    /// Fails with [`ConfigError::Value`] for the first invalid setting.
     pub fn check_with(&self, genesis: &Genesis) -> Result<(), ConfigError> {
         let mines = [("mining.enabled", self.mining.enabled), ("getwork.enabled", self.getwork.enabled)];
         if let Some((key, _)) =
@@ -72,14 +74,16 @@ impl Config {
         if self.storage.sync || genesis.testnet {
             return Ok(());
         }
-        let problem = "false loses money at a power cut, and is refused outside test networks".to_owned();
+        let problem =
+            "false can lose payments in a power failure, and is refused outside test networks".to_owned();
         Err(ConfigError::Value { key: "storage.sync", problem })
     }
 
-    /// Binds every address that the node would listen on, in the same order, and releases them.
+    /// Checks that the listen addresses are available, by binding them in the node's startup order and
+    /// releasing them.
     ///
     /// # Errors
-    /// [`ConfigError::Value`] with the first address that cannot be bound now.
+    /// Fails with [`ConfigError::Value`] for the first address that cannot be bound.
     pub fn check_addresses(&self) -> Result<(), ConfigError> {
         let mut taken: Vec<(&str, TcpListener)> = Vec::new();
         let peer_listeners = listen::of_present_families(&self.p2p.listen).map_err(|first| {
@@ -109,7 +113,7 @@ impl Config {
         Ok(())
     }
 
-    /// Every address that the node listens on, with its setting.
+    /// Returns every address that the node listens on, with the name of its setting.
     #[doc(hidden)]
     pub fn listeners(&self) -> impl Iterator<Item = (&'static str, SocketAddr)> {
         let p2p = self.p2p.listen.iter().map(|address| ("p2p.listen", *address));
@@ -121,7 +125,7 @@ impl Config {
             .chain(getwork)
     }
 
-    /// Problems that do not keep the node from starting, but that an operator should know.
+    /// Returns warnings about settings that are valid but that the operator should review.
     pub fn warnings(&self, genesis: &Genesis) -> Vec<String> {
         let mut warnings = Vec::new();
         let peers = self.p2p.peers.len();
@@ -157,7 +161,7 @@ impl Config {
 /// The default port of Prometheus' node_exporter, and of this server.
 const NODE_EXPORTER: u16 = 9100;
 
-/// Advice for a web port that is taken.
+/// Returns the hint for a web port that is already in use.
 pub(crate) fn web_port_advice(address: SocketAddr) -> String {
     let choose = "choose another web.listen in node.toml, or with --web-listen";
     match address.port() {

@@ -1,4 +1,5 @@
-//! `[committee]`: a member's timeout, and its policy as a proposer. Members need not agree on these.
+//! The `[committee]` section of `node.toml`, which sets a member's leader timeout and how it proposes blocks.
+//! Members may use different values.
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::Limits;
@@ -8,17 +9,18 @@ use super::{ConfigError, Span};
 const LONGEST_TIMEOUT: Span = Span::from_ms(10_000);
 const SHORTEST_HEARTBEAT: Span = Span::from_ms(100);
 
-/// `[committee]`. A key at its default is not written, because older releases refuse it.
+/// The `[committee]` section of `node.toml`. Keys with default values are not written, because older releases
+/// reject them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct CommitteeConfig {
-    /// The least time for which members wait for their leader. Slow links and disks lengthen it.
+    /// The minimum time that a member waits for the leader. The actual timeout grows on slow links and disks.
     #[serde(skip_serializing_if = "is_usual_timeout")]
     pub timeout: Span,
-    /// The time without a block after which the proposer makes an empty one; 0 makes none.
+    /// The idle time after which the leader proposes an empty block. 0 disables empty blocks.
     #[serde(skip_serializing_if = "is_zero")]
     pub heartbeat: Span,
-    /// The least time between two proposals.
+    /// The minimum time between two proposals.
     #[serde(skip_serializing_if = "is_zero")]
     pub block_interval: Span,
 }
@@ -32,14 +34,14 @@ impl Default for CommitteeConfig {
 }
 
 impl CommitteeConfig {
-    /// The heartbeat of a new network.
+    /// The interval between empty blocks that is configured for a new network.
     pub const NEW_HEARTBEAT: Span = Span::from_ms(30_000);
 
     pub(super) fn is_default(&self) -> bool {
         *self == Self::default()
     }
 
-    /// Why a time is no heartbeat.
+    /// Returns the reason why `heartbeat` is not a valid heartbeat interval, or `None` if it is valid.
     pub fn heartbeat_problem(heartbeat: Span) -> Option<String> {
         let is_short = !is_zero(&heartbeat) && heartbeat < SHORTEST_HEARTBEAT;
         is_short.then(|| format!("must be at least {SHORTEST_HEARTBEAT}, or 0 for none"))
@@ -64,7 +66,7 @@ impl CommitteeConfig {
         first.map_or(Ok(()), |(key, problem)| Err(ConfigError::Value { key, problem }))
     }
 
-    /// The limits of this member's ordering.
+    /// Returns the consensus protocol's limits and timeouts under these settings.
     pub(crate) fn limits(&self) -> Limits {
         let usual = Limits::default();
         Limits {

@@ -1,4 +1,5 @@
-//! The table of the keys of `node.toml`, from which `docs/configuration.md` is made.
+//! Describes all keys of `node.toml`. The table in `docs/configuration.md` is generated from these
+//! descriptions.
 
 use super::Config;
 
@@ -7,7 +8,7 @@ use super::Config;
 pub struct Key {
     /// The key with its section, such as `rpc.listen`.
     pub name: &'static str,
-    /// The key's meaning, in a few words.
+    /// A short description of the key, for the manual.
     pub meaning: &'static str,
     /// The flag of `synod node` that overrides the key; empty if there is none.
     pub flag: &'static str,
@@ -17,16 +18,16 @@ pub struct Key {
 }
 
 impl Key {
-    /// The default value in TOML; `None` for a key that has none.
+    /// Returns the key's default value in TOML syntax, or `None` if the key has no default.
     pub fn default_value(&self) -> Option<String> {
-        // TOML has no form for an absent value: that is an error here.
+        // TOML cannot represent an absent value, so serialisation fails for a key without a default.
         (self.value)(&Config::with_usual_limits()).ok().map(|value| value.to_string())
     }
 }
 
 macro_rules! keys {
     ($($part:ident $(.$key:ident)?: $meaning:literal, $flag:literal, $variable:literal;)*) => {
-        /// All keys, in the order of the manual.
+        /// All keys of `node.toml`, in the order in which the manual lists them.
         pub const KEYS: &[Key] = &[$(Key {
             name: concat!(stringify!($part) $(, ".", stringify!($key))?),
             meaning: $meaning,
@@ -38,62 +39,74 @@ macro_rules! keys {
 }
 
 keys! {
-    name: "the name of this node, for people", "--name", "";
-    folder: "the folder with the genesis, the keys and the data", "", "";
-    rpc.listen: "where JSON-RPC is answered, over HTTP and WebSocket", "--rpc-listen", "SYNOD_RPC_LISTEN";
-    rpc.cors: "web origins whose pages may call the RPC, such as `http://localhost:3000`; `*` for all", "--rpc-cors", "";
-    rpc.hosts: "host names under which the RPC may be called, beside `localhost` and IP addresses",
+    name: "the node's display name", "--name", "";
+    folder: "the data directory, which holds the genesis, the keys and the chain", "", "";
+    rpc.listen: "the listen address of the JSON-RPC server, for HTTP and WebSocket", "--rpc-listen", "SYNOD_RPC_LISTEN";
+    rpc.cors: "the web origins that may call the RPC from a browser (CORS), such as `http://localhost:3000`; \
+         `*` allows all", "--rpc-cors", "";
+    rpc.hosts: "the host names under which the RPC may be called, in addition to `localhost` and IP addresses",
         "--rpc-host", "SYNOD_RPC_HOSTS";
-    rpc.tokens_file: "the file of the callers that [are admitted](access.md); without it, everybody is", "", "";
-    rpc.max_batch: "the most calls in a batch", "", "";
-    rpc.max_calls: "the most calls of one WebSocket in progress; further ones wait", "", "";
-    rpc.max_subscriptions: "the most subscriptions of one WebSocket", "", "";
-    rpc.max_filter_values: "the most contracts in a filter, and the most values of each topic", "", "";
-    rpc.calls_per_second: "the rate of each other machine or, with tokens, of each caller, which may make twice as many at once; further calls wait", "", "";
-    rpc.native_as_type_2: "show native transactions to Ethereum's tools as unsigned ones of type 2, which all of them can read", "", "";
-    pool.max_per_account: "the most waiting transactions of one account, at least 64", "", "";
-    p2p.listen: "where peers connect, at most 8 addresses", "--p2p-listen", "SYNOD_P2P_LISTEN";
+    rpc.tokens_file: "the file that lists the callers with an [access token](access.md); if unset, no token is \
+         required", "", "";
+    rpc.max_batch: "the maximum number of calls in a batch request", "", "";
+    rpc.max_calls: "the maximum number of concurrent calls per WebSocket connection; further calls are queued", "", "";
+    rpc.max_subscriptions: "the maximum number of subscriptions per WebSocket connection", "", "";
+    rpc.max_filter_values: "the maximum number of contract addresses in a log filter, and of values for each topic", "", "";
+    rpc.calls_per_second: "the rate limit per remote machine, or per caller if tokens are required; bursts may be twice as \
+         large, and further calls are delayed", "", "";
+    rpc.native_as_type_2: "present native transactions as unsigned type 2 transactions, which all Ethereum tools can parse", "", "";
+    pool.max_per_account: "the maximum number of pending transactions per account in the mempool; at least 64", "", "";
+    p2p.listen: "the addresses on which the node listens for peers; at most 8", "--p2p-listen", "SYNOD_P2P_LISTEN";
     p2p.peers:
         "peers to connect to, such as `/ip4/203.0.113.5/tcp/30300/p2p/12D3KooW…` or `/dns4/paris.example/…`",
         "--peer", "SYNOD_PEERS";
     p2p.announce:
-        "where other nodes reach this node, if that is not where it listens: `HOST:PORT`, at most 4",
+        "the addresses (`HOST:PORT`) to advertise to other nodes, if they differ from the listen \
+         addresses; at most 4",
         "--p2p-announce", "SYNOD_P2P_ANNOUNCE";
-    p2p.learn: "whether this node [learns the addresses](join.md#how-peers-find-each-other) of others, and tells its own", "", "";
-    p2p.max_per_subnet: "the most strangers that may connect from one public /24 or /48", "", "";
-    p2p.map_port: "have the router [forward the peer port](join.md#open-the-port-automatically), by UPnP, NAT-PMP or PCP", "--map-port", "";
-    p2p.solo: "this node is deliberately alone, so it never reports that it is [isolated](monitoring.md#an-isolated-node)", "", "";
+    p2p.learn: "whether the node [discovers other nodes](join.md#how-peers-find-each-other) and advertises its \
+         own addresses", "", "";
+    p2p.max_per_subnet: "the maximum number of untrusted peers that may connect from one public /24 (IPv4) or /48 (IPv6) \
+         subnet", "", "";
+    p2p.map_port: "ask the router to [forward the peer port](join.md#open-the-port-automatically), using UPnP, \
+         NAT-PMP or PCP", "--map-port", "";
+    p2p.solo: "declare that the node is meant to run without peers, so that it never reports being \
+         [isolated](monitoring.md#an-isolated-node)", "", "";
     web.listen:
-        "where the page, `/metrics`, `/health` and `/ready` are served", "--web-listen", "SYNOD_WEB_LISTEN";
+        "the listen address for the explorer, `/metrics`, `/health` and `/ready`", "--web-listen", "SYNOD_WEB_LISTEN";
     web.page:
-        "serve the page that shows the chain; if not given, only where `web.listen` is loopback", "", "";
-    mining.enabled: "mine with this node (proof of work)", "--mine", "SYNOD_MINE";
-    mining.threads: "how many threads mine; 0 means one", "--mine", "SYNOD_MINE";
-    mining.reward_to: "the account that gets the rewards and, under a committee, the tips", "--reward-to", "SYNOD_REWARD_TO";
-    getwork.enabled: "serve miners that speak `getwork`", "--getwork-listen", "";
-    getwork.listen: "where those miners connect", "--getwork-listen", "SYNOD_GETWORK_LISTEN";
+        "serve the block explorer; if unset, the explorer is served only if `web.listen` is a \
+         loopback address", "", "";
+    mining.enabled: "run the built-in miner (proof of work only)", "--mine", "SYNOD_MINE";
+    mining.threads: "the number of mining threads; 0 is treated as 1", "--mine", "SYNOD_MINE";
+    mining.reward_to: "the account that receives the mining rewards or, under a committee, the tips", "--reward-to", "SYNOD_REWARD_TO";
+    getwork.enabled: "serve external miners over the `getwork` protocol", "--getwork-listen", "";
+    getwork.listen: "the listen address for `getwork` miners", "--getwork-listen", "SYNOD_GETWORK_LISTEN";
     getwork.user: "the user name whose rewards go to `getwork.reward_to`", "", "";
     getwork.password:
-        "every user's password, at least 12 characters outside test networks", "", "SYNOD_GETWORK_PASSWORD";
-    getwork.reward_to: "the account that gets these rewards; `mining.reward_to` if it is not given", "", "";
+        "the password for all `getwork` users; at least 12 characters, except on test networks", "", "SYNOD_GETWORK_PASSWORD";
+    getwork.reward_to: "the account that receives the rewards of `getwork.user`; defaults to `mining.reward_to`", "", "";
     committee.timeout:
-        "the least time for which a member waits for its leader, from `100ms` to `10s`; slow links and disks \
-        [lengthen it](timeouts.md)", "", "";
+        "the minimum time that a member waits for the leader, from `100ms` to `10s`; the timeout \
+         [grows on slow links and disks](timeouts.md)", "", "";
     committee.heartbeat:
-        "as the proposer, make an empty block when none came for so long; `0s` makes none, and `synod init` writes \
-        `30s`", "", "";
+        "the idle time after which this member, as leader, proposes an empty block; `0s` disables \
+         empty blocks, and `synod init` writes `30s`", "", "";
     committee.block_interval:
-        "the least time between this member's proposals; half of the shortest timeout among the members caps it",
+        "the minimum time between this member's proposals; capped at half of the shortest timeout \
+         among the members",
         "", "";
     sync.snapshot_every:
-        "make a snapshot of the state every so many blocks; 0 makes none", "", "";
-    sync.snapshot_beyond: "an empty node begins at a peer's snapshot when the chain has so many blocks", "", "";
-    sync.full_history: "fetch and keep the whole chain instead", "", "";
-    storage.sync: "sync to disk before anything depends on it; only test networks may say `false`", "", "";
-    storage.cache: "the memory for accounts, slots, code and the state tree", "", "";
+        "the number of blocks between state snapshots; 0 disables snapshots", "", "";
+    sync.snapshot_beyond: "the chain length, in blocks, from which a new node starts from a peer's snapshot", "", "";
+    sync.full_history: "download and keep the whole chain instead of starting from a snapshot", "", "";
+    storage.sync: "sync each write to disk before relying on it; `false` is allowed only on test networks", "", "";
+    storage.cache: "the size of the in-memory cache for accounts, storage slots, code and the state tree", "", "";
     storage.keep:
-        "how much of the past to keep: `\"everything\"`, a time such as `\"30 days\"`, or a number of blocks", "", "";
-    storage.keep_state: "the same for old balances and storage alone", "", "";
+        "how much chain history to keep: `\"everything\"`, a duration such as `\"30 days\"`, or a \
+         number of blocks", "", "";
+    storage.keep_state: "how much historical state (old balances and contract storage) to keep, in the same format as \
+         `storage.keep`", "", "";
     log.format: "`text` or `json`", "--log-format", "";
     log.level:
         "`error`, `warn`, `info`, `debug`, `trace`, or a filter such as `info,synod_node::network=debug`",

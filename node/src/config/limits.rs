@@ -1,6 +1,7 @@
-//! The limits that an operator may change, in `[rpc]` and `[pool]`.
+//! The configurable limits in the `[rpc]` and `[pool]` sections of `node.toml`.
 //!
-//! Each is absent unless it was chosen, since earlier releases refuse a file with keys that they do not know.
+//! A limit is written to the file only if the operator has set it, because earlier releases reject unknown
+//! keys.
 
 use std::ops::RangeInclusive;
 
@@ -11,11 +12,11 @@ use crate::mempool::{COMMON_WINDOW, PoolLimits};
 use crate::rpc::RpcLimits;
 use crate::rpc::limits::Rate;
 
-/// `[pool]`.
+/// The `[pool]` section of `node.toml`, which configures the mempool.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PoolConfig {
-    /// How many transactions of one account may wait.
+    /// The maximum number of pending transactions per account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_per_account: Option<u32>,
 }
@@ -25,7 +26,7 @@ impl PoolConfig {
         *self == Self::default()
     }
 
-    /// The pool's limits under these settings.
+    /// Returns the mempool's limits under these settings.
     pub(crate) fn limits(&self) -> PoolLimits {
         let usual = PoolLimits::default();
         PoolLimits {
@@ -36,7 +37,7 @@ impl PoolConfig {
 }
 
 impl RpcConfig {
-    /// The server's limits under these settings.
+    /// Returns the RPC server's limits under these settings.
     pub(crate) fn limits(&self) -> RpcLimits {
         let usual = RpcLimits::default();
         let rate = |per_second: u32| Rate { per_second, burst: per_second.saturating_mul(2) };
@@ -52,7 +53,8 @@ impl RpcConfig {
 }
 
 impl Config {
-    /// The defaults, with those of the limits spelt out, for the manual.
+    /// Returns the default configuration with every optional limit set to its effective default, for
+    /// generating the manual.
     pub(super) fn with_usual_limits() -> Self {
         let mut config = Self::default();
         let rpc = RpcLimits::default();
@@ -78,11 +80,11 @@ impl Config {
         };
         within("rpc.max_batch", self.rpc.max_batch, 1..=50_000)?;
         within("rpc.max_calls", self.rpc.max_calls, 1..=8_192)?;
-        // The page needs a few.
+        // The explorer needs a few subscriptions.
         within("rpc.max_subscriptions", self.rpc.max_subscriptions, 4..=65_536)?;
         within("rpc.max_filter_values", self.rpc.max_filter_values, 1..=20_000)?;
         within("rpc.calls_per_second", self.rpc.calls_per_second, 1..=1_000_000)?;
-        // Each insertion into the pool passes over the sender's queue.
+        // The upper bound is low because each insertion into the mempool scans the sender's queue.
         within("pool.max_per_account", self.pool.max_per_account, COMMON_WINDOW..=8_192)
     }
 }

@@ -1,4 +1,5 @@
-//! Reads a configuration from its file and from the environment, which wins over the file.
+//! Loads the configuration from `node.toml` and from environment variables, which take precedence over the
+//! file.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -9,12 +10,13 @@ use super::{Config, Settings};
 use crate::files::{self, FileError};
 use crate::getwork::Password;
 
-/// The most bytes of a `node.toml`; one with every setting and 256 peers has 40,000.
+/// The maximum size of `node.toml`. A file with every setting and 256 peers has about 40,000 bytes.
 pub(super) const FILE_LIMIT: usize = 1024 * 1024;
-/// The longest parse error that is shown whole. It quotes the line, and a wrong file may be one long line.
+/// The maximum length of a parse error that is shown in full. The error quotes the offending line, which may
+/// be very long in a file that is not TOML.
 const LONGEST_QUOTE: usize = 2_000;
 
-/// Why a configuration is refused.
+/// The reason why a configuration is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file cannot be read, or is not text.
@@ -23,25 +25,25 @@ pub enum ConfigError {
     /// The file is not TOML, or has unknown keys or values of the wrong type.
     #[error("{path}: {problem}")]
     Parse {
-        /// Which file.
+        /// The path of the configuration file.
         path: PathBuf,
         /// The error, with its line and column.
         problem: String,
     },
-    /// An environment variable's value does not fit.
+    /// An environment variable has an invalid value.
     #[error("{variable}={value:?}: {problem}")]
     Environment {
-        /// Its name.
+        /// The name of the environment variable.
         variable: &'static str,
-        /// Its value.
+        /// The variable's invalid value.
         value: String,
-        /// The values that it accepts.
+        /// An explanation of which values the variable accepts.
         problem: String,
     },
-    /// Values that do not go together.
+    /// A setting is invalid, or conflicts with another setting.
     #[error("node.toml: {key}: {problem}")]
     Value {
-        /// The key's path.
+        /// The key with its section, such as `rpc.listen`.
         key: &'static str,
         /// The problem, and the values that the key accepts.
         problem: String,
@@ -49,23 +51,23 @@ pub enum ConfigError {
 }
 
 impl Config {
-    /// Reads the file at `path`, lets the environment override it, and checks the whole.
+    /// Reads the file at `path`, applies the environment variables, and validates the result.
     ///
     /// # Errors
-    /// [`ConfigError`], which names the key, the variable or the line.
+    /// Fails with a [`ConfigError`] that names the offending key, variable or line.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let config = Self::read(path)?;
         config.check()?;
         Ok(config)
     }
 
-    /// The same without the check, for callers that apply [`super::Settings`] first.
+    /// Like `load`, but without validation, for callers that first apply [`super::Settings`].
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
         // A value that is not UTF-8 is refused as a wrong value instead of being ignored.
         Self::read_with(path, |name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()))
     }
 
-    /// The same with another environment.
+    /// Like `read`, but looks up environment variables through `variable`.
     #[doc(hidden)]
     pub fn read_with(path: &Path, variable: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
         let text = files::read_text(path, FILE_LIMIT)?;
@@ -82,10 +84,10 @@ impl Config {
         Ok(config)
     }
 
-    /// The text of the file at `path` with `rpc.tokens_file` added. Its comments stay.
+    /// Returns the text of the file at `path` with `rpc.tokens_file` added, preserving comments.
     ///
     /// # Errors
-    /// When the file has that key already, or gives `rpc` in another way than as a section.
+    /// Fails if the file already has that key, or defines `rpc` other than as a `[rpc]` section.
     #[doc(hidden)]
     pub fn with_tokens_file(path: &Path, tokens_file: &str) -> Result<String, ConfigError> {
         let text = files::read_text(path, FILE_LIMIT)?;
@@ -95,17 +97,18 @@ impl Config {
             Ok(config) if config.rpc.tokens_file.is_some() => Ok(text),
             _ => Err(ConfigError::Parse {
                 path: path.to_owned(),
-                problem: "rpc is no plain section".to_owned(),
+                problem: "rpc must be written as a plain [rpc] section".to_owned(),
             }),
         }
     }
 
-    /// The file's text.
+    /// Serialises the configuration as the text of `node.toml`.
     pub fn to_toml(&self) -> String {
         toml::to_string_pretty(self).expect("a configuration always serializes")
     }
 
-    /// Takes the miners' password from the value of `SYNOD_GETWORK_PASSWORD`. Spaces may be part of it, but line ends are not.
+    /// Sets the getwork password from the value of `SYNOD_GETWORK_PASSWORD`. Spaces are kept, but trailing
+    /// line breaks are removed.
     #[doc(hidden)]
     pub fn apply_password(&mut self, given: Option<String>) {
         if let Some(password) = given.filter(|password| !password.trim().is_empty()) {
@@ -113,7 +116,7 @@ impl Config {
         }
     }
 
-    /// Whether the file at `path` holds the miners' password, and every user of this machine may read it.
+    /// Returns true if the file at `path` contains the getwork password and is world-readable.
     #[doc(hidden)]
     pub fn exposes_password(path: &Path) -> bool {
         use std::os::unix::fs::MetadataExt;
@@ -185,13 +188,14 @@ fn explain(error: &toml::de::Error, text: &str) -> String {
     visible(&format!("line {line}, column {column}: {message}"))
 }
 
-/// Replaces control characters: a wrong file may contain escape sequences for the terminal.
+/// Replaces control characters, so that text quoted from a file cannot send escape sequences to the terminal.
 fn visible(text: &str) -> String {
     let shown = |one: char| if one.is_control() && !matches!(one, '\n' | '\t') { '\u{FFFD}' } else { one };
     text.chars().map(shown).collect()
 }
 
-/// The text with a setting added below the section's `header`. A missing section is appended.
+/// Returns the TOML text with `setting` inserted below the section `header`. The section is appended if it is
+/// missing.
 pub(super) fn with_setting(text: &str, header: &str, setting: &str) -> String {
     let mut lines: Vec<&str> = text.lines().collect();
     match lines.iter().position(|line| line.split('#').next().is_some_and(|line| line.trim() == header)) {

@@ -1,11 +1,11 @@
-//! `node.toml`: the settings of one node.
+//! The node's configuration, which is stored in `node.toml`.
 //!
-//! Flags win over the environment, the environment over the file, the file over the defaults. Relative
-//! paths start at the file's own folder. Unknown keys are errors: otherwise a misspelt setting would silently have no
-//! effect.
+//! The order of precedence is flags, environment variables, the file, and the defaults. Relative paths are
+//! resolved against the file's directory. Unknown keys are errors, because a misspelt setting would otherwise
+//! be ignored silently.
 //!
-//! [`load`] reads the file and the environment, [`settings`] applies flags, [`normal`] tidies the values, and [`check`]
-//! refuses those that cannot work. [`KEYS`] is the table that the manual shows.
+//! [`load`] reads the file and the environment, [`settings`] applies flags, [`normal`] normalises the values,
+//! and [`check`] validates them. [`KEYS`] describes each key for the manual.
 
 mod check;
 mod committee;
@@ -42,49 +42,49 @@ pub use self::storage::{Keep, Size, StorageConfig};
 use crate::address_text;
 use crate::getwork::GetworkConfig;
 
-/// The whole configuration.
+/// The complete configuration of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The name of this node, for people.
+    /// The node's display name.
     #[serde(default = "default_name")]
     pub name: String,
-    /// The folder with `genesis.json`, the keys and the data.
+    /// The data directory, which holds `genesis.json`, the keys and the chain.
     #[serde(default = "default_folder")]
     pub folder: PathBuf,
-    /// The JSON-RPC server.
+    /// The settings of the JSON-RPC server.
     #[serde(default)]
     pub rpc: RpcConfig,
-    /// The pool of waiting transactions.
+    /// The settings of the mempool.
     #[serde(default, skip_serializing_if = "PoolConfig::is_default")]
     pub pool: PoolConfig,
-    /// Peers.
+    /// The settings of the peer-to-peer network.
     #[serde(default)]
     pub p2p: P2pConfig,
-    /// Metrics and health.
+    /// The settings of the web server for metrics, health checks and the explorer.
     #[serde(default)]
     pub web: WebConfig,
-    /// The node's own miner.
+    /// The settings of the built-in miner.
     #[serde(default)]
     pub mining: MiningConfig,
     /// The endpoint for `getwork` miners.
     #[serde(default)]
     pub getwork: GetworkConfig,
-    /// A member's timeout, and its policy as a proposer.
+    /// A committee member's leader timeout and block proposal settings.
     #[serde(default, skip_serializing_if = "CommitteeConfig::is_default")]
     pub committee: CommitteeConfig,
-    /// How a node that is behind catches up, and the snapshots that it makes for others.
+    /// The settings for creating state snapshots and for syncing from them.
     #[serde(default)]
     pub sync: SyncConfig,
-    /// Disks.
+    /// The settings for disk syncs, the state cache and pruning.
     #[serde(default)]
     pub storage: StorageConfig,
-    /// Logging.
+    /// The log format and level.
     #[serde(default)]
     pub log: LogConfig,
 }
 
-/// `[rpc]`.
+/// The `[rpc]` section of `node.toml`, which configures the JSON-RPC server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct RpcConfig {
@@ -92,95 +92,99 @@ pub struct RpcConfig {
     pub listen: SocketAddr,
     /// Web origins whose pages may call the server; none by default.
     pub cors: Vec<String>,
-    /// Host names under which this server may be called, beside `localhost` and IP addresses.
+    /// The host names under which this server may be called, in addition to `localhost` and IP addresses.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<String>,
-    /// The file with the callers and the hashes of their tokens. With it, nobody else is admitted.
+    /// The file that lists the authorised callers and the hashes of their access tokens. If set, all other
+    /// callers are rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tokens_file: Option<PathBuf>,
-    /// The most calls in a batch.
+    /// The maximum number of calls in a batch request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_batch: Option<u32>,
-    /// The most calls of one WebSocket in progress.
+    /// The maximum number of concurrent calls per WebSocket connection.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_calls: Option<u32>,
-    /// The most subscriptions of one WebSocket.
+    /// The maximum number of subscriptions per WebSocket connection.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_subscriptions: Option<u32>,
-    /// The most contracts in a filter, and the most values of each of its topics.
+    /// The maximum number of contract addresses in a log filter, and of values for each topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_filter_values: Option<u32>,
-    /// The calls a second of each other machine or, with tokens, of each caller.
+    /// The rate limit per remote machine, or per caller if access tokens are required.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub calls_per_second: Option<u32>,
-    /// Whether Ethereum's methods show native transactions with type 2 instead of 0x53.
+    /// True if the Ethereum RPC methods present native transactions as type 2 instead of type 0x53.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub native_as_type_2: bool,
-    /// Whether a test network's well-known accounts sign beyond loopback, too. No file sets it, only `synod testnet up`.
+    /// True if the node signs with a test network's well-known accounts even when the RPC is reachable beyond
+    /// loopback. Only `synod testnet up` sets this; it is not read from the file.
     #[serde(skip)]
     pub unlock_test_accounts: bool,
 }
 
-/// `[web]`.
+/// The `[web]` section of `node.toml`, which configures the server for metrics, health checks and the
+/// explorer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct WebConfig {
-    /// The address of `/metrics`, `/health`, `/ready` and the page about the chain.
+    /// The listen address for `/metrics`, `/health`, `/ready` and the block explorer.
     pub listen: SocketAddr,
-    /// Whether the page about the chain is served. By default it is if `listen` is a loopback address.
+    /// Whether to serve the block explorer. By default it is served only if `listen` is a loopback address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub page: Option<bool>,
 }
 
 impl WebConfig {
-    /// Whether the page is served.
+    /// Returns true if the block explorer is served.
     pub fn has_page(&self) -> bool {
         self.page.unwrap_or(self.listen.ip().is_loopback())
     }
 }
 
-/// `[mining]`.
+/// The `[mining]` section of `node.toml`, which configures the built-in miner.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct MiningConfig {
-    /// Whether this node mines by itself.
+    /// True to run the built-in miner.
     pub enabled: bool,
-    /// How many threads mine; 0 means one.
+    /// The number of mining threads. 0 is treated as 1.
     pub threads: usize,
     /// The account that gets the rewards; needed when mining is enabled.
     #[serde(with = "address_text", skip_serializing_if = "Option::is_none")]
     pub reward_to: Option<Address>,
 }
 
-/// `[sync]`. Only networks with a committee pass snapshots on.
+/// The `[sync]` section of `node.toml`, which configures state snapshots. Nodes exchange snapshots only in
+/// networks with a committee.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SyncConfig {
     /// The number of blocks between two snapshots of the state; 0 turns snapshots off.
     pub snapshot_every: u64,
-    /// A node without blocks starts from a peer's snapshot, if that saves at least this many.
+    /// The minimum number of blocks that a peer's snapshot must save for a new node to start from it.
     pub snapshot_beyond: u64,
-    /// Whether this node fetches and keeps the whole chain instead.
+    /// True to download and keep the whole chain instead of starting from a snapshot.
     pub full_history: bool,
 }
 
-/// `[log]`.
+/// The `[log]` section of `node.toml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LogConfig {
-    /// Text for people or JSON for machines.
+    /// The log format: human-readable text or JSON.
     pub format: LogFormat,
     /// A filter such as `info` or `info,synod_node::network=debug`.
     pub level: String,
 }
 
-/// How a log line is written.
+/// The output format of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 

@@ -1,7 +1,7 @@
-//! Brings settings into the form in which the node compares and uses them.
+//! Normalises settings into the form in which the node compares and uses them.
 //!
-//! People paste values with spaces around them, write several into one entry of a list, and copy an origin with a slash
-//! at its end. A value that has no such form stays as it is, and [`super::check`] refuses it.
+//! Users paste values with surrounding spaces, put several values into one list entry, and copy origins with
+//! a trailing slash. A value that cannot be normalised is left unchanged, and [`super::check`] rejects it.
 
 use super::Config;
 use crate::rpc::hosts;
@@ -16,12 +16,12 @@ impl Config {
             *list = entries(list, str::to_owned);
         }
         let mut seen = std::collections::BTreeSet::new();
-        // Port 0 is another port each time.
+        // Keep duplicates with port 0, because each binds a different port.
         self.p2p.listen.retain(|address| address.port() == 0 || seen.insert(*address));
     }
 }
 
-/// The values in a list, each once. Commas and spaces separate them.
+/// Splits list entries at commas and whitespace, normalises each value, and removes duplicates.
 fn entries(list: &[String], normal: impl Fn(&str) -> String) -> Vec<String> {
     let values = list.iter().flat_map(|entry| entry.split(|one: char| one == ',' || one.is_whitespace()));
     let mut seen = std::collections::BTreeSet::new();

@@ -1,4 +1,4 @@
-//! `[p2p]`: where peers connect, and which peers this node connects to.
+//! The `[p2p]` section of `node.toml`, which sets the listen addresses and the peers to dial.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -8,35 +8,37 @@ use super::{ConfigError, loopback};
 use crate::attack::Attack;
 use crate::network::{AddressError, Endpoint, NetworkLimits};
 
-/// The most entries of `p2p.peers`.
+/// The maximum number of entries in `p2p.peers`.
 const MAX_PEERS: usize = 256;
 
-/// `[p2p]`.
+/// The `[p2p]` section of `node.toml`, which configures the peer-to-peer network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct P2pConfig {
-    /// Where peers connect.
+    /// The addresses on which the node listens for peers.
     pub listen: Vec<SocketAddr>,
     /// The peers that this node connects to: multiaddresses that end in `/p2p/<peer id>`.
     pub peers: Vec<String>,
-    /// Where other nodes reach this node, if that is not where it listens: `HOST:PORT` or `IP:PORT`. This node sends
-    /// them the addresses, and they keep them.
+    /// The addresses (`HOST:PORT` or `IP:PORT`) that this node advertises to peers, if they differ from its
+    /// listen addresses. Peers store these addresses.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub announce: Vec<String>,
     /// Whether this node learns the addresses of other nodes, and sends them its own. Networks whose links go through
     /// proxies set `false`.
     #[serde(skip_serializing_if = "is_true")]
     pub learn: bool,
-    /// How many strangers may be connected from one public /24 or /48.
+    /// The maximum number of untrusted peers that may connect from one public /24 (IPv4) or /48 (IPv6)
+    /// subnet.
     #[serde(skip_serializing_if = "is_usual_per_subnet")]
     pub max_per_subnet: usize,
     /// Whether this node requests a mapping of its peer port from the default gateway.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub map_port: bool,
-    /// Whether this node is deliberately alone, so that having no peer is not reported as isolation.
+    /// True if the node is meant to run without peers, which suppresses the isolation warning.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub solo: bool,
-    /// How this node lies to the others, on a test network. No file sets it, only `synod node --attack`.
+    /// The Byzantine behaviour of this node on a test network. Only `synod node --attack` sets this; it is
+    /// not read from the file.
     #[serde(skip)]
     pub attack: Option<Attack>,
 }
@@ -61,7 +63,7 @@ fn announced(text: &str) -> Result<Endpoint, ConfigError> {
     Ok(place)
 }
 
-/// Whether this address can belong to no machine.
+/// Returns true for an unspecified, multicast or broadcast address, which cannot identify a host.
 fn names_no_machine(ip: IpAddr) -> bool {
     ip.is_unspecified() || ip.is_multicast() || ip == IpAddr::V4(Ipv4Addr::BROADCAST)
 }
@@ -82,7 +84,8 @@ impl Default for P2pConfig {
 }
 
 impl P2pConfig {
-    /// Puts the peers that are not configured yet at the front of the list, as far as they fit. Returns whether any was added.
+    /// Prepends the given peers to the configured peers, skipping duplicates and stopping at `MAX_PEERS`.
+    /// Returns true if any peer was added.
     #[doc(hidden)]
     pub fn add_peers(&mut self, peers: &[String]) -> bool {
         let mut added = 0;
@@ -95,7 +98,7 @@ impl P2pConfig {
         added > 0
     }
 
-    /// Checks what can be checked without the genesis.
+    /// Validates the `[p2p]` settings.
     pub(super) fn check(&self) -> Result<(), ConfigError> {
         let lists = [
             (self.listen.len() <= 8, "p2p.listen", "at most 8 addresses"),
@@ -109,7 +112,7 @@ impl P2pConfig {
         self.announce.iter().try_for_each(|text| announced(text).map(drop))
     }
 
-    /// The addresses of `announce`.
+    /// Returns the parsed endpoints of `p2p.announce`.
     pub(crate) fn announced(&self) -> Vec<Endpoint> {
         self.announce.iter().filter_map(|text| announced(text).ok()).collect()
     }

@@ -11,7 +11,7 @@ use super::Config;
 use super::load::FILE_LIMIT;
 use crate::files;
 
-/// Finds `p2p.peers` in the file's text.
+/// A partial view of `node.toml`, used to find the position of `p2p.peers` in the text.
 #[derive(Deserialize)]
 struct File {
     p2p: Option<Section>,
@@ -22,10 +22,10 @@ struct Section {
     peers: Option<Spanned<Vec<String>>>,
 }
 
-/// Adds peers to `p2p.peers` in the file at `path`. The file is not written if it lists them all.
+/// Adds peers to `p2p.peers` in the file at `path`. The file is left untouched if it already lists them all.
 ///
 /// # Errors
-/// When the file cannot be read, extended or written.
+/// Fails if the file cannot be read, parsed or written.
 pub fn save_peers(path: &Path, peers: &[String]) -> io::Result<()> {
     let path = path.canonicalize()?;
     let text = files::read_text(&path, FILE_LIMIT).map_err(io::Error::other)?;

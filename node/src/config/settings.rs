@@ -1,4 +1,5 @@
-//! Flags win over the environment and the file.
+//! Applies command-line flags to the configuration. Flags take precedence over environment variables and the
+//! file.
 
 use std::net::SocketAddr;
 
@@ -6,41 +7,42 @@ use synod_types::Address;
 
 use super::{Config, LogFormat};
 
-/// Settings given as flags. `None`, or an empty list, leaves the value of the environment or the file.
+/// The settings given as command-line flags. `None` or an empty list keeps the value from the environment or
+/// the file.
 #[derive(Debug, Clone, Default)]
 pub struct Settings {
-    /// `name`.
+    /// Overrides the setting `name`.
     pub name: Option<String>,
-    /// `rpc.listen`.
+    /// Overrides the setting `rpc.listen`.
     pub rpc: Option<SocketAddr>,
-    /// `rpc.cors`.
+    /// Overrides the setting `rpc.cors`.
     pub cors: Vec<String>,
-    /// `rpc.hosts`.
+    /// Overrides the setting `rpc.hosts`.
     pub hosts: Vec<String>,
-    /// `p2p.listen`.
+    /// Overrides the setting `p2p.listen`.
     pub p2p: Vec<SocketAddr>,
-    /// `p2p.peers`.
+    /// Overrides the setting `p2p.peers`.
     pub peers: Vec<String>,
-    /// `p2p.announce`.
+    /// Overrides the setting `p2p.announce`.
     pub announce: Vec<String>,
     /// Turns `p2p.map_port` on.
     pub map_port: bool,
-    /// `web.listen`.
+    /// Overrides the setting `web.listen`.
     pub web: Option<SocketAddr>,
-    /// `mining.threads`, and `mining.enabled` with it: 0 turns mining off.
+    /// Overrides `mining.threads` and enables mining. 0 disables mining.
     pub mine: Option<usize>,
-    /// `mining.reward_to`.
+    /// Overrides the setting `mining.reward_to`.
     pub reward_to: Option<Address>,
-    /// `getwork.listen`, and `getwork.enabled` with it.
+    /// Overrides `getwork.listen` and enables the getwork server.
     pub getwork: Option<SocketAddr>,
-    /// `log.format`.
+    /// Overrides the setting `log.format`.
     pub log_format: Option<LogFormat>,
-    /// `log.level`.
+    /// Overrides the setting `log.level`.
     pub log_level: Option<String>,
 }
 
 impl Config {
-    /// Lets flags override the file and the environment.
+    /// Overrides the configuration with the values given as flags.
     pub fn apply(&mut self, settings: Settings) {
         let Settings {
             name,

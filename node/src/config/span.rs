@@ -1,4 +1,4 @@
-//! A length of time in a setting or a flag, as people write it: `500ms`, `30s`, `1.5 min`, `1h30m`. A bare number means
+//! Parses durations in settings and flags, such as `500ms`, `30s`, `1.5 min` or `1h30m`. A bare number means
 //! seconds.
 
 use std::fmt;
@@ -8,20 +8,20 @@ use std::time::Duration;
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A length of time, exact to a millisecond.
+/// A duration in a setting or a flag, with millisecond precision.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Span(pub Duration);
 
 impl Span {
-    /// The advice for a text that is no time.
+    /// The hint shown for text that is not a valid duration.
     pub const HINT: &str = "write a time such as 500ms, 30s, 2m or 1h";
 
-    /// So many milliseconds.
+    /// Creates a duration from milliseconds.
     pub const fn from_ms(ms: u64) -> Self {
         Self(Duration::from_millis(ms))
     }
 
-    /// Its milliseconds.
+    /// Returns the duration in milliseconds.
     pub fn ms(self) -> u64 {
         u64::try_from(self.0.as_millis()).unwrap_or(u64::MAX)
     }
@@ -99,7 +99,7 @@ fn sum_seconds(text: &str) -> Option<f64> {
     Some(seconds)
 }
 
-/// Splits before the first character that does not belong to the first part.
+/// Splits `text` before the first character for which `belongs` is false.
 fn split(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
     text.split_at(text.find(|letter| !belongs(letter)).unwrap_or(text.len()))
 }

@@ -1,4 +1,4 @@
-//! `[storage]`: how much the node keeps in memory and on its disk.
+//! The `[storage]` section of `node.toml`, which sets how much data the node keeps in memory and on disk.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,22 +10,23 @@ use synod_ledger::Options;
 use super::{Config, ConfigError, Span};
 
 const DAY_MS: u64 = 86_400_000;
-/// Somebody who writes a smaller number without a unit may mean days.
+/// The smallest retention value without a unit that is accepted without a warning. A user who writes a
+/// smaller number may mean days rather than blocks.
 const SURELY_BLOCKS: u64 = 1_000;
 
-/// `[storage]`.
+/// The `[storage]` section of `node.toml`, which configures disk syncs, caching and pruning.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct StorageConfig {
     /// Whether writes are synced before anything depends on them. Only test networks may set `false`.
     pub sync: bool,
-    /// The memory for accounts, slots, code and the state tree.
+    /// The size of the in-memory cache for accounts, storage slots, code and the state tree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cache: Option<Size>,
-    /// How much of the past is kept: blocks, receipts and old state.
+    /// How much history (blocks, receipts and old state) to keep.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep: Option<Keep>,
-    /// How much old state is kept, if that is less.
+    /// How much historical state to keep, if less than `keep`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_state: Option<Keep>,
 }
@@ -37,7 +38,7 @@ impl Default for StorageConfig {
 }
 
 impl StorageConfig {
-    /// Whether old blocks are removed.
+    /// Returns true if the node prunes old blocks.
     pub(crate) fn prunes(&self) -> bool {
         self.keep.unwrap_or_default() != Keep::Everything
     }
@@ -51,7 +52,7 @@ impl StorageConfig {
         })
     }
 
-    /// The size of the cache, in bytes.
+    /// Returns the size of the state cache, in bytes.
     pub fn cache_bytes(&self) -> usize {
         self.cache.map_or(Options::CACHE_BYTES, |size| usize::try_from(size.0).unwrap_or(usize::MAX))
     }
@@ -79,17 +80,17 @@ impl Config {
     }
 }
 
-/// How much of the past a node keeps.
+/// A retention policy, which sets how much chain history a node keeps.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Keep {
-    /// All of it.
+    /// Keep the whole history.
     #[default]
     Everything,
-    /// At least so many of the newest blocks.
+    /// Keep at least this many of the newest blocks.
     Blocks(u64),
-    /// At least the blocks of this time.
+    /// Keep at least the blocks that are younger than this duration.
     Time(Span),
-    /// As [`Keep::Blocks`], but written as a small number without a unit, which gets a warning.
+    /// Like [`Keep::Blocks`], but written as a small number without a unit, which triggers a warning.
     Bare(u64),
 }
 
@@ -106,7 +107,7 @@ impl FromStr for Keep {
             "w" | "week" | "weeks" => days(7),
             "month" | "months" => days(31),
             "y" | "year" | "years" => days(366),
-            // It could mean minutes, months or millions, and a wrong guess would remove blocks.
+            // "m" could mean minutes, months or millions, and a wrong guess would delete blocks.
             "m" => None,
             _ => text.parse().ok().filter(|_| !text.contains(['.', ','])).map(Self::Time),
         };
@@ -168,7 +169,7 @@ impl fmt::Display for Size {
     }
 }
 
-/// The whole number with which a text begins, and the rest in small letters.
+/// Splits text into its leading integer and the remaining unit, in lower case.
 fn number_and_unit(text: &str) -> (Option<u64>, String) {
     let text = text.trim();
     let (number, unit) =
@@ -176,7 +177,7 @@ fn number_and_unit(text: &str) -> (Option<u64>, String) {
     (number.replace('_', "").parse().ok(), unit.trim().to_lowercase())
 }
 
-/// Reads a value from a text or a whole number.
+/// A serde visitor that accepts a string or an integer, and parses it with `FromStr`.
 struct TextOrNumber<T>(&'static str, std::marker::PhantomData<T>);
 
 impl<T: FromStr<Err = String>> Visitor<'_> for TextOrNumber<T> {

@@ -1,4 +1,5 @@
-//! The file, the environment and flags; mistakes in each.
+//! Tests of loading the configuration from the file, the environment and flags, including invalid values in
+//! each.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

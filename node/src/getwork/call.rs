@@ -1,5 +1,5 @@
-//! JSON-RPC 1.0 as miners use it: no version and positional parameters. Every answer has a result, an error
-//! and the request's id. Either the result or the error is null.
+//! Parses and encodes JSON-RPC 1.0 as miners use it, with positional parameters and no version field. Every
+//! response contains the request's id, a result and an error, one of which is null.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -19,16 +19,16 @@ pub(super) enum Call {
     Unknown,
 }
 
-/// An error's code and message.
+/// The code and the message of a JSON-RPC error.
 pub(super) type Fault = (i32, &'static str);
 
-/// Not JSON.
+/// The error for a request body that is not valid JSON.
 pub(super) const PARSE_ERROR: Fault = (-32700, "the request is not JSON");
-/// JSON, but not a request.
+/// The error for valid JSON that is not a JSON-RPC request.
 pub(super) const INVALID_REQUEST: Fault = (-32600, "the request is not a JSON-RPC call");
-/// Another method than `getwork`.
+/// The error for any method other than `getwork`.
 pub(super) const METHOD_NOT_FOUND: Fault = (-32601, "Method not found");
-/// Parameters that `getwork` does not take.
+/// The error for parameters that `getwork` does not accept.
 pub(super) const INVALID_PARAMETERS: Fault = (-32602, "getwork takes no parameter, or one: the data in hex");
 
 #[derive(Deserialize)]
@@ -40,7 +40,7 @@ struct Request {
     id: Value,
 }
 
-/// Reads a request's body: its id, and the call or the error.
+/// Parses a request body. Returns the request's id, and the call or the error to respond with.
 pub(super) fn read(body: &[u8]) -> (Value, Result<Call, Fault>) {
     let request: Request = match serde_json::from_slice(body) {
         Ok(request) => request,
@@ -60,24 +60,24 @@ fn getwork(params: &Value) -> Result<Call, Fault> {
     };
     match params.as_slice() {
         [] => Ok(Call::Work),
-        // A miner repeats a failed call for ever. If it is answered with `false`, the miner drops the
-        // solution.
+        // Treat malformed data as a wrong solution: miners retry an error forever, but drop a solution after
+        // `false`.
         [Value::String(data)] => Ok(Call::Solution(layout::header(data).map(Box::new))),
         _ => Err(INVALID_PARAMETERS),
     }
 }
 
-/// The answer with a result.
+/// Encodes a successful JSON-RPC response.
 pub(super) fn answer(id: &Value, result: &Value) -> String {
     json!({ "result": result, "error": null, "id": id }).to_string()
 }
 
-/// The answer with an error.
+/// Encodes a JSON-RPC error response.
 pub(super) fn error(id: &Value, code: &Value, message: &str) -> String {
     json!({ "result": null, "error": { "code": code, "message": message }, "id": id }).to_string()
 }
 
-/// A unit as `getwork` gives it.
+/// Encodes a unit of work as the result of `getwork`.
 pub(super) fn work(unit: &Unit) -> Value {
     json!({
         "midstate": layout::midstate(&unit.header),

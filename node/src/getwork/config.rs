@@ -1,4 +1,4 @@
-//! `[getwork]` of `node.toml`.
+//! The `[getwork]` section of `node.toml`, which configures the server for external miners.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -9,22 +9,24 @@ use synod_types::address::parse_address;
 
 use crate::address_text;
 
-/// The shortest password outside test networks. Anybody who knows it can mine for their own account.
+/// The minimum password length outside test networks. Anyone who knows the password can mine for their own
+/// account.
 const SHORTEST_PASSWORD: usize = 12;
-/// The longest user name and password.
+/// The maximum length of the user name and of the password.
 const LONGEST: usize = 128;
 
-/// `[getwork]`.
+/// The `[getwork]` section of `node.toml`, which configures the server for external miners.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct GetworkConfig {
     /// Whether the server for `getwork` miners runs.
     pub enabled: bool,
-    /// The address that it listens on.
+    /// The address on which the getwork server listens.
     pub listen: SocketAddr,
-    /// The user name that mines for `reward_to`. An address as user name is paid itself.
+    /// The user name whose rewards go to `reward_to`. A miner that logs in with an address as its user name
+    /// is paid at that address.
     pub user: String,
-    /// The password of every user.
+    /// The password that all miners share.
     pub password: Password,
     /// The address for the rewards of `user`. The default is `mining.reward_to`.
     #[serde(with = "address_text", skip_serializing_if = "Option::is_none")]
@@ -49,12 +51,12 @@ impl Default for GetworkConfig {
 pub struct Password(String);
 
 impl Password {
-    /// The password of this text.
+    /// Wraps a string as a password.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// The text.
+    /// Returns the password in plain text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -67,8 +69,8 @@ impl fmt::Debug for Password {
 }
 
 impl GetworkConfig {
-    /// The first invalid setting, and what is wrong with it. `testnet` is the genesis's value, or `None`
-    /// while that is unknown.
+    /// Returns the first invalid setting and the reason. `testnet` comes from the genesis, and is `None` if
+    /// the genesis has not been read yet.
     pub(crate) fn problem(&self, testnet: Option<bool>) -> Option<(&'static str, String)> {
         if !self.enabled {
             return None;

@@ -1,9 +1,11 @@
-//! Checks who may ask for work, and which account it pays: HTTP basic authentication (RFC 7617).
+//! Authenticates miners with HTTP basic authentication (RFC 7617), and determines the account that each one
+//! mines for.
 //!
-//! All users share one password. The configured user name is paid to the configured address. An address as
-//! user name is paid itself, so several miners can use one server and keep their own rewards. Both may be
-//! followed by a dot and a worker's name, as in mining pools; that name is ignored. Credentials are compared
-//! by their hashes in constant time, so the time of an answer reveals nothing.
+//! All users share one password. The configured user name mines for the configured address. A user name that
+//! is an address mines for that address, so several miners can share a server and keep their own rewards. As
+//! in mining pools, either form may be followed by a dot and a worker name, which is ignored.
+//!
+//! Credentials are compared as hashes in constant time, so response times reveal nothing about them.
 
 use synod_types::address::parse_address;
 use synod_types::hash::sha256;
@@ -20,17 +22,17 @@ pub(super) struct Credentials {
     reward_to: Option<Address>,
 }
 
-/// Why a request is refused.
+/// The reason why a miner's request is denied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Denied {
-    /// No credentials, or wrong ones.
+    /// The credentials are missing or wrong.
     Unknown,
     /// The credentials are right, but there is no address for the reward.
     NoReward,
 }
 
 impl Credentials {
-    /// Takes the credentials from the configuration. `reward_to` is paid for the configured user's work.
+    /// Hashes the configured credentials. `reward_to` receives the rewards of the configured user.
     pub(super) fn new(config: &GetworkConfig, reward_to: Option<Address>) -> Self {
         Self {
             user: digest(config.user.as_bytes()),
@@ -39,10 +41,10 @@ impl Credentials {
         }
     }
 
-    /// The account that a request with this `Authorization` mines for.
+    /// Checks an `Authorization` header, and returns the account that the request mines for.
     pub(super) fn account(&self, authorization: Option<&[u8]>) -> Result<Address, Denied> {
         let given = authorization.and_then(basic);
-        // A comparison is made even without valid credentials, so that all refusals take the same time.
+        // Compare even if the header is missing or malformed, so that all rejections take the same time.
         let (user, password) = given.unwrap_or_default();
         let is_password = same(&digest(&password), &self.password);
         let without_worker = user.split(|byte| *byte == b'.').next().unwrap_or_default();

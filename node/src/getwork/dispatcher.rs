@@ -1,8 +1,8 @@
-//! Makes work for miners, checks their solutions, and holds long polls.
+//! Hands out work to miners, checks their solutions, and serves long polls.
 //!
-//! A template is built once for each account and each new tip or set of transactions. All requests in between
-//! get their units from it. So the ledger's thread is asked for at most a few templates a second for each
-//! account, however many miners there are.
+//! One block template is built per reward account whenever the tip or the set of transactions changes, and
+//! all requests in between get their work from that template. The execution thread therefore builds at most a
+//! few templates per second and account, regardless of the number of miners.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -19,43 +19,44 @@ use super::units::{Solution, Stock, Unfit, Unit, Units};
 use crate::rpc::types::{ErrorCode, Refusal, SolveOutcome};
 use crate::rpc::{Backend, TemplateBase};
 
-/// How many accounts may have a template at a time.
+/// The maximum number of reward accounts with a cached block template.
 const ACCOUNTS: usize = 64;
-/// How many miners' last work is remembered.
+/// The maximum number of miners whose most recent work is remembered.
 const MINERS: usize = 4096;
-/// The highest age of work. A block has its template's time.
+/// The maximum age of a block template. It is limited because a mined block has its template's timestamp.
 const OLDEST: Duration = Duration::from_secs(15);
-/// How long new transactions wait before a miner with valid work gets new work for them.
+/// The minimum time that a miner keeps its work before new transactions cause that work to be replaced.
 const TRANSACTIONS_PAUSE: Duration = Duration::from_secs(2);
-/// How long a long poll waits while there is no work.
+/// The timeout of a long poll while the node cannot provide work.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// The same for a plain request. minerd gives up after 30 seconds, and pauses for as long after an error.
+/// The timeout of an ordinary request while the node cannot provide work. minerd gives up after 30 seconds,
+/// and pauses just as long after an error.
 const SHORT_PATIENCE: Duration = Duration::from_secs(25);
-/// How often the node checks for work while there is none.
+/// The interval between attempts to build a template while the node cannot provide work.
 const LOOK: Duration = Duration::from_secs(1);
-/// How long the ledger's thread may take for a template.
+/// The timeout for building a block template on the execution thread.
 const TEMPLATE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A miner, as far as the server can tell it from others: its address, and the account that it mines for.
+/// Identifies a miner by its IP address and its reward account.
 pub(super) type Miner = (IpAddr, Address);
 
-/// The result of a solution, as the miner hears it. cpuminer-opt counts every reason that contains `job` as
+/// The outcome of a submitted solution. cpuminer-opt counts every rejection whose reason contains `job` as
 /// stale.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Verdict {
-    /// It became a block.
+    /// The solution produced a block.
     Accepted,
-    /// It belongs to an older tip.
+    /// The solution builds on an earlier chain tip.
     Stale,
-    /// It was sent before.
+    /// The solution was already submitted.
     Duplicate,
-    /// The work is unknown or forgotten.
+    /// The solved work was never issued, or has expired.
     Unknown,
     /// The hash is above the target, or more than the nonce was changed.
     Wrong(&'static str),
 }
 
-/// Figures for the metrics.
+/// The counters of issued work and of solution outcomes, for the metrics.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     pub(super) units: AtomicU64,
@@ -66,7 +67,7 @@ pub(super) struct Counts {
     pub(super) wrong: AtomicU64,
 }
 
-/// Work and verdicts for one backend.
+/// Issues work to getwork miners, and submits their solutions to the node.
 #[derive(Debug)]
 pub(super) struct Dispatcher<B> {
     backend: Arc<B>,
@@ -77,16 +78,16 @@ pub(super) struct Dispatcher<B> {
     pub(super) counts: Counts,
 }
 
-/// An account's current template.
+/// The cached block template of one reward account.
 #[derive(Debug, Clone)]
 struct Cached {
     stock: Arc<Stock>,
     made_at: Instant,
-    /// Signals a change as soon as a new template would differ.
+    /// A watch channel that changes when the template becomes outdated.
     base: watch::Receiver<Option<TemplateBase>>,
 }
 
-/// The last work that a miner got.
+/// A summary of the work that was most recently issued to a miner.
 #[derive(Debug, Clone, Copy)]
 struct Given {
     parent: BlockHash,
@@ -95,7 +96,7 @@ struct Given {
 }
 
 impl Verdict {
-    /// The header `X-Reject-Reason`. `None` for an accepted solution.
+    /// Returns the value of the `X-Reject-Reason` header, or `None` for an accepted solution.
     pub(super) fn reason(self) -> Option<&'static str> {
         match self {
             Self::Accepted => None,
@@ -108,7 +109,7 @@ impl Verdict {
 }
 
 impl<B: Backend> Dispatcher<B> {
-    /// Extra nonces begin at `first`.
+    /// Creates a dispatcher whose extra nonces start at `first`.
     pub(super) fn new(backend: Arc<B>, first: u64) -> Self {
         Self {
             base: backend.template_base(),
@@ -120,10 +121,10 @@ impl<B: Backend> Dispatcher<B> {
         }
     }
 
-    /// Returns work as soon as there is some. A node that has just started has none yet.
+    /// Returns work for a miner, waiting if the node has just started and has none yet.
     ///
     /// # Errors
-    /// As [`Backend::template`], after a timeout.
+    /// Fails with the error of [`Backend::template`] if there is still no work after the timeout.
     pub(super) async fn work(&self, miner: Miner) -> Result<Unit, Refusal> {
         let until = Instant::now() + SHORT_PATIENCE;
         let mut base = self.base.clone();
@@ -141,10 +142,10 @@ impl<B: Backend> Dispatcher<B> {
         }
     }
 
-    /// Returns new work when this miner's last work is out of date.
+    /// Waits until the miner's current work is outdated, and returns new work.
     ///
     /// # Errors
-    /// As [`Backend::template`], after a timeout.
+    /// Fails with the error of [`Backend::template`] if the node has no work until the timeout.
     pub(super) async fn better_work(&self, miner: Miner) -> Result<Unit, Refusal> {
         let begun = Instant::now();
         let mut base = self.base.clone();
@@ -173,10 +174,10 @@ impl<B: Backend> Dispatcher<B> {
         }
     }
 
-    /// Checks a solved header.
+    /// Checks a solved header and submits it to the node.
     ///
     /// # Errors
-    /// The node is too busy.
+    /// Fails if the node is too busy.
     pub(super) async fn submit(&self, header: &[u8; HEADER_LENGTH]) -> Result<Verdict, Refusal> {
         let found = self.units().find(header);
         let verdict = match found {
@@ -203,7 +204,7 @@ impl<B: Backend> Dispatcher<B> {
         })
     }
 
-    /// The account's template. An outdated one is built again.
+    /// Returns the block template for a reward account, rebuilding it if the cached template is outdated.
     async fn stock(&self, account: Address) -> Result<Arc<Stock>, Refusal> {
         let mut stocks = self.stocks.lock().await;
         if let Some(cached) = stocks.get(&account).filter(|cached| cached.is_fresh()) {
@@ -259,12 +260,13 @@ impl Given {
         Self { parent: stock.parent, contents: stock.contents, at: Instant::now() }
     }
 
-    /// Until when new transactions alone do not make this work outdated.
+    /// Returns the time before which new transactions alone do not make this work outdated.
     fn undisturbed_until(self) -> Instant {
         self.at + TRANSACTIONS_PAUSE
     }
 
-    /// Until when this work is good enough compared with `stock`. `None` if it is outdated.
+    /// Returns the time until which this work stays valid given the current template, or `None` if the chain
+    /// tip has changed.
     fn good_until(&self, stock: &Stock) -> Option<Instant> {
         if self.parent != stock.parent {
             return None;

@@ -10,10 +10,11 @@ use sha2::block_api::compress256;
 use synod_types::U256;
 use synod_types::block::HEADER_LENGTH;
 
-/// The length of `data`: two chunks of SHA-256.
+/// The length of getwork's `data` field, which is two SHA-256 chunks.
 pub const DATA_LENGTH: usize = 128;
 
-/// The chunk of the second hash, without the first hash: 32 zero bytes and the padding.
+/// The value of getwork's `hash1` field: the second hash's input chunk, with 32 zero bytes in place of the
+/// first digest.
 pub const HASH1: &str = "0000000000000000000000000000000000000000000000000000000000000000\
                          0000008000000000000000000000000000000000000000000000000000010000";
 
@@ -21,7 +22,7 @@ pub const HASH1: &str = "0000000000000000000000000000000000000000000000000000000
 const INITIAL_STATE: [u32; 8] =
     [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
 
-/// `data` in hex: the padded header with reversed words.
+/// Encodes getwork's `data` field: the padded header in hex, with the bytes of each word reversed.
 pub fn data(header: &[u8; HEADER_LENGTH]) -> String {
     let mut bytes = padded(header);
     reverse_words(&mut bytes);
@@ -42,12 +43,13 @@ pub fn header(data: &str) -> Option<[u8; HEADER_LENGTH]> {
     bytes.first_chunk().copied()
 }
 
-/// `target` in hex.
+/// Encodes getwork's `target` field as little-endian hex.
 pub fn target(target: U256) -> String {
     alloy_primitives::hex::encode(target.to_le_bytes::<32>())
 }
 
-/// `midstate` in hex: the words of the state, little-endian.
+/// Encodes getwork's `midstate` field: the SHA-256 state after the header's first 64 bytes, as little-endian
+/// words in hex.
 pub fn midstate(header: &[u8; HEADER_LENGTH]) -> String {
     let mut chunk = [0; 64];
     chunk.copy_from_slice(&header[..64]);
@@ -78,7 +80,7 @@ mod tests {
     use super::*;
     use sha2::{Digest, Sha256};
 
-    /// Bitcoin's first block.
+    /// The header of Bitcoin's genesis block, in hex.
     const GENESIS: &str = "0100000000000000000000000000000000000000000000000000000000000000000000003ba3edfd7a7b12b27ac72c3e67768f617fc81bc3888a51323a9fb8aa4b1e5e4a29ab5f49ffff001d1dac2b7c";
 
     fn genesis() -> [u8; HEADER_LENGTH] {

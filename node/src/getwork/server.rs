@@ -1,9 +1,9 @@
-//! Connections and HTTP: authentication, limits, and the form of answers.
+//! The HTTP server for getwork miners, which handles connections, authentication and rate limits.
 //!
-//! Only the head of a request is read before its password is checked. Wrong passwords are limited for each
-//! address. Beyond the limit, requests are refused without a check, except over connections that have sent
-//! the right password. Heads, bodies and connections have timeouts, and heads and bodies have size limits.
-//! Answers are short.
+//! Only a request's headers are read before its password is checked. Failed logins are rate-limited per IP
+//! address. Above that limit, requests are rejected without a check, except on connections that have already
+//! authenticated. Headers, bodies and connections have timeouts, and headers and bodies have size limits. All
+//! responses are small.
 
 use std::convert::Infallible;
 use std::io;
@@ -34,31 +34,32 @@ use crate::rpc::types::Refusal;
 use crate::serving::listen::Listener;
 use crate::serving::slots::{Slot, Slots};
 
-/// How many connections one address may have, except loopback.
+/// The maximum number of connections from one IP address. Loopback is exempt.
 const CONNECTIONS_OF_ONE: usize = 64;
-/// The longest request body. A solution has about 300 bytes.
+/// The maximum size of a request body. A solution has about 300 bytes.
 const BODY_BYTES: usize = 16 * 1024;
-/// The longest request head.
+/// The maximum size of a request's headers.
 const HEAD_BYTES: usize = 16 * 1024;
-/// How long a head may take, and how long a connection may be idle between requests.
+/// The timeout for reading a request's headers, which is also the idle timeout between requests.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a body may take.
+/// The timeout for reading a request's body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
-/// After this time a connection closes once its current answer is sent. Miners then open another one.
+/// The maximum lifetime of a connection. The connection closes after its current response, and the miner
+/// reconnects.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(300);
-/// How long that last answer may take. It may be a long poll.
+/// The time that a closing connection has to finish its last response, which may be a long poll.
 const LAST_ANSWER_TIMEOUT: Duration = Duration::from_secs(75);
-/// How many wrong passwords one address may send.
+/// The rate limit for failed logins from one remote IP address.
 const WRONG_PASSWORDS: Rate = Rate { per_second: 1, burst: 20 };
-/// The same for this machine. The limit is higher, so that another user's mistake does not lock the owner out
-/// for long.
+/// The rate limit for failed logins from loopback. It is higher, so that another local user's mistake does
+/// not lock out the operator for long.
 const WRONG_PASSWORDS_HERE: Rate = Rate { per_second: 10, burst: 100 };
-/// How many requests one address may send.
+/// The rate limit for requests from one remote IP address.
 const REQUESTS: Rate = Rate { per_second: 200, burst: 400 };
-/// The same for this machine.
+/// The rate limit for requests from loopback.
 const REQUESTS_HERE: Rate = Rate { per_second: 2_000, burst: 4_000 };
 
-/// The path for long polls. Every answer names it.
+/// The URL path for long polls, which JSON responses advertise in the `X-Long-Polling` header.
 const LONG_POLL_PATH: &str = "/long-poll";
 const LONG_POLL: HeaderValue = HeaderValue::from_static(LONG_POLL_PATH);
 
@@ -72,29 +73,29 @@ pub struct GetworkError {
     pub error: io::Error,
 }
 
-/// The server's figures since its start.
+/// The getwork server's statistics since it started.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct GetworkFigures {
-    /// Open connections.
+    /// The number of open connections.
     pub connections: u64,
-    /// Units of work handed out.
+    /// The number of work units issued to miners.
     pub units: u64,
-    /// Solutions that became blocks.
+    /// The number of solutions that produced blocks.
     pub accepted: u64,
-    /// Solutions of an older tip.
+    /// The number of solutions that built on an earlier chain tip.
     pub stale: u64,
-    /// Solutions that were sent before.
+    /// The number of solutions that had already been submitted.
     pub duplicate: u64,
-    /// Solutions of unknown or forgotten work.
+    /// The number of solutions for unknown or expired work.
     pub unknown: u64,
-    /// Headers that are not solutions.
+    /// The number of submitted headers that missed the target or were altered.
     pub wrong: u64,
 }
 
-/// Reads the figures.
+/// A callback that returns the getwork server's current statistics.
 pub type Figures = Arc<dyn Fn() -> GetworkFigures + Send + Sync>;
 
-/// A running server. Dropping it stops it.
+/// A handle to a running getwork server. Dropping the handle stops the server.
 pub struct GetworkServer {
     address: SocketAddr,
     stop: watch::Sender<bool>,
@@ -102,7 +103,7 @@ pub struct GetworkServer {
     accepting: AbortHandle,
 }
 
-/// The data that all connections share.
+/// The state that all connections of the getwork server share.
 struct House<B> {
     dispatcher: Dispatcher<B>,
     credentials: Credentials,
@@ -145,22 +146,22 @@ impl GetworkServer {
         Ok(Self { address, stop, figures, accepting })
     }
 
-    /// The task that accepts connections. Nobody is served after it has ended.
+    /// Returns a handle to the accept loop's task. If that task ends, the server accepts no more connections.
     pub(crate) fn accepting(&self) -> AbortHandle {
         self.accepting.clone()
     }
 
-    /// The address that it listens on.
+    /// Returns the address on which the server listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Reads the current figures at each call.
+    /// Returns a callback that reads the server's current statistics.
     pub fn figures(&self) -> Figures {
         Arc::clone(&self.figures)
     }
 
-    /// Accepts no more connections, and returns when all have ended.
+    /// Stops accepting connections, and waits until all open connections have closed.
     pub async fn stop(self) {
         self.stop.send_replace(true);
         self.stop.closed().await;
@@ -209,7 +210,8 @@ async fn serve<B: Backend>(
     let last_answer = tokio::select! {
         // It does not matter how a miner's connection ended.
         _ = &mut connection => return,
-        // The connection was idle when it was chosen. A request that arrived since then is still answered.
+        // The connection was idle when it was chosen for eviction. Still respond to a request that has
+        // arrived since.
         () = slot.evicted() => match slot.is_busy() {
             true => LAST_ANSWER_TIMEOUT,
             false => return,
@@ -339,17 +341,17 @@ fn verdict(id: &Value, verdict: Result<Verdict, Refusal>) -> Response<Full<Bytes
     answer
 }
 
-/// The node has no work, or is too busy. The miner asks again after a pause.
+/// Builds the HTTP 503 response for a node that has no work or is too busy. Miners retry after a pause.
 fn refused(id: &Value, refusal: &Refusal) -> Response<Full<Bytes>> {
     let body = call::error(id, &json!(refusal.code.number()), &refusal.message);
     json_answer(StatusCode::SERVICE_UNAVAILABLE, body)
 }
 
-/// "Method not found". Miners then use `getwork`.
+/// Builds the "Method not found" response, which makes miners fall back to `getwork`.
 ///
-/// cpuminer-opt mistakes an integer error code for a failed connection, and then asks for `getblocktemplate`
-/// for ever. It ignores a code that is written with a fraction, which is the same number for all other
-/// miners. Miners of that family announce their extensions in a header.
+/// cpuminer-opt mistakes an integer error code for a failed connection, and then retries `getblocktemplate`
+/// forever. It ignores a code that is written as a float, which other miners read as the same number. Miners
+/// of that family are recognised by the header in which they announce their extensions.
 fn not_found(id: &Value, takes_codes: bool) -> Response<Full<Bytes>> {
     let (code, message) = call::METHOD_NOT_FOUND;
     let code = if takes_codes { json!(code) } else { json!(f64::from(code)) };
@@ -369,8 +371,8 @@ fn json_answer(status: StatusCode, body: String) -> Response<Full<Bytes>> {
     answer
 }
 
-/// An answer to a request that was not read completely. The connection is closed, so that the rest is not
-/// taken for another request.
+/// Builds a plain-text response to a request that was not read completely. It closes the connection, so that
+/// the unread data is not parsed as another request.
 fn plain(status: StatusCode, text: &'static str) -> Response<Full<Bytes>> {
     let mut answer = Response::new(Full::new(Bytes::from_static(text.as_bytes())));
     *answer.status_mut() = status;

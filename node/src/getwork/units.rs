@@ -1,9 +1,9 @@
-//! The units of work that were handed out. Each request gets one. It is found again by its header's
-//! commitment.
+//! Tracks the work units issued to miners. Each request gets its own unit, and a solution is matched to its
+//! unit by the header's commitment.
 //!
-//! Units of one template differ in their extra nonces, so no two miners search the same headers. They are
-//! remembered longer than their template lives, so that a late solution is answered with "stale". The oldest
-//! are forgotten first.
+//! The units of one template differ in their extra nonces, so no two miners search the same headers. Units
+//! are remembered for longer than their template is valid, so that a late solution is reported as stale. The
+//! oldest units are evicted first.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -14,31 +14,30 @@ use synod_types::{B256, BlockHash, U256};
 
 use crate::rpc::types::TemplateView;
 
-/// How many units are remembered. This lasts for hours at a few requests a second, and for half a minute at
-/// the highest rate of one address.
+/// The number of issued work units that are remembered. This covers hours at a few requests per second, and
+/// half a minute at the highest rate allowed for one address.
 const REMEMBERED: usize = 65_536;
-/// How many solutions of one unit are remembered. On the easiest chains a miner finds several before it hears
-/// of the block that its first one made.
+/// The number of solutions remembered per work unit. At very low difficulty, a miner finds several before it
+/// learns that its first solution produced a block.
 const SOLUTIONS: usize = 16;
 
 /// A template from which units of work are made.
 #[derive(Debug)]
 pub(super) struct Stock {
-    /// The template's name for the backend.
+    /// The id under which the node's backend knows the template.
     pub(super) template_id: String,
-    /// The parent block.
+    /// The hash of the parent block.
     pub(super) parent: BlockHash,
-    /// The block's content, as far as it matters to miners: the number of transactions, and what the block
-    /// pays.
+    /// The number of transactions and the total payout, which show whether two templates differ for a miner.
     pub(super) contents: (u32, U256),
     /// The largest digest that is a solution.
     pub(super) target: U256,
     header: [u8; HEADER_LENGTH],
-    /// The commitment without the extra nonce, which is its last field.
+    /// The encoded block commitment without its last field, the extra nonce.
     commitment: Vec<u8>,
 }
 
-/// A header that no other miner has.
+/// A unit of work: a header that is issued to only one miner, and its target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Unit {
     /// The header with nonce 0.
@@ -47,7 +46,7 @@ pub(super) struct Unit {
     pub(super) target: U256,
 }
 
-/// A solution, in the terms of the template.
+/// A solved header, reduced to the template id and the fields that the miner's work determined.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Solution {
     pub(super) template_id: String,
@@ -56,18 +55,18 @@ pub(super) struct Solution {
     pub(super) nonce: u32,
 }
 
-/// Why a header is refused before its work is checked.
+/// The reason why a submitted header is rejected before its proof of work is checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unfit {
-    /// No unit has this commitment. It was invented, or the unit is forgotten.
+    /// The header's commitment matches no work unit. It was never issued, or the unit has expired.
     Unknown,
-    /// It was sent before.
+    /// The solution was already submitted.
     Duplicate,
-    /// It differs from its unit in more than the nonce.
+    /// The header differs from the issued work in fields other than the nonce.
     Altered,
 }
 
-/// The units that are remembered.
+/// A bounded table of recently issued work units.
 #[derive(Debug)]
 pub(super) struct Units {
     issued: HashMap<B256, Issued>,
@@ -105,12 +104,12 @@ impl Stock {
 }
 
 impl Units {
-    /// Without units. Extra nonces begin at `first`.
+    /// Creates an empty table whose extra nonces start at `first`.
     pub(super) fn new(first: u64) -> Self {
         Self { issued: HashMap::new(), order: VecDeque::new(), next_extra_nonce: first }
     }
 
-    /// Makes another unit.
+    /// Issues a new work unit from a template, using the next extra nonce.
     pub(super) fn issue(&mut self, stock: &Arc<Stock>) -> Unit {
         let extra_nonce = self.next_extra_nonce;
         // The counter may wrap: it begins at a random number, and no server hands out 2^64 units.
@@ -127,7 +126,8 @@ impl Units {
         Unit { header, target: stock.target }
     }
 
-    /// Reads a header as a solution: it must belong to a unit, and its nonce must be new.
+    /// Matches a submitted header to its work unit. Fails if the unit is unknown, the header was altered, or
+    /// the nonce was already submitted.
     pub(super) fn find(&self, header: &[u8; HEADER_LENGTH]) -> Result<Solution, Unfit> {
         let issued = self.issued.get(&commitment(header)).ok_or(Unfit::Unknown)?;
         let time = little_endian(header, 68);

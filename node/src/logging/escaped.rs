@@ -1,4 +1,5 @@
-//! Keeps names and peers' texts from forging lines of the log, or sending escape codes to its reader's terminal.
+//! Escapes log output, so that names and text from peers can neither forge log lines nor send escape codes to
+//! the reader's terminal.
 
 use std::fmt;
 use std::io::{self, Write};
@@ -20,7 +21,7 @@ impl<'writer> FormatFields<'writer> for Fields {
     }
 }
 
-/// Escapes lines of JSON. Each write must be one whole line.
+/// A writer that escapes control characters in JSON log lines. Each write must be one whole line.
 #[derive(Debug)]
 pub(super) struct Json<W>(pub(super) W);
 

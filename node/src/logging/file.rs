@@ -9,7 +9,7 @@ const FILE_LIMIT: u64 = 10 * 1024 * 1024;
 /// How many files are kept, the current one included.
 const FILES: usize = 5;
 
-/// The current file and its size.
+/// A log file that is rotated when it reaches its size limit.
 #[derive(Debug)]
 pub(super) struct RotatingFile {
     path: PathBuf,
@@ -18,7 +18,7 @@ pub(super) struct RotatingFile {
 }
 
 impl RotatingFile {
-    /// Continues the file at `path`, or creates it.
+    /// Opens the log file at `path` for appending, creating it if necessary.
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         if let Some(folder) = path.parent() {
             std::fs::create_dir_all(folder)?;
@@ -53,7 +53,7 @@ fn append_to(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
 }
 
-/// Each write is a whole line.
+/// Each call to `write` must contain one whole log line.
 impl Write for RotatingFile {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if self.written > 0 && self.written + line.len() as u64 > FILE_LIMIT {

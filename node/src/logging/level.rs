@@ -1,7 +1,8 @@
-//! Reads the log level as users write it: `info`, `warning`, `info,synod_node::network=debug`.
+//! Parses the log filter as users write it, such as `info`, `warning` or `info,synod_node::network=debug`.
 //!
-//! tracing takes every unknown word for the name of a module, so `debgu` would log nothing, not even errors.
-//! Here such a word is refused. A filter that only names modules still logs the warnings of all others.
+//! `tracing` treats every unknown word as a module name, so the typo `debgu` would disable all logging, even
+//! of errors. This module rejects such words. A filter that names only modules still logs the warnings of all
+//! other modules.
 
 use tracing_subscriber::EnvFilter;
 
@@ -11,15 +12,15 @@ use super::{LoggingError, moved};
 const USUAL: &str = "info";
 /// The level of modules that a filter does not name.
 const OF_OTHERS: &str = "warn";
-/// Other programs' names for the levels.
+/// Alternative spellings of log levels that other programs use, each with the level that it means.
 const OTHER_NAMES: [(&str, &str); 3] = [("warning", "warn"), ("err", "error"), ("none", "off")];
-/// Libraries whose name alone is a valid filter. It logs all their lines.
+/// The crates whose bare name is accepted as a filter, which enables all of that crate's log lines.
 const LIBRARIES: [&str; 7] = ["synod", "hyper", "jsonrpsee", "sled", "tokio", "tower", "yamux"];
 
-/// The filter for a log level.
+/// Builds the `tracing` filter for the `log.level` setting.
 ///
 /// # Errors
-/// [`LoggingError::Level`].
+/// Fails with [`LoggingError::Level`] if the setting is invalid.
 pub fn filter(level: &str) -> Result<EnvFilter, LoggingError> {
     let refuse = |problem| LoggingError::Level { level: level.to_owned(), problem };
     let directives = directives(level).map_err(refuse)?;
@@ -29,7 +30,7 @@ pub fn filter(level: &str) -> Result<EnvFilter, LoggingError> {
     EnvFilter::try_new(format!("{},{directives}", ours.join(","))).map_err(|error| refuse(error.to_string()))
 }
 
-/// The filter in tracing's own syntax.
+/// Converts the user's filter to the directive syntax of `tracing`.
 fn directives(text: &str) -> Result<String, String> {
     let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
     let mut directives = parts.map(directive).collect::<Result<Vec<_>, _>>()?;

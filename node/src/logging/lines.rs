@@ -1,9 +1,8 @@
-//! The queue between the threads that log and the thread that writes.
+//! The bounded queue between the threads that log and the thread that writes the log.
 //!
-//! No thread of the node waits for the log, or ends because of it. A logged line takes a place in the queue,
-//! and a separate thread writes it. A line is lost if it cannot be written (a closed pipe, a full disk) or if
-//! the queue is full (a reader that has stopped). The next line that is written is followed by the number of
-//! lost ones.
+//! Logging never blocks or fails a thread of the node. A line is dropped if it cannot be written (a closed
+//! pipe, a full disk) or if the queue is full (a stalled reader). After the next successful write, the number
+//! of dropped lines is logged.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -13,12 +12,12 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, Sender, bounded};
 use tracing_subscriber::fmt::MakeWriter;
 
-/// How many lines may wait.
+/// The maximum number of queued log lines.
 const QUEUED_LINES: usize = 8192;
-/// How many bytes they may have.
+/// The maximum total size of the queued log lines, in bytes.
 const QUEUED_BYTES: usize = 4 * 1024 * 1024;
 
-/// Sends lines to the queue.
+/// A handle for queueing log lines for the writer thread.
 #[derive(Debug, Clone)]
 pub(super) struct Lines {
     entries: Sender<Entry>,
@@ -34,12 +33,12 @@ struct Counts {
 #[derive(Debug)]
 enum Entry {
     Line(Vec<u8>),
-    /// Signals when all lines before it are written.
+    /// A request to signal once all earlier lines have been written.
     Flush(Sender<()>),
 }
 
 impl Lines {
-    /// Starts the thread that writes to `target`, one line with each write.
+    /// Starts the writer thread, which passes one line to `target` per write.
     pub(super) fn start(target: impl Write + Send + 'static) -> io::Result<Self> {
         let (entries, queued) = bounded(QUEUED_LINES);
         let counts = Arc::<Counts>::default();
@@ -48,7 +47,7 @@ impl Lines {
         Ok(Self { entries, counts })
     }
 
-    /// Waits until all lines so far are written, but no longer than `patience`.
+    /// Waits until all queued lines are written or the timeout expires.
     pub(super) fn flush(&self, patience: Duration) {
         let (tell, written) = bounded(1);
         if self.entries.send_timeout(Entry::Flush(tell), patience).is_ok() {
@@ -93,7 +92,7 @@ fn write(queued: &Receiver<Entry>, counts: &Counts, mut target: impl Write) {
     }
 }
 
-/// Writes one line to the queue.
+/// A writer that queues each write as one log line.
 #[derive(Debug)]
 pub(super) struct Line<'a>(&'a Lines);
 
@@ -127,7 +126,7 @@ mod tests {
 
     const PATIENCE: Duration = Duration::from_secs(60);
 
-    /// A disk that is full until a test makes room.
+    /// A mock disk that a test can switch between full and writable.
     #[derive(Clone, Default)]
     struct Disk(Arc<Mutex<(bool, Vec<u8>)>>);
 
@@ -165,7 +164,8 @@ mod tests {
         assert_eq!(lines.counts.lost.load(Ordering::Relaxed), 0, "the log reported them");
     }
 
-    /// Like a terminal after Ctrl-S, or a pager that shows its first page.
+    /// Logging must not block when its output stalls, as with a terminal after Ctrl-S or a pager on its first
+    /// page.
     #[test]
     fn nobody_waits_for_a_reader_that_stands_still() {
         struct Stuck(Receiver<()>);

@@ -2,7 +2,7 @@
 //!
 //! A line's target is the path of the module that writes it. When a module that logs moves, add it to [`MOVED`].
 
-/// The earlier path and the present one.
+/// The modules that have moved, as pairs of the old path and the current path.
 const MOVED: &[(&str, &str)] = &[
     ("synod_node::miner", "synod_miner"),
     ("synod_node::network", "synod_network"),
@@ -10,7 +10,7 @@ const MOVED: &[(&str, &str)] = &[
     ("synod_node::serving::places", "synod_node::serving::slots"),
 ];
 
-/// The same, below `synod_node::driver`.
+/// The old and current paths of moved modules, relative to `synod_node::driver`.
 const MOVED_IN_DRIVER: &[(&str, &str)] = &[
     ("backend", "answers::backend"),
     ("batches", "intake::batches"),
@@ -61,7 +61,7 @@ fn moved() -> impl Iterator<Item = (String, String)> {
     })
 }
 
-/// The directives that give each moved module the level that it had at its earlier path.
+/// Returns extra filter directives that give each moved module the level that the user set for its old path.
 pub(super) fn directives(written: &str) -> Vec<String> {
     // A module without a level logs everything.
     let written = written.split(',').map(|part| part.split_once('=').unwrap_or((part, "trace")));
@@ -90,7 +90,8 @@ mod tests {
 
     use super::moved;
 
-    /// Whether debug lines of the network's gate and peers, of the liar and of pool sync are logged.
+    /// Returns whether `level` enables debug lines for four moved modules: the network's `gate` and `peers`,
+    /// `liar`, and `pool_sync`.
     fn logged(level: &str) -> [bool; 4] {
         let filter = crate::logging::filter(level).expect("a valid filter");
         tracing::subscriber::with_default(tracing_subscriber::registry().with(filter), || {

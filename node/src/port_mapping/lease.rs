@@ -1,7 +1,8 @@
-//! One mapping on the gateway, by NAT-PMP (RFC 6886), UPnP IGD or PCP (RFC 6887).
+//! Acquires, renews and releases a port mapping on the gateway, using NAT-PMP (RFC 6886), UPnP IGD or PCP
+//! (RFC 6887).
 //!
-//! PCP comes last, against the advice of its RFC. A PCP mapping belongs to a nonce, so a node that has crashed cannot take its
-//! port back until the old lease has expired.
+//! PCP is tried last, against the advice of its RFC. A PCP mapping is tied to a nonce, so a node that has
+//! crashed cannot reclaim its port until the old lease has expired.
 
 use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU16;
@@ -18,9 +19,9 @@ use super::route::Route;
 use crate::network::Scope;
 use crate::rpc::types::NatView;
 
-/// How long a mapping outlives a node that has crashed.
+/// The requested lifetime of a port mapping, and therefore the longest that it outlives a crashed node.
 const LEASE_SECONDS: u32 = 600;
-/// The lease that UPnP treats as unlimited.
+/// The lease duration that UPnP treats as unlimited.
 const PERMANENT: u32 = 0;
 const SSDP_PORT: u16 = 1900;
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(4);
@@ -30,7 +31,7 @@ const RETRANSMISSION: TimeoutConfig =
     TimeoutConfig { initial_timeout: Duration::from_millis(250), max_retries: 2, max_retry_timeout: None };
 /// The name of the mapping in the router's list.
 const DESCRIPTION: &str = "synod";
-/// The maximum number of characters that are kept of an error, which may quote the router.
+/// The maximum length of a stored error message, in characters. The message may quote the router's response.
 const REASON_LIMIT: usize = 120;
 
 /// The local port to map, and the gateway that maps it.
@@ -47,7 +48,7 @@ pub(super) struct Lease {
     handle: Handle,
 }
 
-/// What each protocol needs to renew or remove a mapping.
+/// The protocol-specific state needed to renew or remove a port mapping.
 enum Handle {
     NatPmp(PortMapping),
     Upnp(Box<Gateway<Tokio>>),
@@ -62,13 +63,14 @@ enum Protocol {
 }
 
 pub(super) enum MappingError {
-    /// The gateway reports this outer address, which is not public, or reports that it has none.
+    /// The gateway's external address is not public, or the gateway reports no external address.
     NoPublicAddress(Option<IpAddr>),
     Other(String),
 }
 
 impl Lease {
-    /// Requests a mapping by each protocol in turn. The public port is the local one, unless that is taken.
+    /// Requests a port mapping with each protocol in turn. The public port equals the local port, unless that
+    /// port is taken.
     pub(super) async fn acquire(target: Target) -> Result<Self, MappingError> {
         let mut reasons = Vec::new();
         for protocol in [Protocol::NatPmp, Protocol::Upnp, Protocol::Pcp] {
@@ -89,7 +91,7 @@ impl Lease {
         Err(MappingError::Other(reasons.join("; ")))
     }
 
-    /// Requests the mapping again, and reads the public address again.
+    /// Renews the port mapping and refreshes the public address.
     pub(super) async fn renew(&mut self) -> Result<(), MappingError> {
         let attempt = async {
             match &self.handle {
@@ -185,7 +187,8 @@ async fn by_pcp(target: Target) -> Result<Lease, MappingError> {
     accept_pcp(target, pcp::port_mapping(request, None, None, options(target.port)).await?).await
 }
 
-/// PCP reveals the outer address only with a mapping, so a useless mapping is removed afterwards.
+/// Turns a PCP mapping into a lease, or removes the mapping if its external address is not public. PCP
+/// reveals that address only after mapping.
 async fn accept_pcp(target: Target, mapping: PortMapping) -> Result<Lease, MappingError> {
     let PortMappingType::Pcp { external_ip, .. } = mapping.mapping_type() else {
         return Err(MappingError::NoPublicAddress(None));
@@ -199,7 +202,8 @@ async fn accept_pcp(target: Target, mapping: PortMapping) -> Result<Lease, Mappi
     Ok(lease)
 }
 
-/// Searches by unicast, because any device on the network could respond to the usual multicast.
+/// Finds the gateway's UPnP service by unicast, because any device on the network could respond to the usual
+/// multicast search.
 async fn find_upnp(route: Route) -> Result<Box<Gateway<Tokio>>, MappingError> {
     let mut search = SearchOptions::default();
     search.bind_addr = (route.local, 0).into();

@@ -1,9 +1,9 @@
 //! Opens the peer port on a home router (`p2p.map_port`).
 //!
-//! Only the peer port is mapped, and requests go only to the default gateway. Without the setting, nothing is sent at all: the
-//! node only reads its routing table, so that `invite` and `doctor` can suggest the setting.
+//! Only the peer port is mapped, and requests go only to the default gateway. If the setting is off, nothing
+//! is sent: the node only reads its routing table, so that `invite` and `doctor` can suggest the setting.
 //!
-//! - `route`: the default gateway. `lease`: one mapping, by any of the three protocols.
+//! `route` finds the default gateway, and `lease` manages one mapping over NAT-PMP, UPnP or PCP.
 
 mod lease;
 mod route;
@@ -26,7 +26,8 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How long a stopping node waits for the removal of its mapping.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The NAT in front of a node with these peer listeners, as far as the routing table shows it. Nothing is sent.
+/// Infers from the routing table whether a node with these listen addresses is behind NAT. No packets are
+/// sent.
 pub fn observe(listening: &[SocketAddr]) -> Option<NatView> {
     if listening.iter().all(|socket| socket.ip().is_loopback()) {
         return None;
@@ -34,7 +35,7 @@ pub fn observe(listening: &[SocketAddr]) -> Option<NatView> {
     nat_of(Route::find()?.local)
 }
 
-/// The latest findings. Clones share them.
+/// The latest NAT and port mapping status. Clones share the same value.
 #[derive(Clone, Default)]
 pub(crate) struct NatStatus(watch::Sender<Option<NatView>>);
 
@@ -47,7 +48,7 @@ impl NatStatus {
         self.0.borrow().clone()
     }
 
-    /// The public address that the router forwards to this node.
+    /// Returns the public address that the router forwards to this node, if a port is mapped.
     pub(crate) fn mapped_address(&self) -> Option<SocketAddr> {
         match *self.0.borrow() {
             Some(NatView::Mapped { address, .. }) => Some(address),
@@ -69,7 +70,8 @@ impl PortMapper {
         Self { stop, task: tokio::spawn(mapper.run(stopped)) }
     }
 
-    /// Removes the mapping. If the router does not respond, the mapping ends with its lease.
+    /// Stops the task and removes the port mapping. If the router does not respond, the mapping expires with
+    /// its lease.
     pub(crate) async fn stop(mut self) {
         drop(self.stop);
         if timeout(REMOVAL_TIMEOUT, &mut self.task).await.is_err() {
@@ -95,7 +97,7 @@ impl Mapper {
                 _ = &mut stopped => break,
                 _ = rechecks.tick() => {}
             }
-            // A stop does not interrupt a request, whose mapping would then be unknown and stay.
+            // Do not cancel a request on shutdown, because its mapping could then never be removed.
             let view = if self.maps_port { self.recheck().await } else { observe(self.network.listening()) };
             self.publish(view);
         }
@@ -155,7 +157,7 @@ impl Mapper {
     }
 }
 
-/// What this machine's own address says about a NAT in front of it.
+/// Infers the kind of NAT from this machine's own address. Returns `None` for a public address.
 fn nat_of(local: Ipv4Addr) -> Option<NatView> {
     match local.octets() {
         // RFC 6598 reserves this range for carrier-grade NAT.
@@ -165,7 +167,7 @@ fn nat_of(local: Ipv4Addr) -> Option<NatView> {
     }
 }
 
-/// The port of the first peer listener that accepts connections to `local`.
+/// Returns the port of the first peer listener that accepts connections to `local`.
 fn peer_port(listening: &[SocketAddr], local: Ipv4Addr) -> Option<NonZeroU16> {
     let listener =
         listening.iter().find(|socket| socket.ip() == local || socket.ip() == Ipv4Addr::UNSPECIFIED)?;

@@ -30,7 +30,8 @@ fn default_gateway() -> Option<Ipv4Addr> {
     parse_bsd_route(&String::from_utf8_lossy(&output.stdout))
 }
 
-/// The gateway of the default route with the lowest metric. A point-to-point route, as of a VPN, has none.
+/// Parses `/proc/net/route`, and returns the gateway of the default route with the lowest metric. A
+/// point-to-point route, such as a VPN's, has no gateway.
 fn parse_linux_table(table: &str) -> Option<Ipv4Addr> {
     let default_routes = table.lines().filter_map(|line| {
         let columns: Vec<&str> = line.split_whitespace().collect();

@@ -1,7 +1,7 @@
-//! The parameters of a method. A call's parameters are read by position, one after another.
+//! Declares the parameters of RPC methods, and parses a call's positional parameters in order.
 //!
-//! A refusal names the parameter and its form, both from the method's row in the table. It never repeats the value,
-//! which may be a pasted key (RPC-6).
+//! An error names the parameter and its expected format, both taken from the method table. It never echoes
+//! the value, which might be an accidentally pasted key (RPC-6).
 
 use std::fmt;
 use std::slice::Iter;
@@ -15,43 +15,43 @@ use synod_types::{Address, TransactionId};
 
 use super::types::{ErrorCode, Refusal, text};
 
-/// A parameter of a method.
+/// The declaration of one parameter of an RPC method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Parameter {
-    /// Its name.
+    /// The parameter's name.
     pub name: &'static str,
-    /// Its form.
+    /// The parameter's expected format.
     pub form: Form,
-    /// Whether it may be left out, or be `null`.
+    /// True if the parameter may be omitted or `null`.
     pub optional: bool,
 }
 
-/// The form of a parameter.
+/// The expected format of an RPC parameter, for error messages and the manual.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Form {
-    /// A phrase that completes the sentence "it must be …".
+    /// A description that completes the sentence "the parameter must be …".
     Phrase(&'static str),
     /// A number from 1 to `most`.
     Count {
-        /// The highest number.
+        /// The largest allowed value.
         most: u32,
-        /// The number that is taken if none is given.
+        /// The value used if the parameter is omitted.
         default: Option<u32>,
     },
 }
 
 impl Parameter {
-    /// A required parameter; `form` completes the sentence "it must be …".
+    /// Declares a required parameter. `form` completes the sentence "the parameter must be …".
     pub(super) const fn new(name: &'static str, form: &'static str) -> Self {
         Self { name, form: Form::Phrase(form), optional: false }
     }
 
-    /// A number from 1 to `most`; it may be left out if there is a default.
+    /// Declares a numeric parameter from 1 to `most`, which is optional if it has a default.
     pub(super) const fn count(name: &'static str, most: u32, default: Option<u32>) -> Self {
         Self { name, form: Form::Count { most, default }, optional: default.is_some() }
     }
 
-    /// The same parameter where it may be left out.
+    /// Makes the parameter optional.
     pub(super) const fn optional(self) -> Self {
         Self { optional: true, ..self }
     }
@@ -70,11 +70,12 @@ impl fmt::Display for Form {
     }
 }
 
-/// The parameters of one call. A method reads each parameter of its row, in order, and then calls [`Arguments::end`].
+/// A parser for the parameters of one call. A method handler reads each declared parameter in order, and then
+/// calls [`Arguments::end`].
 pub(super) struct Arguments<'a> {
-    /// `None` when the call has none.
+    /// The parameter values that the caller sent, or `None` if there are none.
     given: Option<ParamsSequence<'a>>,
-    /// The parameters that were not read yet.
+    /// The declarations of the parameters that have not been read yet.
     expected: Iter<'static, Parameter>,
 }
 
@@ -94,20 +95,20 @@ impl<'a> Arguments<'a> {
         Ok(Self { given: (!has_none).then(|| params.sequence()), expected: expected.iter() })
     }
 
-    /// The next parameter.
+    /// Reads the next parameter, which must be present.
     pub(super) fn required<T: DeserializeOwned>(&mut self) -> Result<T, Refusal> {
         let parameter = self.next_expected();
         let next = self.given.as_mut().and_then(|given| given.next::<T>().ok());
         next.ok_or_else(|| parameter.refused())
     }
 
-    /// The next parameter, or nothing when it is absent or `null`.
+    /// Reads the next parameter. Returns `None` if it is absent or `null`.
     pub(super) fn optional<T: DeserializeOwned>(&mut self) -> Result<Option<T>, Refusal> {
         let parameter = self.next_expected();
         self.next_given(parameter)
     }
 
-    /// The next parameter, a [`Form::Count`].
+    /// Reads the next parameter, which must be declared as a [`Form::Count`], and checks its range.
     pub(super) fn count(&mut self) -> Result<u32, Refusal> {
         let parameter = self.next_expected();
         let Form::Count { most, default } = parameter.form else {
@@ -122,7 +123,7 @@ impl<'a> Arguments<'a> {
         })
     }
 
-    /// Refuses parameters that the method does not have: the caller misunderstood something.
+    /// Fails if the caller sent more parameters than the method takes.
     pub(super) fn end(mut self) -> Result<(), Refusal> {
         match self.given.as_mut().map_or(Ok(None), ParamsSequence::optional_next::<IgnoredAny>) {
             Ok(None) => Ok(()),
@@ -146,7 +147,7 @@ impl<'a> Arguments<'a> {
         self.required::<ExactArgument>().map(|number| number.0)
     }
 
-    /// The next parameter, bytes in hex.
+    /// Reads the next parameter as hex-encoded bytes.
     pub(super) fn bytes(&mut self) -> Result<Vec<u8>, Refusal> {
         let parameter = self.next_expected();
         let hex: Option<String> = self.next_given(parameter)?;

@@ -1,19 +1,19 @@
-//! The interface between the RPC server and the node. The driver implements [`Backend`], and tests implement it with a
-//! small chain of their own.
+//! The interface between the RPC server and the node. The driver implements [`Backend`], and tests implement
+//! it with a small mock chain.
 //!
-//! There are three kinds of methods, by where they run:
+//! The methods fall into three groups, according to where they run:
 //!
-//! - *instant* ones answer from memory and never wait: they run on the async executor;
-//! - *reading* ones are synchronous and may touch the disk: the server runs each on a bounded pool of
-//!   reader threads, so that a slow disk never stops the network;
-//! - *asking* ones are async: they wait for the thread that owns the answer.
+//! - *In-memory* methods never block, and run on the async executor.
+//! - *Blocking* methods may read the disk. The server runs them on bounded thread pools, so that a slow disk
+//!   never stalls the network.
+//! - *Async* methods wait for the thread that owns the data.
 //!
-//! Each answer comes from one consistent view of the chain and states its height (RPC-5). Departure: requests have no
-//! `min_height`. A node's height falls only during a reorganisation, of which subscribers get events; a client of
-//! several nodes compares the heights in their answers.
+//! Each response comes from one consistent view of the chain and states its height (RPC-5), so a client of
+//! several nodes can tell which node lags. A node's height decreases only in a reorganisation, which is
+//! reported to subscribers.
 //!
-//! No method administers the node (RPC-2): its file, its flags and its signals do. A [`Refusal`] never names a path
-//! or holds a secret (RPC-6).
+//! No method administers the node (RPC-2); that is done with `node.toml`, flags and signals. A [`Refusal`]
+//! never contains a file path or a secret (RPC-6).
 
 use std::future::Future;
 
@@ -38,71 +38,72 @@ use super::types::{
     TransactionStatusView,
 };
 
-/// The ends of the chain that subscribers follow.
+/// The newest block and the newest settled block, which subscriptions follow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tips {
-    /// The tip.
+    /// The newest block of the best chain.
     pub head: Cursor,
-    /// The highest settled block: as deep as the genesis demands, or certified by a committee. The genesis block
-    /// until there is one.
+    /// The highest block that is certified by a committee or, under proof of work, has the settlement depth.
+    /// It is the genesis block until another block qualifies.
     pub settled: Cursor,
 }
 
-/// Which end of the chain a subscriber follows.
+/// Selects whether a subscription follows the newest block or the newest settled block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Boundary {
-    /// [`Tips::head`].
+    /// Follow the newest block ([`Tips::head`]).
     Head,
-    /// [`Tips::settled`].
+    /// Follow the newest settled block ([`Tips::settled`]).
     Settled,
 }
 
-/// The base of a template: the tip, and the rules for the next block.
+/// The parent block and the header constraints for the next mining template.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TemplateBase {
-    /// The executed tip.
+    /// The hash of the newest executed block, on which the next block builds.
     pub parent: BlockHash,
     /// The height of the next block.
     pub height: Height,
-    /// Its bits.
+    /// The next block's proof-of-work target, in compact form.
     pub bits: u32,
-    /// The earliest time that its header may have, in seconds.
+    /// The earliest timestamp that the next block's header may have, in seconds.
     pub earliest: u32,
 }
 
-/// A request for the steps from a cursor to the present chain.
+/// A query for the blocks that were reverted and added between a subscriber's cursor and the current chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangesQuery {
-    /// The end to reach.
+    /// Whether to advance to the newest block or only to the newest settled block.
     pub boundary: Boundary,
     /// The cursor to start from.
     pub after: Cursor,
-    /// The most steps to return.
+    /// The maximum number of events to return.
     pub limit: usize,
     /// Whether each event carries its block's transactions.
     pub transactions: bool,
-    /// With a filter, each event carries the matching events of contracts in its block, or `None` if there are none.
+    /// An optional log filter. If set, each event carries its block's matching contract logs, or `None` if no
+    /// log matches.
     pub logs: Option<LogsFilter>,
 }
 
-/// A call that is tried and not sent.
+/// A call to simulate without submitting a transaction, as in `eth_call`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Trial {
-    /// The call.
+    /// The sender, recipient, data and other fields of the simulated call.
     pub call: CallRequest,
-    /// The block on whose state it runs. `None` is the next block: the call then runs behind the sender's pending
-    /// transactions.
+    /// The block on whose state the call runs. `None` means the pending block, where the call runs after the
+    /// sender's pending transactions.
     pub at: Option<BlockReference>,
-    /// The call's overrides.
+    /// The overrides to apply to the state and the block for this simulation.
     pub overrides: Option<Overrides>,
     /// The call's authorizations (EIP-7702).
     pub authorizations: Vec<Authorization>,
-    /// Whether a call in the next block also runs behind that block's transactions of other senders.
+    /// True if a call in the pending block also runs after that block's transactions from other senders.
     pub is_behind_others: bool,
 }
 
 impl Trial {
-    /// The call as the VM takes it.
+    /// Converts the simulated call into the VM's transaction type.
     pub(crate) fn for_machine(&self, gas_limit: u64) -> synod_vm::Transaction {
         let call = &self.call;
         let access = |declared: &AccessView| {
@@ -123,182 +124,187 @@ impl Trial {
     }
 }
 
-/// An account after the next block.
+/// The state of an account after the pending block.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PendingAccount {
-    /// Its next nonce, also after its further waiting transactions up to the first gap.
+    /// The account's next nonce, counting all of its pending transactions up to the first nonce gap.
     pub nonce: u64,
-    /// Its balance, in wei.
+    /// The account's balance, in wei.
     pub balance: U256,
-    /// Its code.
+    /// The account's bytecode.
     pub code: Bytes,
-    /// The value of the slot that was asked for.
+    /// The value of the requested storage slot.
     pub slot: B256,
 }
 
-/// A run under a tracer.
+/// The transaction or call to execute with a tracer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Traced {
-    /// A transaction of a recent block, again.
+    /// An included transaction, which is executed again on its original state.
     Transaction(TransactionId),
-    /// A call that is not sent.
+    /// A simulated call.
     Trial(Box<Trial>),
 }
 
-/// The pending transactions of one sender or of all.
+/// The pending transactions of one sender or of the whole mempool.
 #[derive(Debug, Clone, Default)]
 pub struct Pending {
-    /// How many there are.
+    /// The total number of pending transactions.
     pub all: usize,
-    /// How many of them follow their account's nonce without a gap.
+    /// The number of pending transactions that are not blocked by a nonce gap.
     pub unbroken: usize,
-    /// Some of them by sender and nonce, and whether each follows without a gap.
+    /// The first pending transactions, ordered by sender and nonce. The flag is true if no nonce gap precedes
+    /// the transaction.
     pub listed: Vec<(VerifiedTransaction, bool)>,
 }
 
-/// The lowest block of a chain with this base. A node that began with a snapshot has no blocks up to its base.
+/// Returns the height of the lowest block that a node stores, given the height `base` up to which it has
+/// pruned or skipped blocks (0 for none).
 pub(crate) fn lowest_above(base: Height) -> Height {
     if base == Height(0) { base } else { Height(base.0.saturating_add(1)) }
 }
 
-/// The node, as the RPC server sees it.
+/// The node operations that the RPC server needs.
 pub trait Backend: Send + Sync + 'static {
-    // Instant.
+    // In-memory methods, which never block.
 
-    /// The node's status.
+    /// Returns the node's status.
     fn status(&self) -> StatusView;
 
-    /// The genesis document's JSON.
+    /// Returns the genesis as JSON.
     fn genesis(&self) -> serde_json::Value;
 
-    /// The length of that document's file; 0 if there is none.
+    /// Returns the size of the genesis file in bytes, or 0 if there is no file.
     fn genesis_bytes(&self) -> u64 {
         0
     }
 
-    /// The current fees.
+    /// Returns the current base fee and a suggested tip.
     fn fees(&self) -> FeesView;
 
-    /// Connected peers.
+    /// Returns the connected peers.
     fn peers(&self) -> Vec<PeerView>;
 
-    /// The ends of the chain, marked changed whenever one moves.
+    /// Returns a watch channel that is updated whenever the newest or the newest settled block changes.
     fn tips(&self) -> watch::Receiver<Tips>;
 
-    /// The base of new templates, marked changed whenever a new template would differ: the tip moved, transactions
-    /// came, or time passed. `None` until there is a tip to mine on.
+    /// Returns a watch channel that is updated whenever a new mining template would differ, because the tip
+    /// moved, transactions arrived, or time passed. The value is `None` until there is a block to mine on.
     fn template_base(&self) -> watch::Receiver<Option<TemplateBase>>;
 
-    /// The committee and its members.
+    /// Returns the current committee and its members.
     ///
     /// # Errors
-    /// `unavailable` under proof of work.
+    /// Fails with `unavailable` under proof of work.
     fn validators(&self) -> Result<CommitteeView, Refusal> {
         Err(Refusal::no_committee())
     }
 
-    /// The heights of the lowest block that this node has, and of its tip.
+    /// Returns the heights of the lowest and the highest block that this node has.
     fn heights(&self) -> (Height, Height) {
         let status = self.status();
         (lowest_above(status.base_height), status.head.height)
     }
 
-    /// Rejects a method that the node cannot serve at present, as while it waits for disk space.
+    /// Fails if the node cannot serve `method` at the moment, for example while it waits for disk space.
     fn check_available(&self, _method: &str) -> Result<(), Refusal> {
         Ok(())
     }
 
-    /// The height that the network has reached, if this node knows that it lags behind.
+    /// Returns the network's height if this node knows that it is behind, and otherwise `None`.
     fn lags_behind(&self) -> Option<Height> {
         self.status().syncing.map(|syncing| syncing.target_height)
     }
 
-    /// The chain that transactions are checked for.
+    /// Returns the chain parameters, such as the chain id, against which transactions are verified.
     fn chain(&self) -> Chain;
 
-    /// The ids of transactions as they enter the pool. A listener that reads too slowly misses the oldest.
+    /// Subscribes to the ids of transactions as they enter the mempool. A slow receiver misses the oldest
+    /// ids.
     fn arrivals(&self) -> broadcast::Receiver<TransactionId>;
 
-    /// Whether the node signs with the well-known keys of Ethereum's tools. Only a test network's node on loopback does.
+    /// Returns true if the node signs with the well-known development keys of Ethereum tools. Only test
+    /// networks allow this, and by default only if the RPC listens on loopback.
     fn unlocks_test_accounts(&self) -> bool {
         false
     }
 
-    /// Whether Ethereum's methods show native transactions with type 2.
+    /// Returns true if the Ethereum RPC methods present native transactions as type 2.
     fn shows_native_as_type_2(&self) -> bool {
         false
     }
 
-    // Reading: run on reader threads, may block on the disk.
+    // Blocking methods, which run on reader threads and may read the disk.
 
-    /// The certificate that vouches for a block, the newest by default: the block's own, or the lowest above it.
+    /// Returns the lowest certificate at or above a block, or the newest certificate if no block is given.
     ///
     /// # Errors
-    /// `unavailable` under proof of work, `not_found` for a block that is not certified yet.
+    /// Fails with `unavailable` under proof of work, or with `not_found` if the block is not certified yet.
     fn certificate(&self, _at: Option<BlockReference>) -> Result<CertificateView, Refusal> {
         Err(Refusal::no_committee())
     }
 
-    /// The faults of members that this node observed.
+    /// Returns this node's evidence of faults by committee members.
     ///
     /// # Errors
-    /// `unavailable` under proof of work, `internal` when the disk cannot be read.
+    /// Fails with `unavailable` under proof of work, or with `internal` if the disk cannot be read.
     fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
         Err(Refusal::no_committee())
     }
 
-    /// The last changes of leader and of branch, since the node started.
+    /// Returns the most recent leader changes and reorganisations since the node started.
     fn recent(&self) -> RecentView {
         RecentView::default()
     }
 
-    /// The account at a block, the tip by default.
+    /// Returns an account at the given block, or at the chain tip by default.
     ///
     /// # Errors
-    /// `not_found` for an unknown block, `pruned` for one whose state is no longer kept.
+    /// Fails with `not_found` for an unknown block, or with `pruned` if the block's state has been pruned.
     fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal>;
 
-    /// The status of a transaction; `unknown` for one that this node does not know.
+    /// Returns a transaction's status, which is `unknown` if this node has no record of it.
     ///
     /// # Errors
-    /// Only when the node cannot read.
+    /// Fails only if the node cannot read its data.
     fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal>;
 
-    /// A block, with whole transactions if `full`, otherwise with their ids.
+    /// Returns a block, with its full transactions if `full` is set and otherwise with their ids.
     ///
     /// # Errors
-    /// `not_found`, `pruned`.
+    /// Fails with `not_found` or `pruned` if the node does not have the block.
     fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal>;
 
-    /// A block as the ledger holds it.
+    /// Returns a block in the ledger's own representation.
     ///
     /// # Errors
-    /// `not_found`, `pruned`.
+    /// Fails with `not_found` or `pruned` if the node does not have the block.
     fn whole_block(&self, reference: BlockReference) -> Result<Block, Refusal>;
 
-    /// The receipts of a block's transactions, in order.
+    /// Returns the receipts of a block's transactions, in order.
     ///
     /// # Errors
-    /// `not_found` for a block that is not on the best chain.
+    /// Fails with `not_found` if the block is not on the best chain.
     fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal>;
 
-    /// Headers of the best chain from `from` upwards, at most `count`; fewer at the tip.
+    /// Returns up to `count` consecutive headers of the best chain, starting at `from`.
     ///
     /// # Errors
-    /// `pruned`.
+    /// Fails with `pruned` if the node no longer has these blocks.
     fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal>;
 
-    /// A page of an account's history, newest first, at most `limit` items. `cursor` is a former page's
-    /// `next_cursor`; its form is the backend's own.
+    /// Returns up to `limit` items of an account's history, newest first. `cursor` is the `next_cursor` of
+    /// the previous page, whose format the backend defines.
     ///
     /// # Errors
-    /// `malformed` for an invalid cursor.
+    /// Fails with `malformed` if the cursor is invalid.
     fn history(&self, address: Address, cursor: Option<&str>, limit: u32) -> Result<HistoryPage, Refusal>;
 
-    /// As [`Backend::history`], with these kinds of item.
+    /// Like [`Backend::history`], but lists the given kinds of item.
     ///
     /// # Errors
-    /// `malformed` for an invalid cursor; `unavailable` from a backend that knows only transactions.
+    /// Fails with `malformed` if the cursor is invalid, or with `unavailable` if the backend can list only
+    /// transactions.
     fn history_of(
         &self,
         address: Address,
@@ -312,54 +318,58 @@ pub trait Backend: Send + Sync + 'static {
         (kinds == super::types::HistoryKinds::Transactions).then_some(page).ok_or_else(unavailable)
     }
 
-    /// The account at the tip, or its absence, with a proof.
+    /// Returns a proof of an account's state, or of its absence, at the chain tip.
     ///
     /// # Errors
-    /// Only when the node cannot read.
+    /// Fails only if the node cannot read its data.
     fn proof(&self, address: Address) -> Result<ProofView, Refusal>;
 
-    /// The same for a client that knows the committees.
+    /// Returns an account proof without the end-of-epoch proofs, for a client that already knows the
+    /// committees.
     ///
     /// # Errors
-    /// As [`Backend::proof`].
+    /// Fails in the same cases as [`Backend::proof`].
     fn proof_without_epochs(&self, address: Address) -> Result<ProofView, Refusal> {
         Ok(ProofView { epochs: Vec::new(), ..self.proof(address)? })
     }
 
-    /// The ends of these epochs, as far as they have ended. Empty while the node lacks one of them.
+    /// Returns the end-of-epoch proofs of the given epochs that have ended. The result is empty if the node
+    /// lacks any of those proofs.
     ///
     /// # Errors
-    /// Under proof of work.
+    /// Fails with `unavailable` under proof of work.
     fn epoch_ends(&self, _epochs: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal> {
         Err(Refusal::no_committee())
     }
 
-    /// The lowest certificate at or above `height`.
+    /// Returns the encoded finality certificate with the lowest height at or above `height`.
     fn covering_certificate(&self, _height: Height) -> Option<Bytes> {
         None
     }
 
-    /// The pending transactions, of one sender or of all.
+    /// Returns mempool statistics and the pending transactions of `sender`, or of all senders.
     ///
     /// # Errors
-    /// Only when the node cannot read.
+    /// Fails only if the node cannot read its data.
     fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal>;
 
-    /// The pending transactions, of one sender or of all; at most `limit` are listed.
+    /// Counts the pending transactions of `sender`, or of all senders, and lists up to `limit` of them.
     ///
     /// # Errors
-    /// Only when the node cannot read.
+    /// Fails only if the node cannot read its data.
     fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal>;
 
-    /// Whether a block will most likely hold this waiting transaction in a moment. By default none will.
+    /// Returns true if a pending transaction is very likely to be included within moments. The default
+    /// implementation returns false.
     fn is_imminent(&self, _id: TransactionId) -> bool {
         false
     }
 
-    /// The next block as this node would fill it from its pool now, with its receipts. By default it is empty.
+    /// Returns the block that this node would build from its mempool now, with its receipts. The default
+    /// implementation returns an empty block.
     ///
     /// # Errors
-    /// Only when the node cannot read.
+    /// Fails only if the node cannot read its data.
     fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
         let head = self.whole_block(BlockReference::Latest)?;
         let parent = head.hash();
@@ -376,10 +386,10 @@ pub trait Backend: Send + Sync + 'static {
         Ok((Block { header, commitment, transactions: Vec::new() }, Vec::new()))
     }
 
-    /// An account and one of its slots after [`Self::pending_block`].
+    /// Returns an account and one of its storage slots in the state after [`Self::pending_block`].
     ///
     /// # Errors
-    /// Only when the node cannot read.
+    /// Fails only if the node cannot read its data.
     fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
         let account = self.account(address, None)?;
         Ok(PendingAccount {
@@ -390,27 +400,29 @@ pub trait Backend: Send + Sync + 'static {
         })
     }
 
-    /// The nonce of [`Self::pending_account`], if it is known without running the block. Wallets ask for it before each
-    /// payment.
+    /// Returns the nonce of [`Self::pending_account`] if it is known without executing the pending block.
+    /// This is a fast path, because wallets query the nonce before each payment.
     ///
     /// # Errors
-    /// Only when the node cannot read.
+    /// Fails only if the node cannot read its data.
     fn pending_nonce(&self, address: Address) -> Result<Option<u64>, Refusal> {
         Ok(Some(self.account(address, None)?.pending_nonce))
     }
 
-    /// Simulates blocks on top of one, or with `None` on top of [`Self::pending_block`].
+    /// Simulates a sequence of blocks on top of the block `at`, or on top of [`Self::pending_block`] if `at`
+    /// is `None`.
     ///
     /// # Errors
-    /// As [`Self::call`].
+    /// Fails in the same cases as [`Self::call`].
     fn simulate(&self, _plan: &Plan, _at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
         Err(Refusal::new(ErrorCode::NotReady, "this node cannot run calls now"))
     }
 
-    /// Runs all transactions of a block again, each under a tracer from `tracer`, until `each` returns false.
+    /// Re-executes a block's transactions, each with a new tracer from `tracer`, and passes the results to
+    /// `each` until it returns false.
     ///
     /// # Errors
-    /// As [`Self::call`].
+    /// Fails in the same cases as [`Self::call`].
     fn watch_block<T: Tracer>(
         &self,
         block: &Block,
@@ -426,47 +438,49 @@ pub trait Backend: Send + Sync + 'static {
         Ok(())
     }
 
-    /// The result of a call that is not sent.
+    /// Simulates a call and returns its result.
     ///
     /// # Errors
-    /// `not_found`, `pruned`; `insufficient_funds`, `fee_too_low`, `gas_too_low`, `too_large` when it cannot be
-    /// tried; `limit_exceeded` when it takes too long.
+    /// - `not_found` or `pruned` if the node does not have the block's state.
+    /// - `insufficient_funds`, `fee_too_low`, `gas_too_low` or `too_large` if the call cannot start.
+    /// - `limit_exceeded` if the call takes too long.
     fn call(&self, trial: &Trial) -> Result<CallView, Refusal>;
 
-    /// The gas limit that a call needs.
+    /// Estimates the gas limit that a call needs.
     ///
     /// # Errors
-    /// As [`Self::call`].
+    /// Fails in the same cases as [`Self::call`].
     fn estimate_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal>;
 
-    /// Runs a transaction or a call under a tracer.
+    /// Executes an included transaction or a simulated call with a tracer.
     ///
     /// # Errors
-    /// As [`Self::call`].
+    /// Fails in the same cases as [`Self::call`].
     fn watch<T: Tracer>(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal>;
 
-    /// The calls of a transaction in a block that this node keeps. The transaction is executed again to find them.
+    /// Re-executes an included transaction and returns its call trace.
     ///
     /// # Errors
-    /// `not_found`, `pruned`, `limit_exceeded`.
+    /// Fails with `not_found` or `pruned` if the node lacks the transaction or its state, or with
+    /// `limit_exceeded` if tracing takes too long.
     fn trace(&self, id: TransactionId) -> Result<TraceView, Refusal>;
 
-    /// A page of events.
+    /// Returns one page of the contract events that match a request.
     ///
     /// # Errors
-    /// `malformed` for an invalid cursor.
+    /// Fails with `malformed` if the cursor is invalid.
     fn logs(&self, request: LogsRequest) -> Result<LogsPage, Refusal>;
 
-    /// An account's code at a block, the tip by default.
+    /// Returns an account's code at the given block, or at the chain tip by default.
     ///
     /// # Errors
-    /// `not_found`, `pruned`.
+    /// Fails with `not_found` or `pruned` if the node does not have the block's state.
     fn code(&self, address: Address, at: Option<BlockReference>) -> Result<CodeView, Refusal>;
 
-    /// A storage slot at a block, the tip by default.
+    /// Returns a storage slot at the given block, or at the chain tip by default.
     ///
     /// # Errors
-    /// `not_found`, `pruned`.
+    /// Fails with `not_found` or `pruned` if the node does not have the block's state.
     fn storage(
         &self,
         address: Address,
@@ -474,53 +488,56 @@ pub trait Backend: Send + Sync + 'static {
         at: Option<BlockReference>,
     ) -> Result<StorageView, Refusal>;
 
-    /// The steps from the query's cursor to the present end of the chain, oldest first: down to the fork, then up.
-    /// Empty when the cursor is at that end. [`super::changes::steps`] finds them in a tree of blocks.
+    /// Returns the events that lead from the query's cursor to the current chain: first the reverted blocks
+    /// down to the fork point, then the added blocks. The result is empty if the cursor is up to date.
+    /// Implementations can use [`super::changes::steps`].
     ///
     /// # Errors
-    /// `cursor_too_old` for a block that is not known.
+    /// Fails with `cursor_too_old` if the cursor's block is unknown.
     fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal>;
 
-    /// The rules after a block. With `only`, no other listed account is shown.
+    /// Returns the chain rules in force after a block. If `only` is set, the account allowlist is limited to
+    /// that account.
     ///
     /// # Errors
-    /// The block or its state is not here.
+    /// Fails if the node does not have the block or its state.
     fn rules(&self, _only: Option<Address>, _at: Option<BlockReference>) -> Result<RulesView, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot tell the rules now"))
+        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot read the chain rules at the moment"))
     }
 
-    // Asking: await the thread that owns the answer.
+    // Async methods, which wait for the thread that owns the data.
 
-    /// Verifies the transaction and adds it to the pool; it is journalled before the answer. Submitting it again
-    /// returns its current status (RPC-4).
+    /// Verifies a transaction, adds it to the mempool, and writes it to the mempool's log before returning.
+    /// Submitting the same transaction again returns its current status (rule RPC-4).
     fn submit(&self, transaction: Transaction) -> impl Future<Output = Result<SubmitView, Refusal>> + Send;
 
-    /// The lowest height for a linearizable read: no block that was final anywhere at the time of the request is
-    /// higher.
+    /// Returns the lowest height at which a read is linearizable. No higher block was final on any node when
+    /// the request arrived.
     ///
     /// # Errors
-    /// `unavailable` under proof of work, `not_ready` when no quorum of members answers, `busy`.
+    /// Fails with `unavailable` under proof of work, with `not_ready` if no quorum of members responds, or
+    /// with `busy` under overload.
     fn read_index(&self) -> impl Future<Output = Result<ReadIndexView, Refusal>> + Send {
         std::future::ready(Err(Refusal::no_committee()))
     }
 
-    /// Each member's readiness for a change of the ordering.
+    /// Queries each member for its readiness to change the consensus protocol or the chain rules.
     ///
     /// # Errors
-    /// `unavailable` under proof of work, `busy` while another client asks.
+    /// Fails with `unavailable` under proof of work, or with `busy` while another such query is running.
     fn readiness(&self) -> impl Future<Output = Result<ReadinessView, Refusal>> + Send {
         std::future::ready(Err(Refusal::no_committee()))
     }
 
-    /// A template that pays `reward_to`. With `wait_for_change_of` it answers as soon as the best template differs
-    /// from that one, or after 30 seconds with the present one.
+    /// Returns a mining template that pays `reward_to`. With `wait_for_change_of`, first waits up to 30
+    /// seconds for a template that differs from the named template.
     fn template(
         &self,
         reward_to: Address,
         wait_for_change_of: Option<String>,
     ) -> impl Future<Output = Result<TemplateView, Refusal>> + Send;
 
-    /// Takes an outside miner's solution of a template.
+    /// Submits an external miner's solution for a template.
     fn solve(
         &self,
         template_id: String,

@@ -1,7 +1,8 @@
-//! The client of a call, and its share of the node.
+//! The per-connection state of an RPC caller, which limits the caller's share of the node's resources.
 //!
-//! Over HTTP a connection has one call in progress. A WebSocket may have hundreds, and a thousand subscriptions. They
-//! take turns, so that a socket keeps other clients waiting no longer than two connections would.
+//! An HTTP connection has one call in progress at a time. A WebSocket may have hundreds of calls and a
+//! thousand subscriptions. These take turns, so that a WebSocket delays other clients no more than two HTTP
+//! connections would.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,24 +17,24 @@ use super::stream::Outbox;
 use super::tokens::Pass;
 use super::types::{ErrorCode, Refusal};
 
-/// How many of a socket's calls in one lane may run, or wait for a thread.
+/// The number of calls per WebSocket and kind of work that may be running or queued for a thread.
 const TURNS: usize = 2;
-/// The pause before a call or a subscription checks again for room.
+/// The interval at which a blocked call or subscription rechecks whether there is memory for its response.
 pub(super) const PAUSE: Duration = Duration::from_millis(10);
 
-/// The client of a call; each call carries it.
+/// The client and connection from which an RPC call came. It is attached to every call.
 #[derive(Debug, Clone)]
 pub(super) struct Caller {
     pub(super) pass: Pass,
     pub(super) outbox: Arc<Outbox>,
-    /// `None` over HTTP.
+    /// The state of the caller's WebSocket connection, or `None` over HTTP.
     pub(super) socket: Option<Arc<Socket>>,
     pub(super) is_in_batch: bool,
-    /// Whether the call needs capacity for a response of any size before it runs.
+    /// True if the call must wait until there is memory for a large response before it runs.
     pub(super) expects_large: bool,
 }
 
-/// Kinds of work that do not wait behind each other.
+/// The kinds of RPC work. Each kind is queued separately, so that slow calls do not delay fast calls.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Lane {
     LookUps,
@@ -46,17 +47,18 @@ pub(super) enum Lane {
 #[derive(Debug)]
 pub(super) struct Socket {
     pub(super) id: ConnectionId,
-    /// Takes the messages of subscriptions.
+    /// The sink to which subscriptions send their notifications.
     pub(super) sink: MethodSink,
     pub(super) subscriptions: BoundedSubscriptions,
-    /// The bytes that the filters of further subscriptions may have.
+    /// The remaining memory budget, in bytes, for the log filters of this connection's subscriptions.
     pub(super) filter_bytes: Arc<Semaphore>,
-    /// One batch runs at a time, since its answers stay in memory until its end.
+    /// Allows one batch request at a time, because a batch's responses stay in memory until it finishes.
     pub(super) batch: Semaphore,
-    /// The turns of calls with many parameters.
+    /// Limits the connection's concurrent calls that have very many parameter values.
     pub(super) complex: Semaphore,
     turns: [Semaphore; 4],
-    /// How long a call waits for room. Clients that read nothing are closed by then.
+    /// How long a call waits for memory for its response. A client that reads nothing is disconnected within
+    /// this time.
     patience: Duration,
 }
 
@@ -77,12 +79,13 @@ impl Socket {
 }
 
 impl Caller {
-    /// Waits for a turn in this lane. A call over HTTP needs none.
+    /// Waits for one of the WebSocket's permits for this kind of work. Returns `None` over HTTP, where no
+    /// permit is needed.
     pub(super) async fn turn(&self, lane: Lane) -> Option<SemaphorePermit<'_>> {
         self.socket.as_ref()?.turns[lane as usize].acquire().await.ok()
     }
 
-    /// Whether there is room for another answer.
+    /// Returns true if the caller's memory budget has capacity for another response.
     pub(super) fn has_room(&self) -> bool {
         if !self.expects_large && self.outbox.has_room_for_small() {
             return true;
@@ -90,8 +93,10 @@ impl Caller {
         if self.is_in_batch { self.outbox.has_room_for_batch() } else { self.outbox.has_room() }
     }
 
-    /// Returns when there is room for another answer. A WebSocket's call waits for it, since the client may be reading.
-    /// A call in a batch does not: the batch's own answers may be what takes the room.
+    /// Ensures that the caller's memory budget has capacity for another response.
+    ///
+    /// A single call on a WebSocket waits, because the client may be reading earlier responses. A call in a
+    /// batch fails immediately, because the batch's own responses may be using the budget.
     pub(super) async fn room(&self) -> Result<(), Refusal> {
         let patience = self.socket.as_ref().filter(|_| !self.is_in_batch).map(|socket| socket.patience);
         let begun = Instant::now();
@@ -105,7 +110,7 @@ impl Caller {
     }
 }
 
-/// The error for a large response that does not fit into its caller's share.
+/// Returns the error for a response that does not fit in the caller's memory budget.
 pub(super) fn share_used() -> Refusal {
     Refusal::new(ErrorCode::Busy, "unread responses have used up this caller's share of the node's memory")
         .hint("read earlier responses, then call again")

@@ -1,10 +1,10 @@
-//! Answers a message, over HTTP or WebSocket: one call, or a batch.
+//! Handles one JSON-RPC message, which is a single call or a batch, over HTTP or WebSocket.
 //!
-//! The checks of each call, in order: the rate of its address, the name of the method, the shape of the parameters, and
-//! room for the answer.
+//! Each call is checked in this order: the caller's rate limit, the method name, the size and nesting of the
+//! parameters, and the memory for the response.
 //!
-//! A batch runs its calls one after another, so it keeps other clients waiting no longer than one call does. When it has
-//! used up its time or its bytes, each remaining call is refused under its own id.
+//! A batch runs its calls sequentially, so it delays other clients no more than a single call does. Once a
+//! batch exceeds its time or size limit, each remaining call gets an error under its own id.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -29,12 +29,12 @@ use super::shape::Shape;
 use super::shares::{Permit, Shares};
 use super::types::{ErrorCode, Refusal};
 
-/// How many consecutive submissions of a batch start together.
+/// The maximum number of consecutive transaction submissions in a batch that run concurrently.
 const TOGETHER: usize = 1_024;
-/// The bytes that a batch's answer keeps free for each remaining call, which is enough for a refusal.
+/// The bytes that a batch response reserves for each remaining call, which is enough for an error.
 const REFUSAL_BYTES: usize = 256;
-/// The methods that change state and may have a large response. Such a response is never dropped, so these methods
-/// fit it to the caller's share themselves.
+/// The methods that change state and may have a large response. Such a call cannot be dropped and retried, so
+/// these methods must fit their response to the caller's memory budget themselves.
 const UNREPEATABLE: [&str; 2] = ["eth_getFilterChanges", "eth_sendRawTransactionSync"];
 
 /// The methods that a kind of connection may call, and its limits.
@@ -44,13 +44,14 @@ pub(super) struct Calls {
     /// The names of the methods that may be called; `None` for all.
     pub(super) only: Option<Vec<&'static str>>,
     pub(super) rates: Arc<Rates>,
-    /// For calls with many parameters, from parsing to the answer.
+    /// Limits the concurrent calls that have very many parameter values. A permit is held from parsing until
+    /// the response.
     pub(super) complex: Shares,
     pub(super) limits: RpcLimits,
     pub(super) response_bytes: usize,
 }
 
-/// Whether a call may run, or why not.
+/// The decision whether a call may run, with the error to return if it may not.
 pub(super) type Admission = Result<(), Refusal>;
 
 impl Calls {
@@ -59,7 +60,8 @@ impl Calls {
         if self.rates.wait(&caller.pass.client).await { Ok(()) } else { Err(too_fast()) }
     }
 
-    /// The answer to a message that was paced already; `None` for notifications. It counts as unread from here on.
+    /// Handles a message that has passed through the rate limiter, and returns the response, or `None` for
+    /// notifications. The response counts against the caller's memory budget from then on.
     pub(super) async fn answer(
         self: Arc<Self>,
         message: Bytes,
@@ -96,7 +98,8 @@ impl Calls {
         let mut entries = entries.into_iter().peekable();
         let mut spent = Duration::ZERO;
         while let Some(first) = entries.next() {
-            // Consecutive submissions run together: the pool checks them in one batch, with one sync.
+            // Run consecutive submissions concurrently, so that the mempool verifies them together and syncs
+            // once.
             let submits = is_submission(&first);
             let mut group = vec![first];
             if submits {
@@ -106,7 +109,8 @@ impl Calls {
             for entry in group {
                 let admission =
                     if batch.admission.is_ok() { self.pace(&caller).await } else { batch.admission.clone() };
-                // A submission's answer is never dropped: its client must know whether it was taken.
+                // Never drop the response to a submission, because the client must learn whether it was
+                // accepted.
                 let id = if let Entry::Call(call) = &entry {
                     Some(call.id.clone()).filter(|_| !submits)
                 } else {
@@ -125,7 +129,7 @@ impl Calls {
             if spent >= self.limits.batch_time {
                 batch.admission = Err(cut_short("the batch took too long"));
             }
-            // Calls that are answered from memory never give way by themselves.
+            // Calls that are served from memory never yield on their own.
             tokio::task::yield_now().await;
         }
         (!batch.text.is_empty()).then(|| batch.text + "]")
@@ -145,15 +149,17 @@ impl Calls {
         called.await.unwrap_or_else(|refusal| Some(message::error(id, refusal)))
     }
 
-    /// `None` if a subscription has sent the answer itself, ahead of its first event.
+    /// Runs one call and returns its response. Returns `None` for a subscription that has sent its own
+    /// response, ahead of its first event.
     async fn call(&self, request: Request<'_>, caller: &Arc<Caller>) -> Result<Option<String>, Refusal> {
         let Request { id, method, params } = request;
         let is_offered = self.only.as_ref().is_none_or(|names| names.contains(&method.as_str()));
         let callback =
             self.methods.method(&method).filter(|_| is_offered).ok_or_else(|| no_method(&method))?;
         let _permit = self.admit(params.unwrap_or_default(), caller).await?;
-        // A response's size is known only afterwards. So the call runs if a small response fits. A large one that exceeds
-        // the caller's share is dropped, and the call is repeated when there is capacity.
+        // A response's size is known only afterwards, so run the call if a small response would fit. If the
+        // response is large and exceeds the caller's budget, drop it and repeat the call once there is
+        // capacity.
         let response = self.run(callback, id.clone(), params, caller).await?;
         let fits = response.as_ref().is_none_or(|response| is_small(response, &id))
             || caller.outbox.is_below_share();
@@ -164,7 +170,7 @@ impl Calls {
         self.run(callback, id, params, &caller).await
     }
 
-    /// Runs a method once there is capacity for its response.
+    /// Runs a method once the caller's memory budget has capacity for the response.
     async fn run(
         &self,
         callback: &MethodCallback,
@@ -200,7 +206,7 @@ impl Calls {
         Ok((!is_sent).then(|| message::with_own_id(response.into_json())))
     }
 
-    /// Checks the shape of a call's parameters, and waits until there is memory to parse them.
+    /// Checks the size and nesting of a call's parameters, and waits until there is memory to parse them.
     async fn admit<'a>(
         &self,
         params: &str,
@@ -218,7 +224,8 @@ impl Calls {
         if shape.containers <= FEW_CONTAINERS && shape.values <= FEW_VALUES {
             return Ok(None);
         }
-        // Only the wait for a permit has a time limit, so a socket's own queue refuses nothing.
+        // Only the wait for the global permit has a timeout, so calls are never rejected for queueing behind
+        // their own connection.
         let turn = match &caller.socket {
             Some(socket) => socket.complex.acquire().await.ok(),
             None => None,
@@ -233,18 +240,19 @@ impl Calls {
     }
 }
 
-/// A batch in progress.
+/// The state of a batch request that is being processed.
 struct Batch {
-    /// Whether further calls may run.
+    /// `Ok` while further calls may run, and otherwise the error for all remaining calls.
     admission: Admission,
-    /// How many entries have no answer yet.
+    /// The number of batch entries that have no response yet.
     left: usize,
-    /// The answers so far, without the closing bracket.
+    /// The JSON array of the responses so far, without the closing bracket.
     text: String,
 }
 
 impl Batch {
-    /// Adds an answer. One that comes with its `id` is replaced by a refusal if the batch would exceed `most` bytes.
+    /// Appends a response to the batch. If `id` is given and the batch would exceed `most` bytes, the
+    /// response is replaced with an error.
     fn add(&mut self, id: Option<Id<'static>>, answer: Option<String>, most: usize) {
         self.left -= 1;
         let Some(mut answer) = answer else { return };
@@ -259,7 +267,8 @@ impl Batch {
     }
 }
 
-/// Whether a response is small. The request's id does not count, because an error would repeat it too.
+/// Returns true if a response is within `SMALL_RESPONSE_BYTES`. The request's id is not counted, because an
+/// error would repeat it too.
 fn is_small(response: &str, id: &Id<'static>) -> bool {
     let excess = response.len().saturating_sub(SMALL_RESPONSE_BYTES);
     excess == 0 || excess <= message::error(id.clone(), cut_short("")).len()
@@ -288,7 +297,7 @@ fn is_submission(entry: &Entry<'_>) -> bool {
     matches!(entry, Entry::Call(call) if ["synod_submit", "eth_sendRawTransaction"].contains(&call.method.as_str()))
 }
 
-/// One of several calls that all start before the first is awaited.
+/// A call in a group that runs concurrently, which is either still pending or already finished.
 enum Started<'a> {
     Waiting(Pin<Box<dyn Future<Output = Option<String>> + Send + 'a>>),
     Answered(Option<String>),
@@ -303,7 +312,7 @@ impl Started<'_> {
     }
 }
 
-/// Starts all calls.
+/// Polls each call once, so that all of them have started before any is awaited.
 async fn start<T>(calls: &mut [(T, Started<'_>)]) {
     poll_fn(|context| {
         for (_, started) in calls.iter_mut() {

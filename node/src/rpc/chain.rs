@@ -1,4 +1,4 @@
-//! The methods about the node, its chain, accounts and transactions.
+//! The handlers of the `synod_` methods for the node's status, blocks, accounts and transactions.
 
 use std::sync::Arc;
 
@@ -20,10 +20,10 @@ pub(super) async fn genesis<B: Backend>(call: Call<'_, B>) -> Answer {
     let kept = Arc::clone(&steps.context.genesis);
     let most = steps.context.limits.response_bytes as usize;
     let read = move |backend: &B| {
-        // The file may have spaces that the answer has not.
+        // Allow a larger file, because it may contain whitespace that the response omits.
         let may_fit = backend.genesis_bytes() <= 2 * most as u64;
         let answer = if may_fit { json_within(&backend.genesis(), most) } else { Err(too_long(most)) };
-        answer.map_err(|refusal| refusal.hint("copy genesis.json from a node's folder"))
+        answer.map_err(|refusal| refusal.hint("copy genesis.json from a node's data directory"))
     };
     steps.on(Lane::Reads, move |backend| kept.get_or_init(|| read(backend)).clone()).await
 }
@@ -48,7 +48,7 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let limit = call.arguments.count()?;
     let kinds = call.arguments.optional()?.unwrap_or_default();
     if cursor.as_ref().is_some_and(|cursor| cursor.len() > 256) {
-        return Err(Refusal::new(ErrorCode::Malformed, "cursor is not one that this node gave"));
+        return Err(Refusal::new(ErrorCode::Malformed, "the cursor was not issued by this node"));
     }
     call.read(move |backend| backend.history_of(address, cursor.as_deref(), limit, kinds)).await
 }

@@ -1,7 +1,7 @@
-//! The steps between two blocks of a tree: down to the fork, then up.
+//! Computes the path between two blocks in the block tree: down to the fork point, then up.
 //!
-//! A subscription continues from its cursor by these steps. The server keeps no state for a subscriber, so nothing can
-//! overflow, and a slow one gets the same steps later.
+//! A subscription advances from its cursor along this path. The server queues no events for a subscriber, so
+//! nothing can overflow, and a slow subscriber simply gets its steps later.
 
 use synod_types::{BlockHash, Height};
 
@@ -9,30 +9,30 @@ use super::types::{Cursor, ErrorCode, Refusal};
 
 /// A tree of blocks with one best chain.
 pub trait BlockTree {
-    /// The height and parent of a block on any branch that is kept.
+    /// Returns the height and the parent hash of a block on any stored branch.
     fn parent(&self, hash: BlockHash) -> Option<(Height, BlockHash)>;
-    /// The block of the best chain at this height.
+    /// Returns the hash of the best chain's block at `height`.
     fn best_at(&self, height: Height) -> Option<BlockHash>;
 }
 
 /// One step: a block joins or leaves the subscriber's view of the chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Step {
-    /// Whether the block joins the view; otherwise it leaves.
+    /// True if the block is added to the subscriber's chain, and false if it is reverted.
     pub joins: bool,
-    /// The block.
+    /// The hash of the added or reverted block.
     pub block: BlockHash,
-    /// The end of the view after this step.
+    /// The subscriber's cursor after this step.
     pub cursor: Cursor,
 }
 
-/// At most `limit` steps that lead from `after` to the best chain's block at height `end`.
+/// Returns up to `limit` steps that lead from the cursor `after` to the best chain's block at height `end`.
 ///
-/// A view that ends above `end` on the best chain steps down to it: the settled height can fall when a shorter branch
-/// with more work wins.
+/// A cursor above `end` steps down even if it is on the best chain, because the settled height can decrease
+/// when a shorter branch with more work wins.
 ///
 /// # Errors
-/// `cursor_too_old` when the cursor's block, or one on the way down, is not kept.
+/// Fails with `cursor_too_old` if the cursor's block, or a block on the way to the fork point, is not stored.
 pub fn steps(tree: &impl BlockTree, after: Cursor, end: Height, limit: usize) -> Result<Vec<Step>, Refusal> {
     let mut steps = Vec::new();
     let mut view = after;
@@ -104,7 +104,8 @@ mod tests {
         }
     }
 
-    /// Block 0 is the genesis; block n hangs on one of the blocks before it.
+    /// Builds a block tree in which block 0 is the genesis, and `choices` selects an earlier block as each
+    /// further block's parent.
     fn tree(choices: &[u16]) -> Tree {
         let mut tree = Tree { tip: hash(0), ..Tree::default() };
         tree.parents.insert(hash(0), (Height(0), BlockHash::default()));

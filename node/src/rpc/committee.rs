@@ -1,4 +1,4 @@
-//! The methods about committees and certificates.
+//! The handlers of the `synod_` methods for committees, certificates and chain rules.
 
 use synod_types::Epoch;
 

@@ -1,4 +1,5 @@
-//! The state that the methods share: the node, and the bounded pools of threads on which they read it.
+//! The state that all RPC method handlers share: the node's backend, and the bounded thread pools on which
+//! they call it.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -25,14 +26,14 @@ pub(super) struct Context<B> {
     pub(super) backend: Arc<B>,
     pub(super) limits: RpcLimits,
     readers: Readers,
-    /// For short queries, so that they never wait behind long ones.
+    /// The thread pool for short queries, so that they never wait behind long queries.
     quick_readers: Readers,
     executors: Readers,
     pub(super) long_polls: Budget,
     pub(super) followers: Arc<Followers>,
-    /// `None` unless the node signs for them.
+    /// The well-known development accounts, or `None` if the node does not sign for them.
     pub(super) test_accounts: Option<TestAccounts>,
-    /// The answer of `synod_genesis`, since a large genesis is not kept in memory in any other form.
+    /// The cached response of `synod_genesis`, because a large genesis is not otherwise kept in memory.
     pub(super) genesis: Arc<OnceLock<Answer>>,
     pub(super) stop: StopHandle,
 }
@@ -53,7 +54,7 @@ impl<B: Backend> Context<B> {
         }
     }
 
-    /// The threads that work for a lane.
+    /// Returns the thread pool for a kind of work.
     pub(super) fn pool(&self, lane: Lane) -> &Readers {
         match lane {
             Lane::LookUps => &self.quick_readers,
@@ -63,15 +64,15 @@ impl<B: Backend> Context<B> {
     }
 }
 
-/// The result of a method.
+/// The result of an RPC method: serialised JSON or an error.
 pub(super) type Answer = Result<Box<RawValue>, Refusal>;
 
-/// A view as JSON.
+/// Serialises an RPC result as JSON.
 pub(super) fn json<T: Serialize>(view: &T) -> Box<RawValue> {
     to_raw_value(view).expect("the views are plain structs with text keys")
 }
 
-/// A view as JSON of at most so many bytes. A longer one is refused before it is written whole.
+/// Serialises an RPC result as JSON, and fails as soon as the output exceeds `most` bytes.
 pub(super) fn json_within<T: Serialize>(view: &T, most: usize) -> Answer {
     let mut text = Bounded { bytes: Vec::with_capacity(128), most };
     serde_json::to_writer(&mut text, view).map_err(|_| too_long(most))?;
@@ -80,8 +81,11 @@ pub(super) fn json_within<T: Serialize>(view: &T, most: usize) -> Answer {
 }
 
 pub(super) fn too_long(most: usize) -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, format!("Response is too big: an answer has at most {most} bytes"))
-        .hint("ask for less; synod_logs gives any number of events in pages")
+    Refusal::new(
+        ErrorCode::LimitExceeded,
+        format!("Response is too big: a response has at most {most} bytes"),
+    )
+    .hint("ask for less; synod_logs gives any number of events in pages")
 }
 
 struct Bounded {
@@ -107,14 +111,15 @@ impl io::Write for Bounded {
     }
 }
 
-/// A read and the writing of its JSON, up to a length. All have one type, so the pool's code is compiled once.
+/// A boxed job that reads from the backend and serialises the result within a size limit. Boxing ensures that
+/// the thread pool's code is compiled only once.
 type Reading<B> = Box<dyn FnOnce(&B, usize) -> Answer + Send>;
 
 fn as_json<B, T: Serialize>(read: impl FnOnce(&B) -> Result<T, Refusal> + Send + 'static) -> Reading<B> {
     Box::new(move |backend, most| json_within(&read(backend)?, most))
 }
 
-/// One call of a method.
+/// An RPC call as its handler receives it: the parameters, the caller and the shared state.
 pub(super) struct Call<'a, B> {
     pub(super) arguments: Arguments<'a>,
     context: &'a Context<B>,
@@ -133,17 +138,17 @@ impl<'a, B: Backend> Call<'a, B> {
         Ok(Self { arguments, context, caller: extensions.get().ok_or_else(Refusal::internal)? })
     }
 
-    /// The state that filters and subscriptions of Ethereum's tools share.
+    /// Returns the shared state of Ethereum filters and subscriptions.
     pub(super) fn followers(&self) -> Arc<Followers> {
         Arc::clone(&self.context.followers)
     }
 
-    /// Whom the call counts for.
+    /// Returns the client whose limits this call counts against.
     pub(super) fn client(&self) -> &'a Client {
         &self.caller.pass.client
     }
 
-    /// The node, for its instant methods.
+    /// Returns the node's backend. Only its non-blocking methods may be called directly.
     pub(super) fn backend(&self) -> &'a B {
         &self.context.backend
     }
@@ -152,12 +157,13 @@ impl<'a, B: Backend> Call<'a, B> {
         &self.context.limits
     }
 
-    /// The context, for a method that answers without a thread of a pool. All parameters have been read.
+    /// Checks that no parameters remain, and returns the shared state. Used by methods that need no worker
+    /// thread.
     pub(super) fn context(self) -> Result<&'a Context<B>, Refusal> {
         self.arguments.end().map(|()| self.context)
     }
 
-    /// Executes on an executor's thread.
+    /// Runs `execute` on the thread pool for contract execution, and serialises the result.
     pub(super) async fn execute<T, F>(self, execute: F) -> Answer
     where
         T: Serialize,
@@ -166,7 +172,7 @@ impl<'a, B: Backend> Call<'a, B> {
         self.answer_on(Lane::Executions, as_json(execute)).await
     }
 
-    /// Answers a short query, on a thread that no long query can occupy.
+    /// Runs `look` on the thread pool for short queries, and serialises the result.
     pub(super) async fn look_up<T, F>(self, look: F) -> Answer
     where
         T: Serialize,
@@ -175,7 +181,7 @@ impl<'a, B: Backend> Call<'a, B> {
         self.answer_on(Lane::LookUps, as_json(look)).await
     }
 
-    /// Reads on a reader's thread.
+    /// Runs `read` on the thread pool for general reads, and serialises the result.
     pub(super) async fn read<T, F>(self, read: F) -> Answer
     where
         T: Serialize,
@@ -184,43 +190,44 @@ impl<'a, B: Backend> Call<'a, B> {
         self.answer_on(Lane::Reads, as_json(read)).await
     }
 
-    /// Reads, and writes the answer's JSON, on a thread of the lane.
+    /// Runs a read and serialises its result, both on the thread pool for `lane`.
     async fn answer_on(self, lane: Lane, read: Reading<B>) -> Answer {
         let steps = self.steps()?;
         let most = steps.answer_bytes();
         steps.on(lane, move |backend| read(backend, most)).await
     }
 
-    /// The call, for a method that reads more than once. All parameters have been read.
+    /// Checks that no parameters remain, and returns a handle for methods that read from the backend more
+    /// than once.
     pub(super) fn steps(self) -> Result<Steps<'a, B>, Refusal> {
         let Self { arguments, context, caller } = self;
         arguments.end().map(|()| Steps { context, caller })
     }
 }
 
-/// A call whose parameters have been read.
+/// An RPC call whose parameters have been parsed, and which can run reads on the thread pools.
 pub(super) struct Steps<'a, B> {
     pub(super) context: &'a Context<B>,
     caller: &'a Arc<Caller>,
 }
 
 impl<B: Backend> Steps<'_, B> {
-    /// The most bytes of the answer.
+    /// Returns the maximum response size for the caller's transport (HTTP or WebSocket).
     pub(super) fn answer_bytes(&self) -> usize {
         let limits = &self.context.limits;
         (if self.caller.socket.is_some() { limits.message_response_bytes } else { limits.response_bytes })
             as usize
     }
 
-    /// Returns a function that tells how many bytes the caller's share allows for a response at that moment.
+    /// Returns a function that reports the largest response that the caller's memory budget currently allows.
     pub(super) fn available_bytes(&self) -> impl Fn() -> usize + Send + use<B> {
         let outbox = Arc::clone(&self.caller.outbox);
         let most = self.answer_bytes();
         move || if outbox.is_below_share() { most } else { most.min(SMALL_RESPONSE_BYTES) }
     }
 
-    /// Reads on a thread of the lane. Many calls may be admitted while there is room for one large answer, so the room is
-    /// checked again when the call runs.
+    /// Runs `read` on the thread pool for `lane`. The caller's memory budget is checked again once a thread
+    /// is free, because many calls may have been admitted when only one large response would fit.
     pub(super) async fn on<T, F>(&self, lane: Lane, read: F) -> Result<T, Refusal>
     where
         T: Send + 'static,

@@ -1,11 +1,11 @@
-//! The methods about contracts. Those that run code have threads of their own: however long they take, other reads
-//! go on.
+//! The handlers of the `synod_` methods for contracts. Methods that execute code have their own thread pool,
+//! so they never delay other reads.
 
 use super::backend::{Backend, Trial};
 use super::context::{Answer, Call};
 use super::types::{ErrorCode, LogsFilter, LogsRequest, Refusal};
 
-/// An event has no more topics.
+/// The maximum number of topics in a contract event.
 const TOPICS: usize = 4;
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
@@ -29,7 +29,7 @@ pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let request: LogsRequest = call.arguments.required()?;
     check_filter(&request.filter, call.limits().filter_values)?;
     if request.cursor.as_ref().is_some_and(|cursor| cursor.len() > 64) {
-        return Err(Refusal::new(ErrorCode::Malformed, "cursor is not one that this node gave"));
+        return Err(Refusal::new(ErrorCode::Malformed, "the cursor was not issued by this node"));
     }
     call.read(move |backend| backend.logs(request)).await
 }
@@ -47,7 +47,7 @@ pub(super) async fn storage<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.look_up(move |backend| backend.storage(address, slot, at)).await
 }
 
-/// Refuses a filter with more than `most` contracts, or values of one topic.
+/// Rejects a log filter with too many topics, or with more than `most` addresses or values for one topic.
 pub(super) fn check_filter(filter: &LogsFilter, most: usize) -> Result<(), Refusal> {
     if filter.topics.len() > TOPICS {
         return Err(Refusal::new(ErrorCode::Malformed, "an event has at most 4 topics"));
@@ -66,7 +66,7 @@ pub(super) fn too_many_values(sentence: String) -> Refusal {
         .hint("split it, or raise rpc.max_filter_values in node.toml")
 }
 
-/// The memory that a filter's values take.
+/// Returns the memory that a log filter's addresses and topics occupy, in bytes.
 pub(super) fn filter_bytes(filter: &LogsFilter) -> usize {
     size_of_val(&filter.addresses[..])
         + filter.topics.iter().map(|topic| size_of_val(&topic[..])).sum::<usize>()

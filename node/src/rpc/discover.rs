@@ -1,4 +1,5 @@
-//! `rpc.discover`: all methods as an OpenRPC document, made from the tables that register them.
+//! Implements `rpc.discover`, which describes all methods in an OpenRPC document generated from the method
+//! tables.
 
 use serde_json::{Value, json};
 
@@ -51,8 +52,8 @@ fn parameter(parameter: &Parameter) -> Value {
 mod tests {
     use super::*;
 
-    /// Each method is described once, with different names for its parameters, and optional ones last: what the OpenRPC
-    /// specification asks for.
+    /// Checks the OpenRPC requirements: each method appears once, its parameters have distinct names, and
+    /// optional parameters come last.
     #[test]
     fn the_document_describes_every_method() {
         let document = openrpc();

@@ -1,21 +1,22 @@
-//! The host names under which the server may be called, and the web pages that may call it.
+//! Checks the `Host` and `Origin` headers of requests.
 //!
-//! A foreign name that resolves to this machine (DNS rebinding) lets a web page call the node as if it were the
-//! page's own server. So only listed names are accepted. Any plain address is accepted, since addresses cannot be
-//! rebound.
+//! In a DNS rebinding attack, a foreign name resolves to this machine, which lets a web page call the node as
+//! if the node were the page's own server. Only configured host names are therefore accepted. Any IP address
+//! is accepted, because addresses cannot be rebound.
 
 use std::net::{IpAddr, Ipv6Addr};
 
 use super::limits::RpcConfig;
 
 impl RpcConfig {
-    /// Whether a request with this `Host` is for this server.
+    /// Returns true if this server accepts the given `Host` header.
     pub(super) fn is_our_host(&self, host: &str) -> bool {
         is_ours(host, &self.hosts)
     }
 
-    /// Whether pages of this origin may call: those in the settings, and pages from the listed host itself, since a
-    /// proxy may serve a page and this RPC under one name.
+    /// Returns true if browser pages from `origin` may call the RPC. Allowed are the configured origins, a
+    /// configured host's own origin (a proxy may serve a page and the RPC under one name), and browser
+    /// extensions if the server listens on loopback.
     pub(super) fn is_allowed_origin(&self, origin: &[u8], host: &str) -> bool {
         let is_named = |allowed: &String| allowed == "*" || allowed.as_bytes().eq_ignore_ascii_case(origin);
         self.cors.iter().any(is_named)
@@ -24,13 +25,13 @@ impl RpcConfig {
     }
 }
 
-/// Whether a request with this `Host` is for this node: one of the listed names, `localhost`, or any plain address.
+/// Returns true if a `Host` header is one of the `listed` names, `localhost`, or an IP address.
 pub(crate) fn is_ours(host: &str, listed: &[String]) -> bool {
     let name = name_of(host);
     name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok() || is_listed(name, listed)
 }
 
-/// Whether this `Host` can only mean the caller's own machine.
+/// Returns true if a `Host` header is `localhost` or a loopback address.
 pub(crate) fn is_loopback(host: &str) -> bool {
     let name = name_of(host);
     name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
@@ -40,7 +41,7 @@ fn is_listed(name: &str, listed: &[String]) -> bool {
     !name.is_empty() && listed.iter().any(|ours| name_of(ours).eq_ignore_ascii_case(name))
 }
 
-/// The name or address without its port and without a full name's trailing dot.
+/// Returns the host name or IP address in a `Host` value, without the port and without a trailing dot.
 fn name_of(host: &str) -> &str {
     let host = host.trim();
     let name = match host.strip_prefix('[') {
@@ -50,14 +51,14 @@ fn name_of(host: &str) -> &str {
     name.strip_suffix('.').unwrap_or(name)
 }
 
-/// Wallets such as MetaMask call from browser extensions that the user installed. On loopback they are allowed, like
-/// any other program of the user.
+/// Returns true if the origin is a browser extension, such as MetaMask. The user installed the extension, so
+/// on loopback it is trusted like any other local program.
 fn is_extension(origin: &[u8]) -> bool {
     let schemes = ["chrome-extension://", "moz-extension://", "safari-web-extension://"];
     schemes.iter().any(|scheme| origin.starts_with(scheme.as_bytes()))
 }
 
-/// Whether a page of `origin` came from `host`, port included.
+/// Returns true if `origin` has the same host and port as `host`.
 pub(crate) fn is_origin_of(origin: &[u8], host: &str) -> bool {
     let Ok(origin) = str::from_utf8(origin) else { return false };
     [("http://", ":80"), ("https://", ":443")].into_iter().any(|(scheme, port)| {
@@ -66,10 +67,11 @@ pub(crate) fn is_origin_of(origin: &[u8], host: &str) -> bool {
     })
 }
 
-/// An origin from the settings as browsers send it: in lower case, without a slash and without its scheme's own port.
+/// Normalises a configured origin to the form that browsers send: lower case, with no trailing slash and no
+/// default port.
 ///
 /// # Errors
-/// The end of a sentence that says why no browser would send it.
+/// Fails if no browser would send this origin. The error is a phrase to append to the origin.
 pub(crate) fn origin(text: &str) -> Result<String, String> {
     let text = text.to_ascii_lowercase();
     // Browsers send `null` for a page from a file.
@@ -110,7 +112,7 @@ pub(crate) fn origin(text: &str) -> Result<String, String> {
     }
 }
 
-/// The problem with a host name in the settings, if there is one.
+/// Returns the reason why a configured host name is invalid, or `None` if it is valid.
 pub(crate) fn problem(host: &str) -> Option<&'static str> {
     let name = name_of(host);
     if host.contains("://") || host.contains('/') {
@@ -118,7 +120,8 @@ pub(crate) fn problem(host: &str) -> Option<&'static str> {
     }
     if name.contains('*') {
         return Some(
-            "must name each host: a pattern would let foreign pages in that resolve to this machine",
+            "must name each host: a pattern would admit foreign pages whose names resolve to this \
+             machine",
         );
     }
     if !name.is_ascii() {

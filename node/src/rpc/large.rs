@@ -1,19 +1,22 @@
-//! A thread for large messages. The node's own runtime carries the votes, so it never parses one.
+//! Handles large RPC messages on a dedicated thread, so that parsing them never delays the consensus traffic
+//! on the node's main runtime.
 
 use std::sync::LazyLock;
 
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
-/// A shorter message is parsed in well under a millisecond.
+/// The message size from which parsing moves to a dedicated thread. A smaller message is parsed in well under
+/// a millisecond.
 pub(super) const LARGE_BYTES: usize = 32 * 1024;
 
-/// With one thread, parsing takes one core at most.
+/// The runtime for large messages. It has a single thread, so parsing uses at most one core.
 static RUNTIME: LazyLock<std::io::Result<Runtime>> = LazyLock::new(|| {
     Builder::new_multi_thread().worker_threads(1).thread_name("rpc-large").enable_time().build()
 });
 
-/// Runs the work for a message of so many bytes. Dropping the future ends it. `None` if it panicked, or has no thread.
+/// Runs `work` for a message of `bytes` bytes, on the dedicated thread if the message is large. Dropping the
+/// future cancels the work. Returns `None` if the work panicked or the thread could not be started.
 pub(super) async fn run<T: Send + 'static>(
     bytes: usize,
     work: impl Future<Output = T> + Send + 'static,

@@ -1,4 +1,4 @@
-//! All bounds of the server (RPC-1, RPC-2).
+//! The configuration and the resource limits of the RPC server (RPC-1, RPC-2).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -7,134 +7,144 @@ use std::time::Duration;
 use super::tokens::Tokens;
 
 const MIB: u32 = 1024 * 1024;
-/// How long a call waits for a thread before it is refused as busy.
+/// How long a call waits for a worker thread before it is rejected as busy.
 pub const THREAD_WAIT: Duration = Duration::from_secs(30);
-/// No call takes more memory, with the default limits of blocks. A test holds every method to it.
+/// The maximum memory that one call uses under the default block limits. A test checks this bound for every
+/// method.
 pub const CALL_MEMORY: usize = 160 * MIB as usize;
-/// A response of at most this size is sent to a connection that reads, whatever other connections leave unread.
+/// The size up to which a response is always sent to a client that keeps reading, however much other clients
+/// leave unread.
 pub const SMALL_RESPONSE_BYTES: usize = 64 * 1024;
-/// The further threads of each kind, for callers that have none of that kind.
+/// The number of extra threads in each pool, reserved for callers that have no call running in that pool.
 pub const SPARE_THREADS: usize = 4;
-/// The most objects and lists in the parameters of a call, and the most values in them.
+/// The maximum number of JSON objects and arrays in a call's parameters. `VALUES` limits the number of
+/// values.
 pub(super) const CONTAINERS: usize = 25_000;
 pub(super) const VALUES: usize = 200_000;
-/// Parameters with more objects and lists, or more values, may take over 256 KiB once they are parsed.
+/// The number of JSON objects and arrays above which a call counts as complex, because its parsed parameters
+/// may exceed 256 KiB. `FEW_VALUES` is the threshold for values.
 pub(super) const FEW_CONTAINERS: usize = 256;
 pub(super) const FEW_VALUES: usize = 2_048;
-/// How many such calls are in progress, beside the spare ones.
+/// The maximum number of concurrent calls with very large parameters, not counting the spare slots for
+/// callers that have none.
 pub(super) const COMPLEX_CALLS: usize = 4;
 
-/// Where the server listens, and from where it may be called.
+/// The RPC server's listen address, access control and limits.
 #[derive(Debug, Clone)]
 pub struct RpcConfig {
-    /// The address, loopback by default.
+    /// The listen address, which is loopback by default.
     pub listen: SocketAddr,
-    /// Origins whose pages may call, `*` for all; none by default.
+    /// The web origins allowed by CORS, or `*` for all. Empty by default.
     pub cors: Vec<String>,
-    /// Host names under which the server may be called, beside `localhost` and plain addresses. Other names are refused
-    /// because of DNS rebinding.
+    /// The accepted `Host` names, in addition to `localhost` and IP addresses. Other names are rejected to
+    /// prevent DNS rebinding.
     pub hosts: Vec<String>,
-    /// The callers that are admitted; `None` admits everybody.
+    /// The access tokens of the authorised callers. If `None`, no token is required.
     pub tokens: Option<Arc<Tokens>>,
-    /// The bounds.
+    /// The server's resource limits.
     pub limits: RpcLimits,
 }
 
 impl RpcConfig {
-    /// The default configuration, listening on `listen`.
+    /// Returns the default configuration with the given listen address.
     pub fn new(listen: SocketAddr) -> Self {
         Self { listen, cors: Vec::new(), hosts: Vec::new(), tokens: None, limits: RpcLimits::default() }
     }
 }
 
-/// How many calls an address may make: a token bucket. Further calls wait.
+/// The token bucket parameters of a caller's rate limit. RPC calls above the rate are delayed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rate {
-    /// Requests a second in the long run.
+    /// The sustained number of requests per second.
     pub per_second: u32,
-    /// Requests at once after a pause.
+    /// The maximum number of requests in a burst.
     pub burst: u32,
 }
 
-/// The bounds of the server.
+/// The resource limits of the RPC server.
 #[derive(Debug, Clone)]
 pub struct RpcLimits {
-    /// Bytes of an HTTP request's body.
+    /// The maximum size of an HTTP request body, in bytes.
     pub body_bytes: u32,
-    /// Bytes of a WebSocket message; the longest transaction in hex fits.
+    /// The maximum size of an incoming WebSocket message, in bytes. The largest transaction fits in hex.
     pub message_bytes: u32,
-    /// Bytes of an HTTP response's body.
+    /// The maximum size of an HTTP response body, in bytes.
     pub response_bytes: u32,
-    /// Bytes of a response over WebSocket.
+    /// The maximum size of a response over WebSocket, in bytes.
     pub message_response_bytes: u32,
-    /// Calls in a batch.
+    /// The maximum number of calls in a batch.
     pub batch: u32,
-    /// How long the calls of a batch may take together, without the waits for their address's rate.
+    /// The total time limit for the calls of a batch, excluding delays from rate limiting.
     pub batch_time: Duration,
-    /// Contracts in a filter, values of each of its topics, and accounts of a subscription.
+    /// The maximum number of addresses in a log filter, of values per topic, and of accounts in a
+    /// subscription.
     pub filter_values: usize,
-    /// Filters that clients poll.
+    /// The maximum number of installed polling filters.
     pub filters: usize,
-    /// Bytes of the values in these filters.
+    /// The maximum total size of the addresses and topics in all polling filters, in bytes.
     pub filter_bytes: usize,
-    /// The same for the subscriptions of one connection.
+    /// The maximum total size of the addresses and topics in one connection's subscriptions, in bytes.
     pub filter_bytes_of_one: usize,
-    /// Subscriptions of a connection.
+    /// The maximum number of subscriptions per connection.
     pub subscriptions: u32,
-    /// How deep JSON may be nested.
+    /// The maximum nesting depth of JSON parameters.
     pub json_depth: usize,
-    /// Connections of all kinds.
+    /// The maximum number of open connections, including WebSockets.
     pub connections: usize,
-    /// Connections of one address that is not loopback, or of one caller with a token.
+    /// The maximum number of connections per non-loopback address, or per caller with an access token.
     pub connections_of_one: usize,
-    /// Connections that became WebSockets.
+    /// The maximum number of WebSocket connections.
     pub websockets: u32,
-    /// Bytes of bodies being received, of all connections together.
+    /// The maximum total size of the request bodies being received on all connections, in bytes.
     pub bodies_bytes: usize,
-    /// Bytes of a refused body that are still read and dropped, so that its client gets to read the refusal.
+    /// The number of bytes of a rejected request body that are read and discarded, so that the client can
+    /// receive the error.
     pub drain_bytes: usize,
-    /// How long that reading may take.
+    /// The time limit for discarding a rejected request body.
     pub drain_timeout: Duration,
-    /// How many connections may do so at a time; others are closed at once.
+    /// The maximum number of connections that discard a rejected body at the same time. Further connections
+    /// are closed immediately.
     pub drains: usize,
-    /// Bytes of answers that clients have not read yet, of all connections together.
+    /// The maximum total size of the responses that clients have not read yet, in bytes.
     pub output_bytes: usize,
-    /// The same for one connection.
+    /// The maximum size of the unread responses on one connection, in bytes.
     pub output_of_one: usize,
-    /// Calls of one WebSocket in progress. Its further messages are read when there is room.
+    /// The maximum number of concurrent calls per WebSocket. Further messages are not read until a call
+    /// finishes.
     pub calls: usize,
-    /// Miners that wait for a new template, of all connections together.
+    /// The maximum number of concurrent long polls for a new mining template.
     pub long_polls: usize,
-    /// Threads that read for the RPC.
+    /// The number of threads in each pool that serves RPC reads.
     pub readers: usize,
-    /// Reads that wait for one of them.
+    /// The maximum number of reads queued for a reader thread.
     pub waiting_reads: usize,
-    /// Threads that execute calls of contracts for the RPC.
+    /// The number of threads that execute contract calls for the RPC.
     pub executors: usize,
-    /// Calls of contracts that wait for one of them.
+    /// The maximum number of contract calls queued for an executor thread.
     pub waiting_executions: usize,
-    /// Calls from an address that is not loopback, or of a caller with a token.
+    /// The rate limit per non-loopback address, or per caller with an access token.
     pub rate: Rate,
-    /// Calls from loopback addresses, on a node without tokens.
+    /// The rate limit for loopback addresses, if the node requires no access token.
     pub loopback_rate: Rate,
-    /// How long a request's head may take, and how long a connection may be idle before it.
+    /// The timeout for reading a request's headers, which is also the idle timeout between requests.
     pub head_timeout: Duration,
-    /// How long a request's body may take.
+    /// The timeout for reading a request's body.
     pub body_timeout: Duration,
-    /// How long a client may read nothing of what is sent to it.
+    /// The time after which a client that reads none of its pending responses is disconnected.
     pub stall_timeout: Duration,
     /// How long a WebSocket client may leave a ping unanswered.
     pub ping_timeout: Duration,
 }
 
 impl RpcLimits {
-    /// How many tabs of the explorer may be open: a quarter of the RPC's WebSockets, in addition to those.
+    /// Returns the maximum number of open explorer tabs. It is a quarter of the RPC's WebSocket limit, and is
+    /// counted separately.
     pub fn explorer_tabs(&self) -> usize {
         (self.websockets as usize / 4).max(1)
     }
 
-    /// The same limits with fewer connections, for a system that allows no more. WebSockets and waiting miners get a
-    /// quarter of them at most, so that enough are left for short calls.
+    /// Lowers the connection limit, for a system that allows fewer open files. WebSockets and long polls each
+    /// get at most a quarter of the connections, so that enough remain for short calls.
     #[must_use]
     pub fn with_connections(self, connections: usize) -> Self {
         let quarter = (connections / 4).max(1);
@@ -188,24 +198,28 @@ impl Default for RpcLimits {
     }
 }
 
-/// The bounds that no setting changes and that belong to single methods, in words, for the manual.
+/// Returns descriptions of the fixed, method-specific limits, for the manual.
 #[doc(hidden)]
 pub fn of_methods() -> Vec<(&'static str, String)> {
     let of_all = vec![
         (
             "the memory of one call",
-            format!("{} MiB, on the fullest blocks of the default rules", CALL_MEMORY >> 20),
+            format!("{} MiB, with full blocks under the default rules", CALL_MEMORY >> 20),
         ),
         ("the parameters of a call", format!("{CONTAINERS} objects and lists, {VALUES} values")),
         (
             "calls with many parameters",
             format!(
-                "above {FEW_CONTAINERS} objects and lists or {FEW_VALUES} values: {COMPLEX_CALLS} at once; further calls wait"
+                "{COMPLEX_CALLS} at once among calls with more than {FEW_CONTAINERS} objects and \
+                 lists or {FEW_VALUES} values; further calls wait"
             ),
         ),
         (
             "spare threads",
-            format!("{SPARE_THREADS} of each kind, and as many such calls, for callers that have none"),
+            format!(
+                "{SPARE_THREADS} in each thread pool, and as many slots for calls with many parameters, \
+                 reserved for callers that are not using any"
+            ),
         ),
     ];
     [of_all, super::query_limits::descriptions(), super::ethereum::limits()].concat()

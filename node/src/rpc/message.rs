@@ -1,7 +1,8 @@
-//! The messages of JSON-RPC 2.0: a call or a batch of calls, and the ids under which they are answered.
+//! Parses JSON-RPC 2.0 messages (a call or a batch), and preserves their ids in the responses.
 //!
-//! An id may be any number. jsonrpsee, which writes the answers, knows only those from 0 to 2^64 - 1. So it gets every
-//! other id's JSON text as a string, and [`with_own_id`] puts that text back.
+//! An id may be any JSON number, but jsonrpsee, which writes the responses, supports only 0 to 2^64 - 1. Any
+//! other id is therefore passed to jsonrpsee as a string that holds its JSON text, and [`with_own_id`]
+//! restores that text.
 
 use std::fmt;
 
@@ -11,7 +12,7 @@ use serde::de::{IgnoredAny, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
-/// The body of a request, or a WebSocket's message.
+/// A parsed HTTP request body or WebSocket message.
 pub(super) enum Message<'a> {
     One(Entry<'a>),
     Batch(Vec<Entry<'a>>),
@@ -19,12 +20,13 @@ pub(super) enum Message<'a> {
     TooMany,
 }
 
-/// A message that is no batch, or one part of a batch.
+/// A single JSON-RPC request, either on its own or within a batch.
 pub(super) enum Entry<'a> {
     Call(Request<'a>),
-    /// A call without an id. It gets no answer, and is not run: every method is called for its answer.
+    /// A call without an id. It gets no response and is not executed, because every method's caller needs the
+    /// response.
     Notification,
-    /// Not a call.
+    /// A value that is not a valid JSON-RPC request, with the id and the error code to respond with.
     Invalid(Id<'static>, ErrorCode),
 }
 
@@ -38,7 +40,7 @@ pub(super) struct Request<'a> {
 struct Members<'a> {
     #[serde(borrow)]
     jsonrpc: Option<&'a RawValue>,
-    /// `null` is an id, too.
+    /// The request's id. An explicit `null` counts as an id, unlike a missing field.
     #[serde(borrow, default, deserialize_with = "present")]
     id: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -52,7 +54,7 @@ fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de Raw
 }
 
 impl<'a> Message<'a> {
-    /// Reads a message. A batch may have `most` calls.
+    /// Parses a JSON-RPC message. A batch may have at most `most` calls.
     pub(super) fn read(bytes: &'a [u8], most: usize) -> Self {
         let read = if bytes.trim_ascii_start().starts_with(b"[") {
             let mut json = serde_json::Deserializer::from_slice(bytes);
@@ -64,7 +66,7 @@ impl<'a> Message<'a> {
     }
 }
 
-/// Reads a batch without keeping more entries than it may have.
+/// A serde visitor that parses a batch without storing more than `most` entries.
 struct Entries {
     most: usize,
 }
@@ -93,7 +95,7 @@ impl<'de> Visitor<'de> for Entries {
 impl<'a> Entry<'a> {
     fn read(json: &'a RawValue) -> Self {
         let invalid = |id| Self::Invalid(id, ErrorCode::InvalidRequest);
-        // serde would also take a list for the members.
+        // Require an object, because serde would also deserialise the struct from an array.
         let object = Some(json.get()).filter(|json| json.starts_with('{'));
         let Some(members) = object.and_then(|json| serde_json::from_str::<Members<'a>>(json).ok()) else {
             return invalid(Id::Null);
@@ -114,12 +116,12 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// The text of an error under the id of an [`Entry`].
+/// Serialises an error response for the [`Entry`] with the given id.
 pub(super) fn error<'a>(id: Id<'_>, error: impl Into<ErrorObject<'a>>) -> String {
     with_own_id(MethodResponse::error(id, error).into_json())
 }
 
-/// The text of a message that jsonrpsee wrote, with the id as the client wrote it.
+/// Restores the client's original id in a response that jsonrpsee has serialised.
 pub(super) fn with_own_id(message: Box<RawValue>) -> String {
     const BEFORE_ID: &str = r#"{"jsonrpc":"2.0","id":"#;
     let mut text = String::from(Box::<str>::from(message));

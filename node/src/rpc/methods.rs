@@ -1,7 +1,7 @@
-//! The table of methods: each row is a method's name, its parameters, what it returns, and the function that answers.
+//! The table of Synod's RPC methods. Each row has a method's name, parameters, handler and description.
 //!
-//! The server registers the rows and `docs/rpc.md` lists them, so neither can have a method that the other lacks. The
-//! function reads its parameters through [`Call`], which takes their names and forms from the row.
+//! The server registers these rows and `docs/rpc.md` is generated from them, so the two always agree. A
+//! handler reads its parameters through [`Call`], which takes their names and formats from the row.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -15,28 +15,28 @@ use super::context::{Answer, Call, Context};
 use super::limits::RpcLimits;
 use super::{chain, committee, contracts, discover, ethereum, mining, subscriptions};
 
-/// The most headers that one call gives.
+/// The maximum number of headers that one call returns.
 pub const HEADERS_LIMIT: u32 = 2_000;
-/// The most history items that one call gives.
+/// The maximum number of account history items that one call returns.
 pub const HISTORY_LIMIT: u32 = 1_000;
 
-/// A method, as the manual shows it.
+/// The declaration of an RPC method, used for registration and for the manual.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Method {
-    /// Its name.
+    /// The method's name.
     pub name: &'static str,
-    /// Its parameters, in order.
+    /// The method's parameters, in order.
     pub parameters: &'static [Parameter],
-    /// Its result or effect, in words.
+    /// A description of the method's result or effect.
     pub returns: &'static str,
 }
 
-/// All methods, in the order of the manual.
+/// Returns Synod's own RPC methods, in the order in which the manual lists them.
 pub fn all() -> impl Iterator<Item = &'static Method> {
     CALLS.iter().chain([&SUBSCRIBE, &UNSUBSCRIBE])
 }
 
-/// A module with all methods over one backend.
+/// Builds the jsonrpsee module that serves all methods from `backend`.
 pub(super) fn register<B: Backend>(
     backend: Arc<B>,
     limits: &RpcLimits,
@@ -49,7 +49,8 @@ pub(super) fn register<B: Backend>(
     Ok(module)
 }
 
-/// The function that answers a method. All have one type, so the server's code around them is compiled once.
+/// A method handler. All handlers have this one type, so that the server code around them is compiled only
+/// once.
 type Answering<B> = for<'a> fn(Call<'a, B>) -> Pin<Box<dyn Future<Output = Answer> + Send + 'a>>;
 
 pub(super) fn register_call<B: Backend>(
@@ -86,90 +87,96 @@ pub(super) use methods;
 
 methods! {
     "synod_status" [] => chain::status,
-        "the node, its tip, peers, pool, miner and ordering; whether it is ready, and why not";
+        "the node's chain tip, peers, mempool, miner and consensus state; whether the node is ready, \
+         and if not, why";
     "synod_genesis" [] => chain::genesis,
         "the genesis document";
     "synod_fees" [] => chain::fees,
-        "the base fee of the tip and of a block now, and a sensible tip";
+        "the base fees of the latest and the next block, and a suggested priority fee (tip)";
     "synod_peers" [] => chain::peers,
         "the connected peers";
     "synod_account" [ADDRESS, BLOCK.optional()] => chain::account,
-        "balance, nonce, and pending payments";
+        "an account's balance, nonce and pending amounts";
     "synod_history" [ADDRESS, CURSOR.optional(), LIMIT, KINDS.optional()] => chain::history,
-        "what an account paid and received, newest first";
+        "one page of the payments that an account sent and received, newest first";
     "synod_transaction" [ID] => chain::transaction,
         "the status of a transaction, and its receipt";
     "synod_block" [BLOCK, FULL.optional()] => chain::block,
-        "a block with the ids of its transactions, or with whole transactions if `full`";
+        "a block with its transaction ids, or with the full transactions if `full` is true";
     "synod_headers" [FROM_HEIGHT, COUNT] => chain::headers,
-        "80-byte headers";
+        "consecutive 80-byte block headers";
     "synod_proof" [ADDRESS, EPOCHS.optional()] => chain::proof,
-        "a balance with its proof, for `synod chain verify`; without the ends of the epochs if `epochs` is false";
+        "an account with its Merkle proof, for `synod chain verify`; if `epochs` is false, the \
+         proofs of committee changes are omitted";
     "synod_inclusion" [BLOCK, INDEXES] => chain::inclusion,
-        "the transactions at these places of a block and their receipts, with Merkle proofs and a certificate";
+        "the transactions at the given indexes of a block and their receipts, with Merkle proofs and \
+         a certificate";
     "synod_pool" [ADDRESS.optional()] => chain::pool,
-        "pending transactions, and why each is still pending";
+        "the transactions in the mempool, and why each is still pending";
     "synod_submit" [TRANSACTION] => chain::submit,
         "submits a signed transaction; submitting it again returns its status";
     "synod_call" [CALL, BLOCK.optional()] => contracts::call,
-        "what a call would return; nothing is sent";
+        "the result of a simulated call; no transaction is submitted";
     "synod_estimate_gas" [CALL, BLOCK.optional()] => contracts::estimate_gas,
         "the gas limit that a call needs";
     "synod_code" [ADDRESS, BLOCK.optional()] => contracts::code,
         "the code of a contract";
     "synod_storage" [ADDRESS, SLOT, BLOCK.optional()] => contracts::storage,
-        "one storage slot";
+        "the value of a storage slot";
     "synod_logs" [LOGS] => contracts::logs,
-        "events of contracts";
+        "one page of matching contract events";
     "synod_trace" [ID] => contracts::trace,
-        "the calls of a transaction, as a tree";
+        "the call tree of an included transaction";
     "synod_validators" [] => committee::validators,
-        "the committee and its members";
+        "the current committee and its members (validators)";
     "synod_rules" [ADDRESS.optional(), BLOCK.optional()] => committee::rules,
-        "the rules after a block and since when they hold, the listed nodes and accounts, and the supply";
+        "the chain rules after a block and the heights at which they took effect, the allowlisted \
+         nodes and accounts, and the coin supply";
     "synod_certificate" [BLOCK.optional()] => committee::certificate,
-        "the signatures that make a block final";
+        "the certificate (a quorum of signatures) that makes a block final";
     "synod_epochs" [FROM_EPOCH, EPOCH_COUNT] => committee::epochs,
-        "the ends of epochs, each with the proof of the next committee";
+        "the end-of-epoch proofs, each of which proves the next committee";
     "synod_evidence" [] => committee::evidence,
-        "members that contradicted themselves, with both statements";
+        "evidence against members that signed conflicting statements, including both statements";
     "synod_recent" [] => committee::recent,
-        "the last changes of leader with their reasons, and the last blocks that left the chain";
+        "recent leader changes with their reasons, and recently reverted blocks";
     "synod_readIndex" [] => committee::read_index,
-        "the height from which on a read misses nothing that was final when you asked";
+        "the lowest height for a linearizable read, which sees everything that was final when the \
+         request arrived";
     "synod_readiness" [] => committee::readiness,
-        "asks each member which orderings and rules it knows, who follows it, whether it votes, and whom it caught in a lie";
+        "each member's supported consensus protocols and rules, its followers and whether it votes; \
+         also the members proven to be Byzantine";
     "synod_template" [REWARD_TO, WAIT_FOR_CHANGE_OF.optional()] => mining::template,
-        "work for a miner; the second parameter waits until there is newer work";
+        "a block template to mine; with `wait_for_change_of`, waits until that template is outdated";
     "synod_solve" [TEMPLATE_ID, EXTRA_NONCE, TIME, NONCE] => mining::solve,
-        "submits a solution";
+        "submits a proof-of-work solution for a template";
     "rpc.discover" [] => discover::document,
-        "all methods as an OpenRPC document, also those of Ethereum's tools";
+        "an OpenRPC document that describes all methods, including the Ethereum methods";
 }
 
-/// Registered by [`subscriptions`], together with [`UNSUBSCRIBE`].
+/// The declaration of `synod_subscribe`, which [`subscriptions`] registers together with [`UNSUBSCRIBE`].
 pub(super) const SUBSCRIBE: Method = Method {
     name: "synod_subscribe",
     parameters: &[TOPIC, OPTIONS.optional()],
-    returns: "events over WebSocket, see below",
+    returns: "subscribes to blocks, transactions or contract events over WebSocket",
 };
-/// jsonrpsee answers it.
+/// The declaration of `synod_unsubscribe`, which jsonrpsee handles itself.
 pub(super) const UNSUBSCRIBE: Method =
     Method { name: "synod_unsubscribe", parameters: &[SUBSCRIPTION], returns: "ends a subscription" };
 
 const ADDRESS: Parameter = Parameter::new("address", AN_ADDRESS);
 const AN_ADDRESS: &str =
-    "an address: 0x and 40 hex digits, whose letters' case is a checksum when it is mixed";
+    "an address: 0x and 40 hex digits, with a valid EIP-55 checksum if the case is mixed";
 const BLOCK: Parameter = Parameter::new(
     "block",
     "latest, safe, settled, genesis, a height, or 0x and the 64 hex digits of a block's hash",
 );
 const CALL: Parameter = Parameter::new(
     "call",
-    "an object of from, to, data, value, gas_limit, max_fee, max_tip and nonce, all of them optional",
+    "an object with the optional fields from, to, data, value, gas_limit, max_fee, max_tip and nonce",
 );
 const COUNT: Parameter = Parameter::count("count", HEADERS_LIMIT, None);
-const CURSOR: Parameter = Parameter::new("cursor", "a former page's next_cursor");
+const CURSOR: Parameter = Parameter::new("cursor", "the next_cursor of the previous page");
 const EPOCH_COUNT: Parameter = Parameter::count("count", 500, None);
 const EPOCHS: Parameter = Parameter::new("epochs", "true or false");
 const EXTRA_NONCE: Parameter = Parameter::new("extra_nonce", "a number, or a decimal string");
@@ -177,21 +184,22 @@ const FROM_EPOCH: Parameter = Parameter::new("from_epoch", "the number of an epo
 const FROM_HEIGHT: Parameter = Parameter::new("from_height", "a height");
 const FULL: Parameter = Parameter::new("full", "true or false");
 const ID: Parameter = Parameter::new("id", "a transaction's id: 0x and 64 hex digits");
-const INDEXES: Parameter = Parameter::new("indexes", "a list of places in the block, from 0");
+const INDEXES: Parameter = Parameter::new("indexes", "a list of zero-based transaction indexes in the block");
 const KINDS: Parameter = Parameter::new("kinds", "transactions, balance, tokens or all");
 const LIMIT: Parameter = Parameter::count("limit", HISTORY_LIMIT, Some(50));
 const LOGS: Parameter = Parameter::new(
     "logs",
-    "an object of filter (addresses, topics), from_height, to_height, cursor and limit",
+    "an object with filter (addresses, topics), from_height, to_height, cursor and limit",
 );
 const NONCE: Parameter = Parameter::new("nonce", "a number below 2^32");
 const OPTIONS: Parameter = Parameter::new(
     "options",
-    "an object with a cursor of an event, for transactions a list of accounts, for logs a filter",
+    "an object with the optional fields cursor (from an event), accounts (for transactions) and \
+     filter (for logs)",
 );
 const REWARD_TO: Parameter = Parameter::new("reward_to", AN_ADDRESS);
 const SLOT: Parameter = Parameter::new("slot", "0x and 64 hex digits");
-const SUBSCRIPTION: Parameter = Parameter::new("subscription", "what synod_subscribe returned");
+const SUBSCRIPTION: Parameter = Parameter::new("subscription", "the id that synod_subscribe returned");
 const TEMPLATE_ID: Parameter = Parameter::new("template_id", "a template_id");
 const TIME: Parameter = Parameter::new("time", "seconds since the Unix epoch");
 const TOPIC: Parameter = Parameter::new("topic", "blocks, transactions, logs or settled");

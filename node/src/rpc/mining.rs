@@ -1,4 +1,4 @@
-//! The methods for outside miners.
+//! The handlers of `synod_template` and `synod_solve`, for external miners.
 
 use std::time::Duration;
 
@@ -6,7 +6,8 @@ use super::backend::Backend;
 use super::context::{Answer, Call, json};
 use super::types::{ErrorCode, Refusal};
 
-/// The backend answers a long poll within 30 seconds. After this time the call ends without an answer of the backend.
+/// The time after which a long poll fails if the backend has not responded. The backend normally responds
+/// within 30 seconds.
 const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(35);
 
 pub(super) async fn template<B: Backend>(mut call: Call<'_, B>) -> Answer {

@@ -1,13 +1,13 @@
-//! JSON-RPC for wallets, miners and scripts, over HTTP and WebSocket on one port.
+//! The JSON-RPC server for wallets, miners and scripts, which serves HTTP and WebSocket on one port.
 //!
-//! - [`types`]: the structs on the wire, shared with the command `synod`.
-//! - [`methods`]: the table of all methods, which the server registers and `docs/rpc.md` lists.
-//! - [`ethereum`]: the methods that Ethereum's tools call.
-//! - [`backend`]: what the server needs of the node.
-//! - [`changes`]: the way from a subscription's cursor to the tip.
-//! - [`limits`]: every bound, in one place.
-//! - [`server`]: connections, and the order in which a request is checked.
-//! - [`tokens`]: who may call.
+//! - [`types`] defines the parameters and results, which the CLI also uses.
+//! - [`methods`] is the table of methods, from which they are registered and `docs/rpc.md` is generated.
+//! - [`ethereum`] implements the methods that Ethereum tools call.
+//! - [`backend`] defines the operations that the server needs from the node.
+//! - [`changes`] computes the path from a subscription's cursor to the chain tip.
+//! - [`limits`] collects the resource limits.
+//! - [`server`] handles connections, and describes the order in which a request is checked.
+//! - [`tokens`] implements access control.
 
 mod arguments;
 pub mod backend;

@@ -1,7 +1,8 @@
-//! The RPC of a member that orders opaque bytes, for `synod bench`: not part of the manual's table of methods.
+//! The RPC of a benchmark member that orders opaque bytes, for `synod bench`. These methods are not listed in
+//! the manual.
 //!
-//! A call with payloads is answered when they are final: certified where members may lie, decided and durable here
-//! where members only crash.
+//! A call that submits payloads returns when they are final. Under a Byzantine-tolerant protocol that means
+//! certified; under a crash-tolerant protocol it means decided and durable on this member.
 
 use std::sync::Arc;
 
@@ -16,41 +17,41 @@ use super::arguments::{Arguments, Parameter};
 use super::context::{Answer, json};
 use super::types::{ErrorCode, Refusal};
 
-/// The member that orders, as the server sees it.
+/// The operations that the RPC server needs from a benchmark member that orders opaque payloads.
 pub(crate) trait Orders: Send + Sync + 'static {
-    /// Bytes of one payload.
+    /// Returns the size of one payload, in bytes.
     fn payload_bytes(&self) -> usize;
     /// Orders payloads, and returns the height at which they are final.
     fn order(&self, bytes: Bytes) -> impl Future<Output = Result<Height, Refusal>> + Send;
-    /// The member's figures.
+    /// Returns the member's benchmark statistics.
     fn figures(&self) -> OrderedView;
 }
 
-/// `synod_ordered`: the figures of a member.
+/// The result of `synod_ordered`: a benchmark member's status and statistics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderedView {
-    /// Whether this member leads, and takes payloads.
+    /// True if this member is the leader, and therefore accepts payloads.
     pub leads: bool,
-    /// How many members are connected and have introduced themselves, this one included.
+    /// The number of connected and authenticated members, including this member.
     pub members: usize,
-    /// Everything up to here is final.
+    /// The height up to which all payloads are final.
     pub height: Height,
-    /// Microseconds from this member's proposals to their decisions, the median.
+    /// The median time from this member's proposals to their decisions, in microseconds.
     pub decided_after_p50: u64,
-    /// The 99th percentile of the same.
+    /// The 99th percentile of the time from proposal to decision, in microseconds.
     pub decided_after_p99: u64,
-    /// Messages that this member sent to others so far.
+    /// The number of messages that this member has sent.
     pub messages: u64,
-    /// Their bytes.
+    /// The total size of the messages that this member has sent, in bytes.
     pub bytes: u64,
-    /// How often it synced its disk so far.
+    /// The number of disk syncs that this member has performed.
     pub syncs: u64,
 }
 
-/// `synod_order`: the payloads are final.
+/// The result of `synod_order`, returned once the submitted payloads are final.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderView {
-    /// The height at which they are final.
+    /// The height at which the payloads became final.
     pub height: Height,
 }
 
@@ -73,7 +74,7 @@ fn payloads(params: &Params<'_>, length: usize) -> Result<Bytes, Refusal> {
     let bytes = arguments.bytes()?;
     arguments.end()?;
     if bytes.is_empty() || !bytes.len().is_multiple_of(length) {
-        let sentence = format!("payloads of {length} bytes are ordered, one or several");
+        let sentence = format!("the data must be one or more payloads of {length} bytes each");
         return Err(Refusal::new(ErrorCode::Malformed, sentence));
     }
     Ok(bytes.into())

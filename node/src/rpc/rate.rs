@@ -1,7 +1,8 @@
-//! A rate for each client, which is an address or a named caller: a bucket of tokens, refilled with time (RPC-1).
+//! Rate limits with one token bucket per client, which is an IP address or a named caller (RPC-1).
 //!
-//! The table is bounded. When it is full, buckets that have filled up again are dropped, since a new one would be the
-//! same. If there are none, new addresses share a bucket: one for strangers, and one for this machine.
+//! The table of buckets is bounded. When the table is full, buckets that have refilled completely are
+//! dropped, because they are equivalent to new buckets. If there are none, new clients share one of two
+//! buckets: one for remote clients and one for loopback.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -14,12 +15,13 @@ use tokio::time::Instant;
 use super::limits::Rate;
 use crate::serving::client::Client;
 
-/// How many addresses have a bucket of their own.
+/// The maximum number of clients that have their own token bucket.
 const ADDRESSES: usize = 4096;
-/// The longest wait for a token. Each connection waits for one at a time, so only a very low rate comes near this.
+/// The longest time that a call is delayed by rate limiting. Each connection waits for one token at a time,
+/// so only a very low rate approaches this limit.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
-/// The rates of all addresses.
+/// The rate limiters of all clients.
 #[derive(Debug)]
 pub(crate) struct Rates {
     stranger: Rate,
@@ -32,12 +34,13 @@ impl Rates {
         Self { stranger, loopback, buckets: Mutex::new(HashMap::new()) }
     }
 
-    /// Takes a token of this address, if it has one.
+    /// Takes a token from the address's bucket. Returns false if the bucket is empty.
     pub(crate) fn take(&self, address: IpAddr) -> bool {
         self.take_at(address, Instant::now())
     }
 
-    /// Waits for a token of this client, behind those that wait already. False if that would take too long.
+    /// Waits for a token from the client's bucket, in order of arrival. Returns false if the wait would
+    /// exceed `LONGEST_WAIT`.
     pub(crate) async fn wait(&self, client: &Client) -> bool {
         let Some(wait) = self.reserve(client, Instant::now(), LONGEST_WAIT) else { return false };
         if !wait.is_zero() {
@@ -46,7 +49,7 @@ impl Rates {
         true
     }
 
-    /// Whether this address has a token; none is taken.
+    /// Returns true if the address's bucket has a token, without taking it.
     pub(crate) fn has(&self, address: IpAddr) -> bool {
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
         let key = Client::from(address);
@@ -76,7 +79,7 @@ impl Rates {
     }
 }
 
-/// The bucket of a client that has no room in the table.
+/// Returns the key of the shared bucket that a client uses when the table is full.
 fn shared(client: &Client) -> Client {
     Client::Address(IpAddr::V6(if client.is_local() { Ipv6Addr::LOCALHOST } else { Ipv6Addr::UNSPECIFIED }))
 }

@@ -7,8 +7,8 @@ use super::shares::{Permit, Shares, busy};
 use super::types::Refusal;
 use crate::serving::client::Client;
 
-/// The pool uses tokio's blocking threads. It bounds how many of them work for the RPC at once, and how many calls
-/// wait for one.
+/// A pool of reader threads on top of tokio's blocking pool. It limits the number of concurrent RPC reads,
+/// and the number of calls queued for a thread.
 #[derive(Debug)]
 pub(super) struct Readers {
     /// The node's runtime, which waits for the reads when the node stops.
@@ -17,7 +17,7 @@ pub(super) struct Readers {
     queue: Semaphore,
 }
 
-/// A free thread of the pool.
+/// A permit to run one read on the thread pool.
 pub(super) struct Seat<'a> {
     runtime: &'a Handle,
     seat: Permit,
@@ -33,7 +33,8 @@ impl Readers {
         }
     }
 
-    /// Waits for a thread. A call that has a WebSocket's turn needs no place in the queue, since turns are bounded, too.
+    /// Waits for a free thread. A call that holds a per-WebSocket permit (`has_turn`) bypasses the queue
+    /// limit, because those permits are already bounded.
     pub(super) async fn seat(&self, client: &Client, has_turn: bool) -> Result<Seat<'_>, Refusal> {
         let place = (!has_turn).then(|| self.queue.try_acquire()).transpose().map_err(|_| busy())?;
         Ok(Seat { runtime: &self.runtime, seat: self.seats.acquire(client).await?, _place: place })
@@ -41,7 +42,7 @@ impl Readers {
 }
 
 impl Seat<'_> {
-    /// Runs `read` on this thread. A panic in it is a fault of the node and ends only the call.
+    /// Runs `read` on a blocking thread. A panic fails only this call, with an internal error.
     pub(super) async fn run<T, F>(self, read: F) -> Result<T, Refusal>
     where
         T: Send + 'static,

@@ -1,7 +1,8 @@
-//! The checks of each HTTP request before its JSON is parsed (RPC-2).
+//! Validates each HTTP request before its JSON is parsed (RPC-2).
 //!
-//! In order: the `Host` (DNS rebinding), the `Origin` (CORS), the token, the rate, the method, the type and size of the body and the time
-//! that it takes, the depth of its JSON. A WebSocket upgrade needs only the first four.
+//! The checks run in this order: the `Host` (DNS rebinding), the `Origin` (CORS), the access token, the rate
+//! limit, the HTTP method, the body's size, upload time and content type, and the JSON nesting depth. A
+//! WebSocket upgrade needs only the first four checks.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,27 +25,29 @@ use crate::serving::budget::{Budget, Claim};
 use crate::serving::client::Client;
 use crate::serving::slots::Slot;
 
-/// The bytes of each body that do not count towards the bound on all bodies. So large batches cannot keep a short call out.
+/// The number of bytes per request body that are exempt from the shared limit, so that large batches cannot
+/// lock out small calls.
 const UNCOUNTED: usize = 16 * 1024;
 
-/// The checks, shared by all connections.
+/// The configuration and the limits for validating HTTP requests, shared by all connections.
 #[derive(Debug)]
 pub(super) struct RequestChecks {
     config: RpcConfig,
     pub(super) rates: Arc<Rates>,
-    /// Bytes of bodies being received.
+    /// The shared byte budget for request bodies that are being received.
     bodies: Budget,
-    /// Slots for refused bodies that are still being read.
+    /// Limits the number of rejected request bodies that are being read and discarded.
     drains: Arc<Semaphore>,
 }
 
-/// The outcome of the checks.
+/// The outcome of validating an HTTP request.
 pub(super) enum Checked {
-    /// The body, with a call or a batch. The claim counts its bytes.
+    /// An accepted body that contains a call or a batch. The `Claim` counts its bytes against the shared
+    /// budget.
     Calls(Pass, Bytes, Claim),
-    /// A request for a WebSocket.
+    /// An accepted request to upgrade to a WebSocket.
     Upgrade(Pass, Box<HttpRequest>),
-    /// The request has its answer already.
+    /// A response to send immediately, either an error or a CORS preflight response.
     Answer(HttpResponse),
 }
 
@@ -82,7 +85,7 @@ impl RequestChecks {
         }
         if request.method() != Method::POST {
             let refusal = Refusal::new(ErrorCode::Malformed, "JSON-RPC calls use POST")
-                .hint("browsers find a page about the chain at web.listen, port 9100 by default");
+                .hint("to open the explorer page in a browser, use web.listen, port 9100 by default");
             return Checked::Answer(refuse(StatusCode::METHOD_NOT_ALLOWED, &refusal));
         }
         let is_json = content_type_is_json(&request);
@@ -103,7 +106,7 @@ impl RequestChecks {
         }
     }
 
-    /// Checks the token, and counts the connection for its caller.
+    /// Authenticates a request, and counts the connection against its caller's limit.
     fn admit(
         &self,
         headers: &HeaderMap,
@@ -119,8 +122,9 @@ impl RequestChecks {
         Err(Box::new(refuse(StatusCode::TOO_MANY_REQUESTS, &refusal)))
     }
 
-    /// Reads the rest of a refused body, within bounds, while the answer is sent. Closing a socket with unread bytes
-    /// resets it, and a client that writes everything before it reads would then see the reset instead of the answer.
+    /// Discards the rest of a rejected body in the background, within limits. Closing a socket with unread
+    /// data resets it, so a client that finishes writing before it reads would see the reset instead of the
+    /// error.
     fn drain<B>(&self, headers: &HeaderMap, mut body: B)
     where
         B: Body<Data = Bytes> + Send + Unpin + 'static,
@@ -128,7 +132,7 @@ impl RequestChecks {
     {
         let mut left = self.config.limits.drain_bytes;
         let limit = self.config.limits.drain_timeout;
-        // A client that sent `Expect` sends no body before it has our answer.
+        // A client that sent `Expect` waits for the response before it sends a body.
         if headers.contains_key(header::EXPECT) || told_length(headers).is_some_and(|told| told > left as u64)
         {
             return;
@@ -149,7 +153,7 @@ impl RequestChecks {
         });
     }
 
-    /// The headers that an allowed origin needs on its answers.
+    /// Adds the CORS headers for an allowed origin to a response.
     pub(super) fn cors_headers(&self, origin: Option<HeaderValue>, response: &mut HttpResponse) {
         let Some(origin) = origin else { return };
         let headers = response.headers_mut();
@@ -227,7 +231,7 @@ fn told_length(headers: &HeaderMap) -> Option<u64> {
     headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
-/// The refusal for a caller that would wait too long for its rate.
+/// Returns the error for a caller that is too far above its rate limit to be delayed.
 pub(super) fn too_fast() -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, "too many requests from this caller").hint("slow down")
 }
@@ -243,7 +247,7 @@ fn too_large(limit: usize) -> Box<HttpResponse> {
     Box::new(refuse(StatusCode::PAYLOAD_TOO_LARGE, &refusal))
 }
 
-/// The same answer for a missing, a wrong and a withdrawn token.
+/// Builds the HTTP 401 response, which is identical for a missing, a wrong and a revoked token.
 fn unauthorized() -> Box<HttpResponse> {
     let refusal = Refusal::new(ErrorCode::Unauthorized, "this node demands a valid token")
         .hint("send it as `Authorization: Bearer TOKEN`, or as the password of Basic authentication");
@@ -275,7 +279,7 @@ fn preflight() -> HttpResponse {
     response
 }
 
-/// A refusal as a JSON-RPC response without an id, since the request was not parsed.
+/// Builds an HTTP response with a JSON-RPC error. Its id is null, because the request was not parsed.
 pub(super) fn refuse(status: StatusCode, refusal: &Refusal) -> HttpResponse {
     let error = serde_json::json!({
         "jsonrpc": "2.0", "id": null,

@@ -1,10 +1,15 @@
-//! The server: it accepts connections within its bounds and serves JSON-RPC over each, as HTTP or, after an
-//! upgrade, as a WebSocket.
+//! The RPC server, which accepts connections and serves JSON-RPC over HTTP or, after an upgrade, over
+//! WebSocket.
 //!
-//! jsonrpsee holds the methods and writes their answers. From the socket inwards, a request passes `slots` (bounds on connections, in
-//! total and per address; idle ones are closed to make room), `stream` (bounds for clients that do not read), hyper
-//! with a time limit for heads, `requests` (hosts, origins, tokens, rates, bodies) and `calls` (each call). A
-//! WebSocket's messages pass `socket`, and then `calls`.
+//! jsonrpsee stores the methods and serialises their responses. An HTTP request passes through these layers:
+//!
+//! 1. `slots` limits the connections, in total and per address, and evicts idle connections for new ones.
+//! 2. `stream` protects against clients that do not read.
+//! 3. hyper parses the headers, with a timeout.
+//! 4. `requests` checks the host, the origin, the token, the rate and the body.
+//! 5. `calls` checks and runs each call.
+//!
+//! WebSocket messages pass through `socket` and then `calls`.
 
 mod page;
 mod socket;
@@ -40,7 +45,7 @@ use crate::serving::listen::Listener;
 use crate::serving::slots::{Slot, Slots};
 pub(crate) use page::{PageCalls, Visitor};
 
-/// Why the server does not start.
+/// The reason why the RPC server failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerError {
     /// The address is taken, or is not one of this machine.
@@ -56,16 +61,16 @@ pub enum ServerError {
     Methods(#[from] jsonrpsee::core::RegisterMethodError),
 }
 
-/// A running server. Dropping it stops it.
+/// A handle to a running RPC server. Dropping the handle stops the server.
 #[derive(Debug)]
 pub struct RpcServer {
     address: SocketAddr,
     stop: jsonrpsee::server::ServerHandle,
     accepting: tokio::task::JoinHandle<()>,
     slots: Arc<Slots>,
-    /// Answers the node's page, for the web port.
+    /// The RPC endpoint for the block explorer, which the web server uses.
     page: PageCalls,
-    /// Closed when the last connection ends.
+    /// A channel that closes when the last connection has ended.
     over: watch::Receiver<()>,
 }
 
@@ -75,10 +80,10 @@ impl RpcServer {
         Self::serve(config, |limits, stop| methods::register(backend, limits, stop)).await
     }
 
-    /// Starts the server of a member that orders opaque bytes.
+    /// Starts the RPC server of a benchmark member that orders opaque bytes.
     ///
     /// # Errors
-    /// As [`Self::start`].
+    /// Fails in the same cases as [`Self::start`].
     pub(crate) async fn start_ordering<O: Orders>(
         config: RpcConfig,
         orders: Arc<O>,
@@ -104,33 +109,34 @@ impl RpcServer {
         Ok(Self { address, stop, accepting, slots, page, over })
     }
 
-    /// Where it listens.
+    /// Returns the address on which the server listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Answers the node's page, for the web port.
+    /// Returns the RPC endpoint for the block explorer, which the web server uses.
     pub(crate) fn page(&self) -> PageCalls {
         self.page.clone()
     }
 
-    /// How many connections are open, for metrics.
+    /// Returns the number of open connections, for the metrics.
     pub fn connections(&self) -> usize {
         self.slots.taken()
     }
 
-    /// How many connections have no request in progress.
+    /// Returns the number of connections that have no request in progress.
     #[cfg(test)]
     pub(super) fn idle(&self) -> usize {
         self.slots.idle()
     }
 
-    /// The task that accepts connections; if it ends, no new client is served.
+    /// Returns a handle to the accept loop's task. If that task ends, the server accepts no more connections.
     pub(crate) fn accepting(&self) -> AbortHandle {
         self.accepting.abort_handle()
     }
 
-    /// Accepts no more connections, gives the calls in progress a few seconds, and returns when all connections are closed.
+    /// Stops accepting connections, gives running calls a few seconds to finish, and waits until all
+    /// connections have closed.
     pub async fn stop(mut self) {
         // An error means that it has stopped already.
         let _ = self.stop.stop();
@@ -153,7 +159,7 @@ struct Shared {
     requests: RequestChecks,
     http_calls: Arc<Calls>,
     websocket_calls: Arc<Calls>,
-    /// Connections that became WebSockets.
+    /// The shared limit on WebSocket connections.
     websockets: Budget,
     slots: Arc<Slots>,
     output: Budget,
@@ -188,8 +194,8 @@ impl Shared {
     }
 }
 
-/// The id of a subscription or a filter: a number in hex, as Ethereum's tools expect it. It is random, so a client
-/// cannot guess another client's.
+/// Generates the id of a subscription or a filter. The id is a hex number, as Ethereum tools expect, and is
+/// random so that other clients cannot guess it.
 pub(super) fn random_id() -> String {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).expect("the system gave randomness when the node started");
@@ -198,7 +204,7 @@ pub(super) fn random_id() -> String {
     alloy_primitives::hex::encode_prefixed(bytes)
 }
 
-/// A connection, upgraded or not.
+/// The state of one HTTP or WebSocket connection.
 struct Connection {
     shared: Arc<Shared>,
     slot: Arc<Slot>,
@@ -260,7 +266,8 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
     let ended = tokio::select! {
         ended = &mut speaking => ended,
         () = connection.slot.evicted() => {
-            // The connection was idle when it was chosen. A request that came since is answered first.
+            // The connection was idle when it was chosen for eviction. Still respond to a request that has
+            // arrived since.
             if !connection.slot.is_busy() {
                 return;
             }
@@ -269,7 +276,7 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
         }
         () = shared.stop.clone().shutdown() => {
             speaking.as_mut().graceful_shutdown();
-            // A call may wait for a thread that has ended.
+            // Use a timeout, because a call may be waiting for a thread that has already exited.
             tokio::time::timeout(socket::LAST_CALLS, speaking).await.unwrap_or(Ok(()))
         }
     };
@@ -278,7 +285,7 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
     }
 }
 
-/// Answers one request, if it passes the checks.
+/// Validates and handles one HTTP request.
 async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> HttpResponse {
     let shared = &connection.shared;
     let origin = request.headers().get(header::ORIGIN).cloned();
@@ -300,7 +307,8 @@ async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> Ht
         },
         Checked::Answer(response) => response,
     };
-    // A page may read why its request was refused, unless the page itself is.
+    // Add CORS headers to errors too, so that a web page can read them, unless its origin or host is
+    // forbidden.
     if response.status() != StatusCode::FORBIDDEN {
         shared.requests.cors_headers(origin, &mut response);
     }

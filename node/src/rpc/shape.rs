@@ -1,24 +1,27 @@
-//! The shape of JSON, counted in one pass over the bytes without parsing them (RPC-1).
+//! Measures the structure of JSON in one pass over its bytes, without parsing it (RPC-1).
 //!
-//! The memory of parsed JSON follows its shape, not its length: the two bytes `{}` may become a struct of 400.
+//! The memory of parsed JSON depends on its structure rather than its length: the two bytes `{}` may become a
+//! 400-byte struct.
 
 use super::large::LARGE_BYTES;
 
-/// The most memory that a message's parsed parameters take while they have no turn among the calls with many parameters.
+/// Estimates the memory that a message's parameters need once parsed. The estimate is capped at 256 KiB,
+/// because larger parameters are limited separately.
 pub(super) fn parsed_bytes(message: &[u8]) -> usize {
     const MOST: usize = 256 * 1024;
     let shape = (message.len() < LARGE_BYTES).then(|| Shape::of(message));
     shape.map_or(MOST, |shape| (768 * shape.containers + 32 * shape.values).min(MOST))
 }
 
-/// How much a JSON text holds, outside its strings.
+/// The nesting depth and the element counts of a JSON text.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Shape {
     /// The deepest nesting.
     pub(super) depth: usize,
-    /// Objects and lists. serde takes a list for a struct, too.
+    /// The number of objects and arrays. Arrays count too, because serde can deserialise a struct from an
+    /// array.
     pub(super) containers: usize,
-    /// Their members and items. An empty one counts as having one.
+    /// The number of object members and array items. An empty container counts as having one.
     pub(super) values: usize,
 }
 
@@ -45,8 +48,8 @@ impl Shape {
     }
 }
 
-/// The bytes after the string whose opening quote was just read. Long parameters are mostly strings, so `memchr` skips
-/// these.
+/// Skips the rest of a JSON string after its opening quote, and returns the bytes that follow. Uses `memchr`,
+/// because large parameters consist mostly of strings.
 fn behind_string(mut json: &[u8]) -> &[u8] {
     while let Some(at) = memchr::memchr2(b'"', b'\\', json) {
         let escapes = usize::from(json[at] == b'\\');

@@ -1,8 +1,8 @@
-//! A semaphore that is fair among clients, not among calls.
+//! A semaphore that is fair among clients rather than among calls.
 //!
-//! A running call cannot be interrupted. So a few spare permits are kept for clients that hold none: the first call of one
-//! client does not wait for the slow calls of another. A free permit goes to the client that holds the fewest, and among
-//! those to the one that has waited longest for its turn.
+//! A running call cannot be interrupted, so a few spare permits are reserved for clients that hold none. One
+//! client's first call therefore does not wait for another client's slow calls. A free permit goes to the
+//! client that holds the fewest, and among those to the client that has waited longest.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,16 +13,18 @@ use super::limits::{SPARE_THREADS, THREAD_WAIT};
 use super::types::{ErrorCode, Refusal};
 use crate::serving::client::Client;
 
-/// The permits. The server's bounds on connections and on their calls bound those that wait.
+/// A semaphore that is fair among clients. Its wait queue is bounded by the server's limits on connections
+/// and calls.
 #[derive(Debug, Clone)]
 pub(super) struct Shares(Arc<Mutex<State>>);
 
 #[derive(Debug)]
 struct State {
-    /// How many permits any client may take.
+    /// The number of permits available to all clients, excluding the spare permits for clients that hold
+    /// none.
     common: usize,
     held: usize,
-    /// Numbers the calls and the turns.
+    /// A counter that provides the ids of waiting calls and the logical times of grants.
     counter: u64,
     /// The clients that hold or await a permit.
     clients: BTreeMap<Client, Share>,
@@ -31,12 +33,12 @@ struct State {
 #[derive(Debug)]
 struct Share {
     held: usize,
-    /// When it came, or last got a permit.
+    /// The logical time at which the client joined the queue or last received a permit.
     last_turn: u64,
     waiting: BTreeMap<u64, oneshot::Sender<()>>,
 }
 
-/// A permit, or the wait for one. Dropping it gives up either.
+/// A granted or pending permit. Dropping it releases the permit or cancels the wait.
 #[derive(Debug)]
 pub(super) struct Permit {
     shares: Shares,
@@ -49,7 +51,7 @@ impl Shares {
         Self(Arc::new(Mutex::new(State { common, held: 0, counter: 0, clients: BTreeMap::new() })))
     }
 
-    /// Waits for the client's turn, but not for ever.
+    /// Waits for a permit for `client`. Fails with `busy` after `THREAD_WAIT`.
     pub(super) async fn acquire(&self, client: &Client) -> Result<Permit, Refusal> {
         let (permit, granted) = self.join_queue(client);
         tokio::time::timeout(THREAD_WAIT, granted).await.map(|_| permit).map_err(|_| busy())

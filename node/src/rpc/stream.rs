@@ -1,11 +1,11 @@
-//! A connection whose client cannot fill our memory by not reading.
+//! Prevents a client that does not read its responses from exhausting the node's memory.
 //!
-//! Three rules hold for each socket, under HTTP and WebSocket alike:
+//! Three rules apply to every HTTP and WebSocket connection:
 //!
-//! - Bytes that were answered and not yet written to the socket are counted, for the connection, its caller and all
-//!   together ([`Outbox`]). Beyond the shared bounds, a connection gets only small responses.
-//! - While the socket accepts no bytes, nothing is read from it.
-//! - A socket that accepts no bytes for a while is closed.
+//! - Response bytes that have not been written to the socket are counted per connection, per caller and in
+//!   total ([`Outbox`]). Above the shared limits, a connection gets only small responses.
+//! - While writes to the socket are blocked, nothing is read from it.
+//! - A socket whose writes stay blocked for too long is closed.
 
 use std::io;
 use std::pin::Pin;
@@ -25,7 +25,7 @@ use crate::serving::client::Client;
 #[derive(Debug)]
 pub(crate) struct Outbox {
     claim: Mutex<Claim>,
-    /// A copy of the claim's amount that can be read without the lock.
+    /// A copy of the connection's unread byte count that can be read without the lock.
     own: Arc<AtomicUsize>,
     own_limit: usize,
     all_limit: usize,
@@ -36,43 +36,46 @@ impl Outbox {
         Self { claim: Mutex::new(all.claim(client)), own: Arc::default(), own_limit, all_limit: all.limit() }
     }
 
-    /// Counts the connection's bytes for this caller, once its token is known.
+    /// Attributes the connection's unread bytes to `client`, once the caller has been authenticated.
     pub(super) fn assign(&self, client: &Client) {
         self.claim().transfer(client);
     }
 
-    /// Whether there is capacity for a response of any size.
+    /// Returns true if the unread bytes of both the connection and its caller leave capacity for a response
+    /// of any size.
     pub(super) fn has_room(&self) -> bool {
         self.own.load(Ordering::Relaxed) < self.own_limit && self.is_below_share()
     }
 
-    /// Whether the caller's connections together hold less than its share.
+    /// Returns true if the unread bytes on all of the caller's connections are below its fair share of the
+    /// total limit.
     pub(super) fn is_below_share(&self) -> bool {
         self.claim().is_below_share(self.all_limit)
     }
 
-    /// Whether there is capacity for another response in a batch, which bounds its own bytes. Batches leave a quarter of
-    /// the capacity to single calls.
+    /// Returns true if there is capacity for another response in a batch, which limits its own size. Batches
+    /// leave a quarter of the total capacity to single calls.
     pub(super) fn has_room_for_batch(&self) -> bool {
         self.claim().is_below_share(self.all_limit - self.all_limit / 4)
     }
 
-    /// Whether there is capacity for a small response. No other connection can use that capacity up.
+    /// Returns true if there is capacity for a small response. Other connections cannot use up that capacity.
     pub(super) fn has_room_for_small(&self) -> bool {
         self.own.load(Ordering::Relaxed) < SMALL_RESPONSE_BYTES.min(self.own_limit)
     }
 
-    /// The bytes of this connection.
+    /// Returns the counter of this connection's unread response bytes.
     pub(crate) fn own(&self) -> Arc<AtomicUsize> {
         Arc::clone(&self.own)
     }
 
-    /// Counts a response that is on its way to the socket.
+    /// Adds a queued response to the count of unread bytes.
     pub(super) fn queued(&self, bytes: usize) {
         self.update(|unread| unread + bytes);
     }
 
-    /// Counts the bytes that the socket accepted. They include heads and frames, so they may be more than was queued.
+    /// Subtracts bytes that were written to the socket. They include HTTP headers and WebSocket framing, so
+    /// they may exceed the bytes queued.
     pub(super) fn written(&self, bytes: usize) {
         self.update(|unread| unread.saturating_sub(bytes));
     }
@@ -89,16 +92,17 @@ impl Outbox {
     }
 }
 
-/// A stream under the rules of this file.
+/// A stream that pauses reading while its writes are blocked, and fails if they stay blocked for too long.
 #[derive(Debug)]
 pub(crate) struct GuardedStream<S> {
     inner: S,
     outbox: Arc<Outbox>,
     stall_timeout: Duration,
-    /// Runs while the socket accepts no bytes. Only the writer polls it, so it keeps the writer's waker.
+    /// The timer that runs while writes are blocked. Only the writer polls it, so it holds the writer's
+    /// waker.
     stalled: Option<Pin<Box<Sleep>>>,
     timed_out: bool,
-    /// The task that waits to read.
+    /// The waker of the task that is waiting to read.
     reader: Option<Waker>,
 }
 
@@ -114,7 +118,7 @@ impl<S> GuardedStream<S> {
         }
     }
 
-    /// Starts or polls the timer of a socket that accepts no bytes.
+    /// Starts or polls the timeout for a blocked write.
     fn stall<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
         let deadline = self.stall_timeout;
         let sleep =
@@ -124,7 +128,7 @@ impl<S> GuardedStream<S> {
         if let Some(reader) = self.reader.take() {
             reader.wake();
         }
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client takes no answers")))
+        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client does not read its responses")))
     }
 }
 

@@ -1,12 +1,12 @@
-//! Sends a subscription's messages, for `synod_subscribe` and `eth_subscribe` alike.
+//! Sends the notifications of a subscription, for both `synod_subscribe` and `eth_subscribe`.
 //!
-//! A subscription remembers only the block up to which its subscriber has seen the chain. When an end of the chain
-//! moves, or the subscriber has read its events, it asks the backend for the steps from there to the present. So a
-//! slow subscriber loses nothing and needs no queue, and a reorganisation arrives as blocks that leave, then blocks
-//! that join.
+//! A subscription stores only a cursor: the block up to which the subscriber has seen the chain. When the
+//! chain advances, or the subscriber has read its notifications, the subscription queries the backend for the
+//! steps from that cursor. A slow subscriber therefore loses nothing and needs no queue, and a reorganisation
+//! arrives as reverted blocks followed by added blocks.
 //!
-//! A subscription holds one of its socket's turns from a read until the messages are sent. So the memory of a socket's
-//! messages does not grow with the number of its subscriptions.
+//! A subscription holds one of its connection's permits from reading until its notifications are sent. A
+//! connection's memory for notifications therefore does not grow with its number of subscriptions.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use super::context::Context;
 use super::limits::SMALL_RESPONSE_BYTES;
 use super::types::{Cursor, ErrorCode, Refusal};
 
-/// The client of one subscription.
+/// The sending side of one accepted subscription.
 pub(super) struct Subscriber<B> {
     context: Arc<Context<B>>,
     pub(super) sink: SubscriptionSink,
@@ -30,11 +30,12 @@ pub(super) struct Subscriber<B> {
     _filter_bytes: OwnedSemaphorePermit,
 }
 
-/// The messages for the next steps of the chain, and the cursor after them. `None` at the end of the chain.
+/// The new cursor and the notifications for the next blocks, or `None` if the subscriber is up to date.
 pub(super) type Steps<T> = Result<Option<(Cursor, Vec<T>)>, Refusal>;
 
 impl<B: Backend> Subscriber<B> {
-    /// Accepts a subscription whose filter has this many bytes, or refuses it. `None` if it does not begin.
+    /// Accepts a subscription if its filter fits in the connection's memory budget, and rejects it otherwise.
+    /// Returns `None` if the subscription does not start.
     pub(super) async fn accept(
         pending: PendingSubscriptionSink,
         context: Arc<Context<B>>,
@@ -48,7 +49,7 @@ impl<B: Backend> Subscriber<B> {
             Ok((Arc::clone(caller), taken.map_err(|_| too_many_values())?))
         });
         match admitted {
-            // A connection that is gone needs no answer.
+            // If the connection has closed, no response is needed.
             Ok((caller, taken)) => {
                 Some(Self { context, sink: pending.accept().await.ok()?, caller, _filter_bytes: taken })
             }
@@ -59,7 +60,8 @@ impl<B: Backend> Subscriber<B> {
         }
     }
 
-    /// Sends the messages of each step from `cursor` on, until the subscriber leaves. An error ends the subscription.
+    /// Sends notifications for each chain change after `cursor`, until the subscriber disconnects or an error
+    /// occurs.
     pub(super) async fn follow<T: Serialize + Send + Sync + 'static>(
         &self,
         boundary: Boundary,
@@ -94,7 +96,8 @@ impl<B: Backend> Subscriber<B> {
         Ok(())
     }
 
-    /// Reads messages on a reader's thread, and sends them. Returns the value that came with them.
+    /// Runs `read` on a reader thread and sends the notifications that it returns. Returns the other value
+    /// from `read`, such as the new cursor.
     pub(super) async fn pass_on<V: Send + 'static, T: Serialize + Send + Sync + 'static>(
         &self,
         read: impl FnOnce(&B) -> Result<Option<(V, Vec<T>)>, Refusal> + Send + 'static,
@@ -112,7 +115,8 @@ impl<B: Backend> Subscriber<B> {
         Ok(Some(value))
     }
 
-    /// Waits for room in the connection and sends, unless the subscriber has left.
+    /// Sends a notification once the connection's memory budget allows it, unless the subscriber has
+    /// disconnected.
     pub(super) async fn send<T: Serialize>(&self, message: &T) {
         let Ok(message) = to_raw_value(message) else { return };
         let outbox = &self.caller.outbox;

@@ -1,5 +1,5 @@
-//! `synod_subscribe`: events over WebSocket, each with a cursor from which another connection, or another node, can
-//! continue. [`super::subscriber`] sends them.
+//! Implements `synod_subscribe`, which streams events over WebSocket. Each event has a cursor from which the
+//! client can resume on another connection or another node. [`super::subscriber`] sends the events.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,9 +18,10 @@ use super::methods::{SUBSCRIBE, UNSUBSCRIBE};
 use super::subscriber::{Steps, Subscriber};
 use super::types::{Cursor, Event, EventKind, LogsFilter, Refusal, SubscribeOptions, Topic};
 
-/// How many steps are requested of the backend at a time.
+/// The number of block events that a subscription reads from the backend per query.
 const STEPS: usize = 64;
-/// The same when each step carries its block's transactions, up to 10,000 of them, or its logs.
+/// The number of block events read per query if each event carries its block's logs or up to 10,000
+/// transactions.
 const STEPS_WITH_TRANSACTIONS: usize = 1;
 
 pub(super) fn register<B: Backend>(module: &mut RpcModule<Context<B>>) -> Result<(), RegisterMethodError> {
@@ -50,7 +51,7 @@ async fn serve<B: Backend>(
 struct Subscription {
     topic: Topic,
     accounts: BTreeSet<Address>,
-    /// For the topic `logs`.
+    /// The log filter, which is set only for the topic `logs`.
     filter: Option<LogsFilter>,
 }
 
@@ -115,7 +116,8 @@ impl Subscription {
         Ok(next.map(|next| (next, events.into_iter().filter_map(|event| self.shape(event)).collect())))
     }
 
-    /// The event in this topic's form; `None` if it has nothing that the subscriber asked for.
+    /// Adapts an event to the subscription's topic and filter. Returns `None` if nothing in the event
+    /// matches.
     fn shape(&self, mut event: Event) -> Option<Event> {
         match self.topic {
             Topic::Blocks => event.transactions = None,

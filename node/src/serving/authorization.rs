@@ -5,15 +5,15 @@ use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use synod_types::B256;
 
-/// The longest header that is read.
+/// The maximum length of an `Authorization` header's value.
 const LONGEST: usize = 512;
-/// Some miners leave the padding out.
+/// A base64 decoder that accepts missing padding, because some miners omit it.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// The user and the password in a `Basic` header.
+/// Extracts the user name and the password from a `Basic` authorization header.
 pub(crate) fn basic(value: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
     let mut user = BASE64.decode(after(b"basic ", value)?).ok()?;
     let colon = user.iter().position(|byte| *byte == b':')?;
@@ -22,8 +22,8 @@ pub(crate) fn basic(value: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
     Some((user, password))
 }
 
-/// The token in a header of either kind. Under `Basic` it is the password or, if there is none, the user: that is
-/// what clients make of `https://TOKEN@HOST`.
+/// Extracts the access token from a `Bearer` or `Basic` header. With `Basic`, the token is the password, or
+/// the user name if the password is empty, as clients send for `https://TOKEN@HOST`.
 pub(crate) fn token(value: &[u8]) -> Option<Vec<u8>> {
     let of_basic = || basic(value).map(|(user, password)| if password.is_empty() { user } else { password });
     after(b"bearer ", value).map(<[u8]>::to_vec).or_else(of_basic).filter(|token| !token.is_empty())

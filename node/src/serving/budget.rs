@@ -1,14 +1,15 @@
-//! A limit that callers share, such as a number of bytes or of WebSockets.
+//! A resource limit that callers share fairly, such as a number of bytes or of WebSockets.
 //!
-//! A caller may take more only while it holds less than what is still free. So the first caller gets at most half, the
-//! second half of the rest, and some capacity remains for a caller that holds nothing.
+//! A caller may take more only while it holds less than the amount that is still free. The first caller
+//! therefore gets at most half, the second caller half of the rest, and some capacity remains for a caller
+//! that holds nothing.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::client::Client;
 
-/// A shared limit. Clones count together.
+/// A resource limit that callers share fairly. Clones refer to the same budget.
 #[derive(Debug, Clone)]
 pub(crate) struct Budget {
     limit: usize,
@@ -18,11 +19,11 @@ pub(crate) struct Budget {
 #[derive(Debug, Default)]
 struct Usage {
     total: usize,
-    /// Only callers that hold something have an entry.
+    /// The amount that each caller holds. Callers that hold nothing have no entry.
     by_client: BTreeMap<Client, usize>,
 }
 
-/// A caller's part of a [`Budget`]. Dropping the claim returns it.
+/// The part of a [`Budget`] that a caller holds. Dropping the claim releases that part.
 #[derive(Debug)]
 pub(crate) struct Claim {
     budget: Budget,
@@ -39,12 +40,12 @@ impl Budget {
         self.limit
     }
 
-    /// An empty claim.
+    /// Creates a claim of size zero for `client`.
     pub(crate) fn claim(&self, client: &Client) -> Claim {
         Claim { budget: self.clone(), client: client.clone(), amount: 0 }
     }
 
-    /// Takes one unit, if the caller's share allows it.
+    /// Claims one unit of the budget. Returns `None` if the limit or the caller's fair share is reached.
     pub(crate) fn take_one(&self, client: &Client) -> Option<Claim> {
         let mut claim = self.claim(client);
         claim.try_grow(1).then_some(claim)
@@ -60,8 +61,8 @@ impl Claim {
         self.amount
     }
 
-    /// Takes more, if it fits into the limit and the caller's share. The local caller stands for all programs on the
-    /// node's machine, so it may take the whole limit.
+    /// Grows the claim by `more`, and returns false if the limit or the caller's fair share does not allow
+    /// that. The loopback caller represents all local programs, so it may use the whole limit.
     pub(crate) fn try_grow(&mut self, more: usize) -> bool {
         if more == 0 {
             return true;
@@ -77,12 +78,12 @@ impl Claim {
         true
     }
 
-    /// Whether the caller holds less than its share of `limit`.
+    /// Returns true if the caller holds less than the part of `limit` that is still free.
     pub(crate) fn is_below_share(&self, limit: usize) -> bool {
         self.budget.usage().is_below_share(&self.client, limit)
     }
 
-    /// Sets the amount without a check, for memory that is already in use.
+    /// Sets the claim's size without checking the limit, for memory that is already in use.
     pub(crate) fn resize(&mut self, amount: usize) {
         if amount != self.amount {
             self.budget.usage().replace(&self.client, self.amount, amount);
@@ -90,7 +91,7 @@ impl Claim {
         }
     }
 
-    /// Counts the claim for another caller.
+    /// Moves the claim to another caller.
     pub(crate) fn transfer(&mut self, client: &Client) {
         let amount = self.amount;
         self.resize(0);

@@ -1,28 +1,29 @@
-//! Whom a request counts for, in rates and in shares of connections and filters.
+//! The client identity to which rate limits and the quotas on connections and filters apply.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 
-/// The owner of a rate or a share.
+/// The identity of a client, for rate limits and quotas.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Client {
-    /// A machine.
+    /// A client without an access token, identified by its IP address.
     Address(IpAddr),
-    /// A caller that has shown its token, from whichever address.
+    /// A caller identified by the name of its access token, regardless of its address.
     Named(Arc<str>),
 }
 
 impl Client {
-    /// Whether it gets the higher limits of the node's own machine. A caller with a token never does: behind a proxy,
-    /// everybody comes from loopback.
+    /// Returns true if the client gets the higher limits for loopback. A caller with a token never does,
+    /// because behind a proxy all connections come from loopback.
     pub(crate) fn is_local(&self) -> bool {
         matches!(self, Self::Address(address) if address.is_loopback())
     }
 }
 
 impl From<IpAddr> for Client {
-    /// An IPv6 customer has a whole /64, so that is what counts as one address.
+    /// Identifies a client by its IP address. An IPv6 /64 counts as one client, because each customer has a
+    /// whole /64.
     fn from(address: IpAddr) -> Self {
         Self::Address(match address.to_canonical() {
             IpAddr::V6(v6) if !v6.is_loopback() => {

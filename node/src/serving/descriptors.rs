@@ -1,23 +1,24 @@
-//! Limits the use of file descriptors. Without a free descriptor the node cannot begin the next file of its
-//! log, and must stop. So it raises the limit at its start, and listeners use only what the ledger and the
-//! peers leave.
+//! Budgets the process's file descriptors. Without a free descriptor, the node cannot open the next segment
+//! of its block log and must stop. The node therefore raises its limit at startup, and the HTTP listeners use
+//! only the descriptors that storage and peers leave.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::slots::LEAVING;
 use crate::network::NetworkLimits;
 
-/// A node can use no more. A higher soft limit would only slow down programs that close all descriptors.
+/// The soft limit on open files that the node requests. It cannot use more, and a higher limit would only
+/// slow down programs that close all descriptors.
 const ENOUGH: u64 = 4096;
-/// Reserved for the block log, the votes, the index, snapshots, the log file, and files that are open for a
-/// moment.
+/// The file descriptors reserved for the block log, the vote journal, the index, snapshots, the log file and
+/// briefly opened files.
 const OF_THE_LEDGER: u64 = 96;
-/// Handshakes with peers in each direction, when descriptors are few.
+/// The maximum number of concurrent peer handshakes in each direction when the limit on open files is low.
 const FEW_PENDING: u32 = 8;
-/// Each listener gets at least this many connections, however low the limit is.
+/// The minimum number of connections per listener, however low the limit on open files is.
 const FEWEST: u64 = 8;
 
-/// Raises this process's soft limit, as far as the hard limit allows.
+/// Raises this process's soft limit on open files, as far as the hard limit allows.
 pub(crate) fn raise() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = maximum.map_or(ENOUGH, |maximum| maximum.min(ENOUGH));
@@ -31,18 +32,19 @@ pub(crate) fn raise() {
 /// How many connections each listener may have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Shares {
-    /// JSON-RPC.
+    /// The maximum number of JSON-RPC connections.
     pub(crate) rpc: usize,
-    /// Monitors.
+    /// The maximum number of connections to the web port (metrics, health checks and the explorer).
     pub(crate) web: usize,
-    /// Miners.
+    /// The maximum number of connections from getwork miners.
     pub(crate) getwork: usize,
-    /// Handshakes with peers, each way.
+    /// The maximum number of concurrent peer handshakes in each direction.
     pub(crate) pending: u32,
 }
 
 impl Shares {
-    /// The numbers for this process's limit. A low limit is logged.
+    /// Computes the connection limits from this process's limit on open files, and logs a warning if they had
+    /// to be reduced.
     pub(crate) fn now(getwork: bool) -> Self {
         let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         let shares = Self::under(limit, getwork);
@@ -59,7 +61,7 @@ impl Shares {
         shares
     }
 
-    /// The numbers when there are enough descriptors.
+    /// Returns the connection limits that apply when there are enough file descriptors.
     fn full(getwork: bool) -> Self {
         let pending = NetworkLimits::default().pending;
         Self { rpc: 256, web: 64, getwork: if getwork { 256 } else { 0 }, pending }
@@ -78,7 +80,7 @@ impl Shares {
         if left(full.pending) >= wanted as u64 {
             return full;
         }
-        // Monitors need few. The other listeners share the rest in proportion.
+        // The web port needs few connections. The other listeners share the rest proportionally.
         let left = left(FEW_PENDING).saturating_sub(FEWEST);
         let share = |most: usize| {
             let share = (left * most as u64 / (full.rpc + full.getwork) as u64).max(FEWEST);

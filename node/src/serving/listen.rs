@@ -1,4 +1,4 @@
-//! Accepts connections on a port.
+//! A TCP listener that retries failed accepts and logs them at a limited rate.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -12,7 +12,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Failed accepts are logged at most this often.
 const LOG_PAUSE: Duration = Duration::from_secs(60);
 
-/// An open port.
+/// A TCP listener that retries failed accepts.
 #[derive(Debug)]
 pub(crate) struct Listener {
     /// The listener's name in the log.
@@ -23,10 +23,10 @@ pub(crate) struct Listener {
 }
 
 impl Listener {
-    /// Opens the port. Must be called inside a tokio runtime.
+    /// Binds the listener. Must be called inside a tokio runtime.
     ///
     /// # Errors
-    /// The system's error: the address is in use, or does not belong to this machine.
+    /// Fails if the address is in use or does not belong to this machine.
     pub(crate) fn open(name: &'static str, address: SocketAddr) -> io::Result<Self> {
         let listener = bind(address)?;
         listener.set_nonblocking(true)?;
@@ -34,12 +34,12 @@ impl Listener {
         Ok(Self { name, inner: tokio::net::TcpListener::from_std(listener)?, address, told_at: None })
     }
 
-    /// The address that it listens on.
+    /// Returns the address to which the listener is bound.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// The next connection and its address.
+    /// Waits for the next connection, and returns it with the client's IP address.
     pub(crate) async fn accept(&mut self) -> (TcpStream, IpAddr) {
         loop {
             match self.inner.accept().await {

@@ -1,7 +1,8 @@
-//! The shared part of the node's HTTP listeners: RPC, getwork and the web port.
+//! The code shared by the node's HTTP servers: RPC, getwork and the web port.
 //!
-//! [`listen`] opens a port, [`slots`] decides who may stay connected, and [`descriptors`] how many.
-//! [`authorization`] reads a request's credentials, and [`client`] says whom it counts for.
+//! [`listen`] accepts connections, [`descriptors`] computes how many each server may have, and [`slots`]
+//! enforces that limit. [`authorization`] parses a request's credentials, [`client`] identifies the caller,
+//! and `budget` shares resources fairly among callers.
 
 pub(crate) mod authorization;
 pub(crate) mod budget;

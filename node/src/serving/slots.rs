@@ -1,10 +1,12 @@
-//! Decides who may stay connected to one of the node's listeners.
+//! Enforces the connection limits of a listener, in total and per address.
 //!
-//! The number of connections is limited, in all and for each address. When the limit is reached, a newcomer
-//! gets the slot of an idle connection: the longest idle one of the address that holds most. A connection is
-//! idle if it has no request in progress; WebSockets and long polls are never idle. Where there is a
-//! password, connections that have not sent it are closed first, so that strangers cannot keep miners out.
-//! A connection that has shown a token counts for its caller, and no longer for its address.
+//! At the limit, a new connection evicts the longest-idle connection of the address that has the most
+//! connections. A connection is idle if it has no request in progress; WebSockets and long polls are never
+//! idle.
+//!
+//! If the server requires a password, unauthenticated connections are evicted first, so that third parties
+//! cannot lock out miners. A connection that has presented an access token counts against its caller instead
+//! of its address.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -18,14 +20,16 @@ use tokio::time::Instant;
 
 use super::client::Client;
 
-/// How many connections may be closing. Beyond that, newcomers wait.
+/// The number of evicted connections that may still be closing beyond the limit. If there are more, new
+/// connections wait.
 pub(crate) const LEAVING: usize = 4;
-/// How long they wait at most. Closing an idle connection takes no time.
+/// The longest time that a new connection waits for evicted connections to close, which is normally
+/// immediate.
 const CLOSING: Duration = Duration::from_millis(200);
 /// "Too many connections" is logged at most this often.
 const LOG_PAUSE: Duration = Duration::from_secs(60);
 
-/// The connections of a listener.
+/// Tracks the open connections of one listener, and enforces their limits.
 #[derive(Debug)]
 pub(crate) struct Slots {
     /// The listener's name in the log.
@@ -40,7 +44,7 @@ pub(crate) struct Slots {
 #[derive(Debug, Default)]
 struct Connections {
     next: u64,
-    /// By number, in the order of arrival.
+    /// The open connections, keyed by a number that increases in order of arrival.
     open: BTreeMap<u64, Connection>,
     unlogged: Unlogged,
 }
@@ -51,14 +55,14 @@ struct Connection {
     trusted: bool,
     /// How many requests are in progress. A WebSocket counts as one that never ends.
     requests: usize,
-    /// How many bytes of answers are still being sent.
+    /// The number of response bytes that have not been sent yet.
     unsent: Arc<AtomicUsize>,
     idle_since: Instant,
     leaving: bool,
     leave: Arc<Notify>,
 }
 
-/// Refused connections that are not logged yet.
+/// The counts of evicted and rejected connections since the last warning was logged.
 #[derive(Debug, Clone, Copy, Default)]
 struct Unlogged {
     logged_at: Option<Instant>,
@@ -66,7 +70,7 @@ struct Unlogged {
     refused: u64,
 }
 
-/// A connection's slot. Dropping it frees the slot.
+/// A connection's place in its listener's connection limit. Dropping the slot frees the place.
 #[derive(Debug)]
 pub(crate) struct Slot {
     slots: Arc<Slots>,
@@ -74,24 +78,26 @@ pub(crate) struct Slot {
     leave: Arc<Notify>,
 }
 
-/// A request in progress. It ends when this is dropped.
+/// A guard that marks a connection as having a request in progress until it is dropped.
 #[derive(Debug)]
 pub(crate) struct UnderWay<'a>(&'a Slot);
 
 impl Slots {
-    /// Limits the connections: in all, and for each address except loopback.
+    /// Creates a connection table with the limits `most` in total and `most_of_one` per client. Loopback is
+    /// exempt from the per-client limit.
     pub(crate) fn new(listener: &'static str, most: usize, most_of_one: usize) -> Arc<Self> {
         Arc::new(Self { listener, most, most_of_one, connections: Mutex::default(), gone: Notify::new() })
     }
 
-    /// A slot for a connection from this address, if there is one or an idle connection can be closed.
+    /// Acquires a slot for a new connection, evicting an idle connection if necessary. Returns `None` if no
+    /// slot can be freed.
     pub(crate) async fn enter(self: &Arc<Self>, address: IpAddr) -> Option<Slot> {
         let closing = async {
             while self.taken() >= self.most + LEAVING {
                 self.gone.notified().await;
             }
         };
-        // Whether this was in time or not, the newcomer is refused if there is no slot.
+        // Ignore the timeout: `take` rejects the connection if there is still no slot.
         let _ = tokio::time::timeout(CLOSING, closing).await;
         self.take(address)
     }
@@ -132,7 +138,8 @@ impl Slots {
         Some(())
     }
 
-    /// Makes room for one more connection within a client's share.
+    /// Evicts one of the client's idle connections if the client is at its limit. Returns `None` if none of
+    /// them is idle.
     fn make_room_for_one(&self, connections: &mut Connections, client: &Client) -> Option<()> {
         let of_one = connections.staying().filter(|connection| connection.client == *client).count();
         if of_one >= self.most_of_one && !client.is_local() {
@@ -141,7 +148,7 @@ impl Slots {
         Some(())
     }
 
-    /// Logs one line about many connections, not one for each.
+    /// Logs a rate-limited summary of evicted and rejected connections.
     fn log_overload(&self, connections: &mut Connections) {
         let Unlogged { logged_at, closed, refused } = connections.unlogged;
         if closed + refused == 0 || logged_at.is_some_and(|at| at.elapsed() < LOG_PAUSE) {
@@ -156,12 +163,12 @@ impl Slots {
         );
     }
 
-    /// How many connections there are.
+    /// Returns the number of open connections.
     pub(crate) fn taken(&self) -> usize {
         self.connections().open.len()
     }
 
-    /// How many connections have no request in progress.
+    /// Returns the number of connections that have no request in progress.
     #[cfg(test)]
     pub(crate) fn idle(&self) -> usize {
         self.connections().open.values().filter(|connection| !connection.is_busy()).count()
@@ -194,14 +201,15 @@ impl Connections {
         held.unwrap_or((IpAddr::from([0; 4]).into(), 0))
     }
 
-    /// Closes one of these connections, if one is idle.
+    /// Tells one idle connection that satisfies `among` to close. Returns `None` if there is no such
+    /// connection.
     fn evict(&mut self, among: impl Fn(&Connection) -> bool) -> Option<()> {
         let held = self.by_client();
         let idle = self
             .open
             .values_mut()
             .filter(|connection| !connection.is_busy() && !connection.leaving && among(connection));
-        // Of equal ones, the first is the one that came first.
+        // On a tie, `min_by_key` picks the oldest connection.
         let connection = idle.min_by_key(|connection| {
             (connection.trusted, Reverse(held[&connection.client]), connection.idle_since)
         })?;
@@ -213,12 +221,13 @@ impl Connections {
 }
 
 impl Slot {
-    /// The connection has sent the password.
+    /// Marks the connection as authenticated, so that it is evicted last.
     pub(crate) fn trust(&self) {
         self.change(|connection| connection.trusted = true);
     }
 
-    /// Counts the connection for the client of its request. False if that has its share already, and all of it is busy.
+    /// Attributes the connection to the client that its request identified. Returns false if that client is
+    /// at its connection limit and has no idle connection.
     pub(crate) fn claim(&self, client: &Client) -> bool {
         let mut connections = self.slots.connections();
         if connections.open.get(&self.number).is_some_and(|connection| connection.client == *client) {
@@ -232,28 +241,29 @@ impl Slot {
         has_room
     }
 
-    /// Whether it has sent the password.
+    /// Returns true if the connection has authenticated.
     pub(crate) fn is_trusted(&self) -> bool {
         self.slots.connections().open.get(&self.number).is_some_and(|connection| connection.trusted)
     }
 
-    /// A request also counts as in progress while this many bytes of its answer are not sent.
+    /// Sets the counter of unsent response bytes. The connection counts as busy while that counter is above
+    /// zero.
     pub(crate) fn count_unsent(&self, unsent: Arc<AtomicUsize>) {
         self.change(|connection| connection.unsent = unsent);
     }
 
-    /// A request begins.
+    /// Marks the connection as busy until the returned guard is dropped.
     pub(crate) fn request(&self) -> UnderWay<'_> {
         self.keep();
         UnderWay(self)
     }
 
-    /// The connection is a WebSocket, until [`Self::release`].
+    /// Marks the connection as busy until [`Self::release`], as for the lifetime of a WebSocket.
     pub(crate) fn keep(&self) {
         self.change(|connection| connection.requests += 1);
     }
 
-    /// The WebSocket has closed, or was not opened.
+    /// Ends one `keep`, after a request has finished or a WebSocket has closed.
     pub(crate) fn release(&self) {
         self.change(|connection| {
             connection.requests -= 1;
@@ -261,12 +271,12 @@ impl Slot {
         });
     }
 
-    /// Whether a request is in progress.
+    /// Returns true if the connection has a request in progress or unsent response bytes.
     pub(crate) fn is_busy(&self) -> bool {
         self.slots.connections().open.get(&self.number).is_some_and(Connection::is_busy)
     }
 
-    /// Returns when the slot is needed for another connection.
+    /// Resolves when the connection is evicted in favour of a new connection.
     pub(crate) async fn evicted(&self) {
         self.leave.notified().await;
     }

@@ -1,4 +1,4 @@
-//! Writes figures as OpenMetrics.
+//! Helpers for encoding metrics in the OpenMetrics text format.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -27,8 +27,8 @@ fn constant(value: u64) -> ConstGauge {
     ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
-/// Corrects a violation of OpenMetrics in the metrics of libp2p's gossip. A histogram with buckets below zero, such as
-/// that of peers' scores, must have neither a sum nor a count. Strict readers otherwise refuse the whole page.
+/// Removes the sum and the count of histograms that have negative buckets, such as gossipsub's peer scores.
+/// OpenMetrics forbids these samples, and strict parsers would reject the whole response.
 pub(super) fn without_senseless_sums(page: &str) -> String {
     let negative = page.lines().filter(|line| line.contains("le=\"-"));
     let names: HashSet<&str> = negative.filter_map(|line| Some(line.split_once("_bucket{")?.0)).collect();

@@ -1,12 +1,12 @@
-//! The page that shows the chain in a browser.
+//! Serves the block explorer.
 //!
-//! Its files are part of this program, and it loads nothing from elsewhere: its security policy forbids that. It reads the
-//! chain over a WebSocket, with a few methods of the [RPC](crate::rpc).
+//! The explorer's files are embedded in the binary, and its content security policy forbids loading anything
+//! from elsewhere. It reads the chain over a WebSocket, using a subset of the [RPC](crate::rpc) methods.
 //!
-//! All of it is answered only under this node's names (DNS rebinding), never to other web pages, and only with
-//! a token where the node demands one. A browser on the
-//! node's own machine may send transactions from the page, on test networks only. It also gets the names of
-//! the local wallet's accounts and contracts, from a file that the command writes for it.
+//! Requests are accepted only under this node's host names (against DNS rebinding), never from other origins,
+//! and only with an access token if the node requires one. On test networks, a browser on the node's own
+//! machine may also send transactions. Such a browser also receives the names of the local wallet's accounts
+//! and contracts, from a file that the CLI writes.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -28,10 +28,10 @@ use crate::rpc::hosts;
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::tokens::Pass;
 
-/// The file in a local test network's folder, beside its nodes' folders, with names and their addresses.
+/// The file in a local test network's directory that maps account names to addresses for the explorer.
 #[doc(hidden)]
 pub const NAMES_FILE: &str = "names.json";
-/// The longest such file that is read.
+/// The maximum size of the file of account names, in bytes.
 const NAMES_LIMIT: usize = 4 * 1024 * 1024;
 
 const HTML: &str = "text/html; charset=utf-8";
@@ -40,7 +40,7 @@ const SCRIPT: &str = "text/javascript; charset=utf-8";
 
 macro_rules! files {
     ($($kind:ident $name:literal)*) => {
-        /// The page's files: address, type and content.
+        /// The explorer's embedded files, each with its URL path, content type and content.
         const FILES: &[(&str, &str, &str)] =
             &[$((concat!("/page/", $name), $kind, include_str!(concat!("page/", $name)))),*];
     };
@@ -108,23 +108,25 @@ files! {
 const INDEX: &str = include_str!("page/index.html");
 const ICON: &str = include_str!("page/icon.svg");
 
-/// Only the page's own files, no script in the markup, and no way to turn text into markup.
+/// The content security policy. It allows only the explorer's own files, and forbids inline scripts and
+/// creating markup from strings.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
                       require-trusted-types-for 'script'; trusted-types 'none'";
 
-/// Headers of every answer.
+/// The security and caching headers of every explorer response.
 const HEADERS: [(&str, &str); 6] = [
     ("content-security-policy", POLICY),
     ("x-content-type-options", "nosniff"),
     ("referrer-policy", "no-referrer"),
     ("cross-origin-opener-policy", "same-origin"),
     ("cross-origin-resource-policy", "same-origin"),
-    // A restarted node may have another page.
+    // After a restart, the node may serve another version of the explorer.
     ("cache-control", "no-cache"),
 ];
 
-/// Addresses that Ethereum's wallets open in a block explorer (EIP-3091), and the page's views for them.
+/// The URL paths that Ethereum wallets open in a block explorer (EIP-3091), each with the view that it
+/// redirects to.
 const EXPLORED: [(&str, &str); 4] = [
     ("/tx/{what}", "tx"),
     ("/block/{what}", "block"),
@@ -132,40 +134,40 @@ const EXPLORED: [(&str, &str); 4] = [
     ("/token/{what}", "account"),
 ];
 
-/// A node's page.
+/// The configuration and state of the node's block explorer.
 #[derive(Debug, Clone)]
 pub struct Page {
-    /// The node's names, beside `localhost` and addresses.
+    /// The accepted `Host` names, in addition to `localhost` and IP addresses.
     hosts: Arc<[String]>,
     /// Whether a browser on this machine may send transactions.
     sends: bool,
-    /// Where wallets in a browser on this machine reach the RPC.
+    /// The RPC URL that the explorer offers to browser wallets on this machine.
     rpc: Option<String>,
-    /// The file with the local test network's names.
+    /// The path of the file with the local test network's account names.
     names: PathBuf,
-    /// Set once the RPC runs.
+    /// The explorer's RPC endpoint, which is set once the RPC server has started.
     calls: Arc<OnceLock<PageCalls>>,
 }
 
 impl Page {
-    /// The page of a node with these settings; `None` where it is off.
+    /// Creates the explorer from a node's configuration. Returns `None` if the explorer is disabled.
     pub fn of(config: &Config, testnet: bool) -> Option<Self> {
         let sends = testnet && (config.web.listen.ip().is_loopback() || config.rpc.unlock_test_accounts);
         let hosts = config.rpc.hosts.clone().into();
-        // The page cannot hand its token to a wallet.
+        // Offer no RPC URL if tokens are required, because the explorer cannot pass its token to a wallet.
         let rpc = local_rpc(config.rpc.listen).filter(|_| config.rpc.tokens_file.is_none());
         let names = config.folder.join("..").join(NAMES_FILE);
         let page = Self { hosts, sends, rpc, names, calls: Arc::default() };
         config.web.has_page().then_some(page)
     }
 
-    /// Lets the page read the chain.
+    /// Connects the explorer to the RPC server.
     pub(super) fn connect(&self, calls: PageCalls) {
         // A node starts its RPC once.
         let _ = self.calls.set(calls);
     }
 
-    /// Each address of the page, with its handler.
+    /// Returns each URL path of the explorer with its handler.
     pub(super) fn handlers() -> impl Iterator<Item = (&'static str, MethodRouter<Self>)> {
         let files = [("/", HTML, INDEX), ("/page/icon.svg", "image/svg+xml", ICON)];
         let files = files.into_iter().chain(FILES.iter().copied()).map(|(address, kind, content)| {
@@ -190,15 +192,15 @@ impl Page {
             .with_state(self)
     }
 
-    /// Whether the page may send: only a browser that calls this machine by a loopback name is surely on it. A
-    /// proxy's visitors come from loopback, too.
+    /// Returns true if this browser may send transactions from the explorer. The check uses the `Host` header
+    /// rather than the source address, because a proxy's visitors also connect from loopback.
     fn may_send(&self, headers: &HeaderMap) -> bool {
         self.sends && hosts::is_loopback(host(headers))
     }
 }
 
-/// The RPC's address for wallets in a browser on the node's own machine. They take plain HTTP only from `127.0.0.1`
-/// and `localhost`, and the RPC takes their calls only where it listens on loopback.
+/// Returns the RPC URL for browser wallets on the node's own machine. Wallets allow plain HTTP only to
+/// `127.0.0.1` and `localhost`, and the RPC accepts their calls only if it listens on loopback.
 fn local_rpc(listen: SocketAddr) -> Option<String> {
     let host = match listen.ip() {
         IpAddr::V4(Ipv4Addr::LOCALHOST) => "127.0.0.1",
@@ -208,7 +210,7 @@ fn local_rpc(listen: SocketAddr) -> Option<String> {
     Some(format!("http://{host}:{}", listen.port()))
 }
 
-/// Leads from a block explorer's address to the page's view.
+/// Redirects an EIP-3091 URL to the corresponding explorer view.
 fn explore(view: &str, what: &str) -> Response {
     match !what.is_empty() && what.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
         true => Redirect::temporary(&format!("/#/{view}/{what}")).into_response(),
@@ -216,16 +218,16 @@ fn explore(view: &str, what: &str) -> Response {
     }
 }
 
-/// The answer where the page is off.
+/// Responds to `/` when the explorer is disabled.
 pub(super) async fn off() -> (StatusCode, &'static str) {
-    (StatusCode::NOT_FOUND, "this node serves no page: web.page = true in its node.toml turns it on\n")
+    (StatusCode::NOT_FOUND, "the explorer is disabled on this node: web.page = true in its node.toml turns it on\n")
 }
 
 fn host(headers: &HeaderMap) -> &str {
     headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default()
 }
 
-/// Refuses foreign names, other web pages, and visitors without a pass.
+/// Middleware that rejects unknown host names, cross-origin requests and unauthenticated visitors.
 async fn guard(State(page): State<Page>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let is_own = |origin: &HeaderValue| hosts::is_origin_of(origin.as_bytes(), host(headers));
@@ -234,7 +236,7 @@ async fn guard(State(page): State<Page>, request: Request, next: Next) -> Respon
                       the name to rpc.hosts in node.toml\n";
         (StatusCode::FORBIDDEN, advice).into_response()
     } else if headers.get(header::ORIGIN).is_some_and(|origin| !is_own(origin)) {
-        (StatusCode::FORBIDDEN, "other web pages may not use this one\n").into_response()
+        (StatusCode::FORBIDDEN, "other web pages may not use the explorer\n").into_response()
     } else if request.extensions().get::<Pass>().is_none() {
         super::unauthorized()
     } else {
@@ -252,7 +254,8 @@ async fn settings(State(page): State<Page>, headers: HeaderMap) -> impl IntoResp
     ([(header::CONTENT_TYPE, "application/json")], text)
 }
 
-/// The local names, for a browser that may send. A file with anything else than names and addresses gives none.
+/// Serves the local wallet's account names to a browser that may send transactions. A malformed file yields
+/// no names.
 async fn names(State(page): State<Page>, headers: HeaderMap) -> Response {
     if !page.may_send(&headers) {
         return StatusCode::NOT_FOUND.into_response();
@@ -264,7 +267,8 @@ async fn names(State(page): State<Page>, headers: HeaderMap) -> Response {
     ([(header::CONTENT_TYPE, "application/json")], serde_json::json!(names).to_string()).into_response()
 }
 
-/// Opens the page's WebSocket. Browsers always name the origin of one.
+/// Opens the explorer's WebSocket. An `Origin` header is required, because browsers always send one for
+/// WebSockets.
 async fn calls(
     State(page): State<Page>,
     Extension(visitor): Extension<Arc<Visitor>>,
@@ -277,7 +281,7 @@ async fn calls(
         if let Some(error) = page.calls.get().and_then(|calls| calls.tab_limit_error(&pass)) {
             return error.map(axum::body::Body::new);
         }
-        return (StatusCode::FORBIDDEN, "only the node's page calls here: programs use the RPC port\n")
+        return (StatusCode::FORBIDDEN, "this endpoint is only for the explorer: programs use the RPC port\n")
             .into_response();
     }
     let may_send = page.may_send(headers);

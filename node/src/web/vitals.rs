@@ -1,4 +1,5 @@
-//! The figures that `/metrics` has in every phase: while the node starts, repairs its log, or waits for room on its disk.
+//! The metrics that `/metrics` reports at all times, even while the node is starting, repairing its block
+//! log, or waiting for disk space.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -13,7 +14,7 @@ use super::Pages;
 use super::openmetrics::{gauge, gauges};
 use crate::free_space::free_bytes;
 
-/// Reads them at every scrape.
+/// A collector that reads the build version, the free disk space and the readiness at every scrape.
 #[derive(Debug)]
 pub(super) struct Vitals {
     pub(super) folder: PathBuf,
@@ -24,17 +25,27 @@ impl Collector for Vitals {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let build =
             [("version", env!("CARGO_PKG_VERSION")), ("commit", version::commit().unwrap_or_default())];
-        gauges(&mut encoder, "synod_build_info", "1, with the version and its commit", [(build, 1)])?;
+        gauges(
+            &mut encoder,
+            "synod_build_info",
+            "Always 1; the labels give the version and the commit",
+            [(build, 1)],
+        )?;
         if let Some(free) = free_bytes(&self.folder) {
             gauge(
                 &mut encoder,
                 "synod_disk_free_bytes",
-                "Free bytes on the disk of the node's folder",
+                "Free bytes on the disk that holds the data directory",
                 free,
             )?;
         }
         let readiness = Arc::clone(&self.pages.borrow().readiness);
         let is_ready = readiness().reason.is_none();
-        gauge(&mut encoder, "synod_ready", "1 when the node takes transactions", is_ready.into())
+        gauge(
+            &mut encoder,
+            "synod_ready",
+            "1 if the node is ready to accept transactions, otherwise 0",
+            is_ready.into(),
+        )
     }
 }

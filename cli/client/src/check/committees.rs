@@ -1,4 +1,6 @@
-//! The committees that are proven from the genesis on. A node is asked only for the ends of later epochs.
+//! Tracks the chain of committees that the light client has proven, starting from the genesis.
+//!
+//! Proven committees are cached, so a node is queried only for the end-of-epoch proofs of later epochs.
 
 use std::sync::MutexGuard;
 
@@ -13,7 +15,7 @@ use synod_types::{B256, Epoch, Genesis};
 use super::{Check, Fault, locked, refuted, unproven};
 use crate::node::{CallError, Node};
 
-/// The longest genesis file that is read.
+/// The maximum size of a genesis file, in bytes.
 const GENESIS_LIMIT: usize = 1024 * 1024 * 1024;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -22,7 +24,7 @@ pub(super) struct Committees {
     genesis_hash: B256,
     chain_id: u64,
     pub(super) testnet: bool,
-    /// By epoch. Proof of work has none.
+    /// The record of each proven committee, indexed by epoch. Empty under proof of work.
     records: Vec<EpochRecord>,
 }
 
@@ -31,7 +33,7 @@ impl Committees {
         !self.records.is_empty()
     }
 
-    /// Replaces what a status says about the genesis.
+    /// Overwrites the fields of a node's status that follow from the genesis with their proven values.
     pub(super) fn correct(&self, status: &mut StatusView) {
         status.chain_id = self.chain_id;
         status.testnet = self.testnet;
@@ -57,7 +59,7 @@ impl Committees {
         let mut committee = self.committee(self.newest())?;
         for end in ends {
             committee = end.follow(&committee).map_err(|error| match error {
-                // The record is certified, so a later release has made it.
+                // The record is certified, so it is not forged. It must come from a later release.
                 SuccessionError::Committee { .. } => Fault::Unproven(error.to_string()),
                 error => refuted(error),
             })?;
@@ -68,12 +70,12 @@ impl Committees {
 }
 
 impl Node {
-    /// Whether the wallet has proven a later epoch than this one.
+    /// Returns true if the committee of an epoch later than `epoch` has been proven.
     pub fn has_proven_beyond(&self, epoch: Epoch) -> bool {
         self.committees().is_ok_and(|proven| proven.records.last().is_some_and(|last| last.epoch > epoch))
     }
 
-    /// The genesis with the trusted hash, from the node or else from a file.
+    /// Returns the genesis that has the trusted hash. Reads it from a file if the node does not provide it.
     pub(super) fn proven_genesis(&self) -> Result<&Genesis, Fault> {
         if let Some(genesis) = self.checks.genesis.get() {
             return Ok(genesis);
@@ -99,7 +101,7 @@ impl Node {
                 let step = trust
                     .genesis_files
                     .first()
-                    .map(|path| format!("; copy it from a node's folder to {}", path.display()));
+                    .map(|path| format!("; copy it from a node's data directory to {}", path.display()));
                 Err(Fault::Unusable(format!(
                     "the node gives no genesis that can be read{}",
                     step.unwrap_or_default()
@@ -108,7 +110,7 @@ impl Node {
         }
     }
 
-    /// The committees that were kept, else that of the genesis.
+    /// Returns the cached committees, or only the genesis committee if none are cached.
     pub(super) fn first_committees(&self) -> Result<Committees, Fault> {
         let store = &self.checks.store;
         let genesis_hash = self.checks.trust.genesis_hash;
@@ -128,7 +130,7 @@ impl Node {
         committees.as_ref().map(locked).map_err(|reason| unproven(reason))
     }
 
-    /// The proven committee of an epoch.
+    /// Returns the proven committee of `epoch`, fetching and verifying any missing end-of-epoch proofs.
     pub(super) fn committee(&self, epoch: Epoch) -> Result<Committee, Fault> {
         let mut committees = self.committees()?;
         while committees.newest() < epoch {
@@ -155,7 +157,7 @@ impl Node {
         Ok(self.proven_in(epoch))
     }
 
-    /// The outcome of a proof that rests on the committees up to `epoch`.
+    /// Returns the `Check` for a proof that relies on the committees up to and including `epoch`.
     pub fn proven_in(&self, epoch: Epoch) -> Check {
         let Ok(committees) = self.committees() else { return Check::Skipped };
         Check::Proven(committees.records.iter().take_while(|record| record.epoch <= epoch).find_map(
@@ -167,7 +169,8 @@ impl Node {
     }
 }
 
-/// The record that a view shows; `None` if this release does not know its ordering.
+/// Converts a committee from an RPC response into its epoch record. Returns `None` if this release does not
+/// know the committee's ordering (consensus protocol).
 pub fn epoch_record(view: &CommitteeView) -> Option<EpochRecord> {
     let member =
         |one: &MemberView| Member { name: one.name.clone(), key: one.key, incarnation: one.incarnation };

@@ -1,5 +1,7 @@
-//! Fetches proofs. For a node without `synod_inclusion` or `synod_epochs`, the same proofs are put together from its other answers,
-//! and pass the same checks.
+//! Fetches proofs from a node.
+//!
+//! If the node does not support `synod_inclusion` or `synod_epochs`, equivalent proofs are assembled from its
+//! other RPC methods. Assembled proofs are verified in the same way as fetched proofs.
 
 use std::ops::Range;
 
@@ -19,14 +21,14 @@ use super::{Check, Checked, Fault, epoch_record, not_checked, refuted, unproven}
 use crate::failure::Outcome;
 use crate::node::{CallError, Node};
 
-/// The most ends of epochs, and headers, that one call gives.
+/// The maximum number of end-of-epoch proofs that one call returns. `HEADERS` is the limit for headers.
 const EPOCHS: u64 = 500;
 const HEADERS: u64 = 2_000;
-/// The most headers between a block and its certificate.
+/// The maximum number of headers between a block and the certified block that proves it final.
 const FARTHEST: u64 = 100_000;
 
 impl Node {
-    /// The proof of a transaction that `synod chain verify` checks.
+    /// Builds a transaction's inclusion proof in the form that `synod chain verify` checks.
     pub fn payment_proof(&self, id: TransactionId) -> Outcome<PaymentProof> {
         loop {
             match self.assemble(id) {
@@ -66,7 +68,8 @@ impl Node {
         })
     }
 
-    /// The transactions at `indexes` of a certified block, as far as the node's proof has them.
+    /// Fetches and verifies the transactions at `indexes` in a certified block. Transactions that the node's
+    /// proof omits are missing from the result.
     pub(super) fn excerpt(&self, height: Height, indexes: &[u32]) -> Result<Checked<Excerpt>, Fault> {
         let view = match self.inclusion(height, indexes) {
             Err(Fault::Call(error)) if error.is_too_large() && indexes.len() > 1 => {
@@ -114,7 +117,7 @@ impl Node {
         Ok(Checked { value: headers, check })
     }
 
-    /// The ends of the first few of these epochs; at least one.
+    /// Fetches the end-of-epoch proofs for a non-empty prefix of `epochs`.
     pub(super) fn epoch_ends(&self, epochs: Range<Epoch>) -> Result<Vec<Succession>, Fault> {
         let count = EPOCHS.min(epochs.end.0 - epochs.start.0);
         let all: Vec<Bytes> = match self.call("synod_epochs", json!([epochs.start.0, count])) {
@@ -138,7 +141,8 @@ impl Node {
         Ok(ends)
     }
 
-    /// The end of `epoch`, if that is the proof's own block. A proof lists it only once the next epoch has a block.
+    /// Builds the end-of-epoch proof of `epoch` if the block of `proof` is that epoch's last block. An
+    /// account proof lists the end of an epoch only after the next epoch has a block.
     fn end_at_tip(&self, proof: &ProofView, epoch: Epoch) -> Result<Option<Succession>, Fault> {
         let certificate = certificate_in(proof.certificate.as_ref())?;
         if certificate.statement.position.epoch != epoch {
@@ -186,7 +190,7 @@ impl Node {
     }
 }
 
-/// Whether the node does not know a method, or one of its parameters.
+/// Returns true if the error means that the node does not support the method or one of its parameters.
 fn is_unknown(error: &CallError) -> bool {
     matches!(error, CallError::Refused(refusal) if matches!(refusal.code, ErrorCode::MethodNotFound | ErrorCode::Malformed))
 }
@@ -195,7 +199,7 @@ pub(super) fn certificate_in(bytes: Option<&Bytes>) -> Result<Certificate, Fault
     Certificate::from_bytes(bytes.ok_or_else(|| unproven("the block is not certified yet"))?).map_err(refuted)
 }
 
-/// The block that a view with whole transactions shows.
+/// Rebuilds a block from an RPC response with full transactions, and checks the body against the header.
 pub(super) fn block_in(view: &BlockView) -> Result<Block, Fault> {
     let HeaderView { version, parent, commitment, time, bits, nonce, .. } = view.header.clone();
     let said = &view.commitment;

@@ -1,11 +1,14 @@
-//! The light client: checks a node's answers, starting from a genesis hash.
+//! The light client, which verifies a node's responses starting from a trusted genesis hash.
 //!
-//! An answer is proven, refuted, or not provable now. It is refuted only if it contradicts a hash or a signature. A refusal or a
-//! missing part accuses nobody. After a refuted or unreadable answer, the next node is asked.
+//! A response is either proven, refuted, or not provable at the moment. It is refuted only if it contradicts
+//! a hash or a signature; a rejected request or missing data does not mark the node as faulty. After a
+//! refuted or unreadable response, the client queries the next node.
 //!
-//! - `committees`: from the genesis to the committee of a certificate. `store`: what is kept between commands.
-//! - [`proofs`]: the checks that need no node. `fetch`: gets proofs, also from nodes of earlier releases.
-//! - `reads`: accounts, transactions, blocks and committees, compared with their proofs.
+//! - `committees` follows the committee changes from the genesis to the committee that signed a certificate.
+//! - `store` caches proven facts between commands.
+//! - [`proofs`] contains the checks that need no node.
+//! - `fetch` fetches proofs, including from nodes that run earlier releases.
+//! - `reads` compares accounts, transactions, blocks and committees with their proofs.
 
 mod committees;
 mod fetch;
@@ -33,31 +36,32 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::node::{CallError, Located, Node};
 use crate::observer::Observer;
 
-/// The most warnings that are kept.
+/// The maximum number of warnings that the client stores.
 const WARNINGS: usize = 100;
 
-/// An answer, and whether it is proven.
+/// A node's response, together with the result of verifying it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checked<T> {
-    /// The answer.
+    /// The node's response.
     pub value: T,
-    /// The outcome of its check.
+    /// The result of verifying the response.
     pub check: Check,
 }
 
-/// The outcome of a check. A refuted answer is never returned.
+/// The result of verifying a node's response. A refuted response is never returned to the caller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Check {
-    /// A certificate or the genesis proves it. The value is the first epoch on the way whose members are trusted not to lie.
+    /// A certificate or the genesis proves the response. The value is the first epoch in the chain of proofs,
+    /// if any, whose protocol assumes that no member is Byzantine.
     Proven(Option<WeakestView>),
-    /// It cannot be proven now, for this reason.
+    /// The response cannot be proven at the moment, for the given reason.
     Unproven(String),
-    /// No check was tried, as under proof of work.
+    /// Verification was not attempted, for example because the network uses proof of work.
     Skipped,
 }
 
 impl Check {
-    /// Whether the answer is proven.
+    /// Returns true if the response is proven.
     ///
     /// ```
     /// # use synod_client::*;
@@ -70,7 +74,7 @@ impl Check {
         matches!(self, Self::Proven(_))
     }
 
-    /// Makes an error, `not_checked`, of an answer that is not proven.
+    /// Returns an error with the code `not_checked` unless the response is proven.
     ///
     /// ```
     /// # use synod_client::*;
@@ -83,7 +87,7 @@ impl Check {
         self.require().map_err(Failure::for_program)
     }
 
-    /// As [`Self::demand`], with the CLI's hints.
+    /// Like [`Self::demand`], but the error has a hint for CLI users.
     #[doc(hidden)]
     pub fn require(&self) -> Outcome<()> {
         match self {
@@ -113,27 +117,27 @@ impl Serialize for Check {
     }
 }
 
-/// The failure when a proof is needed, and there is none.
+/// Returns the failure for a response that must be proven but has no proof.
 pub fn not_checked(reason: &str) -> Failure {
     Failure::new(Exit::Indeterminate, "not_checked", format!("not checked: {reason}"))
         .hint("try again, or ask another node with --rpc")
 }
 
-/// Where the checks start from.
+/// The light client's trust anchor (the genesis hash) and the locations of its files.
 #[derive(Debug, Clone, Default)]
 pub struct Trust {
     pub genesis_hash: B256,
-    /// The folder for what is proven; without one, that stays in memory.
+    /// The directory that caches proven facts. If `None`, they are kept only in memory.
     pub folder: Option<PathBuf>,
     /// Files that may hold the genesis, in case it is too large for the RPC.
     pub genesis_files: Vec<PathBuf>,
 }
 
-/// The state of a node's checks.
+/// The light client's verification state, shared by all forks of a `Node`.
 #[derive(Debug, Default)]
 pub(crate) struct Checks {
     trust: Trust,
-    /// `None` while nothing is checked. The error says why the genesis is missing.
+    /// The proven committees, or the reason why the genesis is unavailable. `None` if verification is off.
     committees: Option<Result<Mutex<Committees>, String>>,
     genesis: OnceLock<Genesis>,
     store: Store,
@@ -142,12 +146,12 @@ pub(crate) struct Checks {
     pub(crate) ignores_hints: AtomicBool,
 }
 
-/// Why an answer is not proven.
+/// The reason why a response is not proven.
 #[derive(Debug)]
 enum Fault {
     Refuted(String),
     Unproven(String),
-    /// Unproven, and waiting for this node will not help.
+    /// The response is unproven, and retrying at the same node will not help.
     Unusable(String),
     Call(CallError),
 }
@@ -179,7 +183,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Node {
-    /// Names the nodes to ask after a refuted answer, and the receiver of warnings.
+    /// Sets the fallback nodes to query after a refuted response, and the observer that receives warnings.
     #[must_use]
     pub fn with_fallbacks(mut self, mut others: Vec<Located>, observer: impl Observer + 'static) -> Self {
         others.retain(|other| other.url != *self.url());
@@ -188,7 +192,8 @@ impl Node {
         self
     }
 
-    /// Begins to check, if the genesis names a committee. Corrects what the node's `status` says about the genesis.
+    /// Enables verification if the genesis defines a committee. Also overwrites the fields of `status` that
+    /// follow from the genesis with their proven values.
     pub fn start_checks(&mut self, trust: Trust, status: &mut StatusView) -> Outcome<()> {
         self.checks_mut().store = Store::new(trust.folder.clone());
         self.checks_mut().trust = trust;
@@ -214,32 +219,31 @@ impl Node {
         Ok(())
     }
 
-    /// Whether answers are checked.
+    /// Returns true if the client verifies responses.
     pub fn checks_answers(&self) -> bool {
         self.checks.committees.is_some()
     }
 
-    /// Fails if answers are to be checked, and none can be.
+    /// Fails if verification is enabled but impossible because the genesis is unavailable.
     pub fn demand_genesis(&self) -> Outcome<()> {
         match &self.checks.committees {
-            Some(Err(reason)) => {
-                Err(not_checked(reason).hint("nothing was sent; --unchecked believes the node"))
-            }
+            Some(Err(reason)) => Err(not_checked(reason)
+                .hint("nothing was sent; to trust the node without proofs, use --unchecked")),
             _ => Ok(()),
         }
     }
 
-    /// The highest nonce that an account of the wallet is proven to have reached.
+    /// Returns the highest nonce that a wallet account is proven to have reached.
     pub fn proven_nonce(&self, account: Address) -> u64 {
         self.checks.store.number(&format!("nonce-{account}"))
     }
 
-    /// Keeps a nonce that is proven.
+    /// Records that `account` is proven to have reached `nonce`.
     pub fn keep_nonce(&self, account: Address, nonce: u64) {
         self.checks.store.raise(&format!("nonce-{account}"), nonce);
     }
 
-    /// Tells the observer a warning once, and keeps it.
+    /// Stores a warning and passes it to the observer. Duplicate warnings are ignored.
     pub fn warn(&self, warning: String) {
         let mut warnings = locked(&self.checks.warnings);
         if !warnings.contains(&warning) && warnings.len() < WARNINGS {
@@ -248,7 +252,7 @@ impl Node {
         }
     }
 
-    /// The warnings since the last call.
+    /// Removes and returns the stored warnings.
     pub fn take_warnings(&self) -> Vec<String> {
         std::mem::take(&mut locked(&self.checks.warnings))
     }
@@ -264,7 +268,8 @@ impl Node {
         }
     }
 
-    /// Another home may have restored a test network, which voids what this one has proven.
+    /// Returns an extra hint on test networks. Restoring a test network from another home directory
+    /// invalidates the proofs cached in this home directory.
     fn restore_hint(&self) -> &'static str {
         match self.committees().is_ok_and(|committees| committees.testnet) {
             true => {
@@ -274,7 +279,7 @@ impl Node {
         }
     }
 
-    /// Asks one node after the other, until `prove` does not refute the answer.
+    /// Queries one node after another until a response is not refuted by `prove`.
     fn checked<T>(
         &self,
         ask: impl Fn() -> Result<T, CallError>,
@@ -297,7 +302,8 @@ impl Node {
         }
     }
 
-    /// Returns why an answer stays unproven, or `None` if the question must go to the next node.
+    /// Handles a failed verification. Returns the reason why the response stays unproven, or `None` if the
+    /// request must be repeated at the next node.
     fn recover(&self, fault: Fault) -> Result<Option<String>, CallError> {
         match fault {
             Fault::Unusable(_) if self.ask_next("gives no proof that can be read") => Ok(None),
@@ -320,7 +326,8 @@ impl Node {
         }
     }
 
-    /// Turns to the next node of this network that answers, if there is one, and warns of the present one's `problem`.
+    /// Switches to the next responsive node of this network, and warns about the current node's `problem`.
+    /// Returns false if there is no such node.
     pub fn ask_next(&self, problem: &str) -> bool {
         let mut later = self.candidates.iter().enumerate().skip(self.current.load(Ordering::Relaxed) + 1);
         let fits = |next: &Located| {

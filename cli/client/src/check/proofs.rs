@@ -1,4 +1,5 @@
-//! The checks of hashes, which need neither a node nor a committee. An error says what does not hold.
+//! Verifies hash-based proofs, which needs neither a node nor a committee. Each error describes the check
+//! that failed.
 
 use serde::{Deserialize, Serialize};
 use synod_api::types::{InclusionView, ProofView};
@@ -10,23 +11,23 @@ use synod_types::proof::list;
 use synod_types::proof::path::Proof;
 use synod_types::{Bytes, Commitment, Header, Receipt, Transaction};
 
-/// The file of `synod chain proof --payment`.
+/// The contents of the file that `synod chain proof --payment` writes.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct PaymentProof {
     #[serde(flatten)]
     pub inclusion: InclusionView,
-    /// The headers after the payment's block, up to the certified one.
+    /// The headers after the payment's block, up to and including the certified block.
     pub headers: Vec<Bytes>,
-    /// The end of each epoch before the certificate's, oldest first.
+    /// The end-of-epoch proof of each epoch before the certificate's epoch, oldest first.
     pub epochs: Vec<Bytes>,
 }
 
-/// The part of a block that a proof shows.
+/// The part of a block that an inclusion proof covers.
 #[derive(Debug)]
 pub struct Excerpt {
     pub header: Header,
     pub commitment: Commitment,
-    /// By index.
+    /// The proven transactions and their receipts, ordered by their index in the block.
     pub entries: Vec<Entry>,
 }
 

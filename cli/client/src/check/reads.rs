@@ -1,4 +1,5 @@
-//! The checked reads. Each builds the answer again from its proof, and compares the two.
+//! Verified reads of accounts, transactions, blocks and committees. Each read rebuilds the response from its
+//! proof and compares the result with what the node returned.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -17,7 +18,7 @@ use super::proofs::{self, Entry, Excerpt};
 use super::{Check, Checked, Fault, refuted};
 use crate::node::{CallError, Node};
 
-/// Where the node says that a transaction is.
+/// A transaction's position in the chain, as reported by a node.
 #[derive(Debug, Clone, Copy)]
 pub struct Place {
     pub id: TransactionId,
@@ -28,7 +29,8 @@ pub struct Place {
 type Transactions = Vec<Checked<TransactionStatusView>>;
 
 impl Node {
-    /// An account at the tip. With `linearizable`, at or above the height that a quorum names. Its pending amounts are not proven.
+    /// Reads and verifies an account at the chain tip. With `linearizable`, the read is at or above a height
+    /// that a quorum has confirmed. The account's pending amounts are not proven.
     pub fn checked_account(
         &self,
         address: Address,
@@ -57,7 +59,8 @@ impl Node {
         })
     }
 
-    /// Where a transaction stands. It is `settled` only if that is proven; otherwise its id and its signature are checked.
+    /// Reads and verifies a transaction's status. The result is `settled` only if finality is proven;
+    /// otherwise only the transaction's id and signature are verified.
     pub fn checked_transaction(
         &self,
         id: TransactionId,
@@ -65,12 +68,13 @@ impl Node {
         Ok(self.check_transactions(&[id], || Ok(vec![self.transaction(id)?]))?.remove(0))
     }
 
-    /// The same for many.
+    /// Reads and verifies the status of several transactions, like `checked_transaction`.
     pub fn checked_transactions(&self, ids: &[TransactionId]) -> Result<Transactions, CallError> {
         self.check_transactions(ids, || self.transactions(ids))
     }
 
-    /// The transactions that are proven to be at their places. After a lie there are none: the next node did not name the places.
+    /// Returns the transactions that are proven to be at the given positions. After a refuted response the
+    /// result is empty, because the next node did not report these positions.
     pub fn proven_at(&self, places: &[Place]) -> Result<Transactions, CallError> {
         match self.prove_places(places.iter().copied()) {
             Ok(all) => Ok(all.into_values().flatten().collect()),
@@ -78,7 +82,7 @@ impl Node {
         }
     }
 
-    /// A block. It is `settled` only if that is proven.
+    /// Reads and verifies a block. The result is `settled` only if the block is proven final.
     pub fn checked_block(
         &self,
         reference: BlockReference,
@@ -118,7 +122,7 @@ impl Node {
         )
     }
 
-    /// The committee: its epoch, its ordering, its members and its quorum.
+    /// Reads the committee and verifies its epoch, consensus protocol, members and quorum size.
     pub fn checked_validators(&self) -> Result<Checked<CommitteeView>, CallError> {
         self.checked(
             || self.validators(),
@@ -138,7 +142,8 @@ impl Node {
         )
     }
 
-    /// The commitment of the node's highest certified block, if it proves one.
+    /// Returns the commitment of the node's highest certified block, or `None` if the node cannot prove that
+    /// block.
     pub fn proven_commitment(&self) -> Result<Option<Commitment>, CallError> {
         let prove = |commitment: &mut Option<Commitment>| {
             let Checked { value, check } = self.excerpt(self.status()?.settled_height, &[])?;
@@ -148,7 +153,8 @@ impl Node {
         Ok(self.checked(|| Ok(None), prove)?.value)
     }
 
-    /// The base fee with which the genesis begins, or would begin if it had fees.
+    /// Returns the initial base fee of the genesis. If the genesis disables fees, returns the base fee that
+    /// would apply with fees enabled.
     pub fn first_base_fee(&self) -> Option<u128> {
         let genesis = self.proven_genesis().ok()?;
         Some(genesis.initial_base_fee().max(genesis.fees.base_fee_floor.into()))
@@ -172,7 +178,7 @@ impl Node {
             proven = AccountView { nonce, balance, code_hash, height, block_hash, ..proven };
             self.certified(&proof.header, height, &certificate_in(given.certificate.as_ref())?)?.check
         };
-        // Blocks may have come between the two answers.
+        // New blocks may have arrived between the two responses, so compare only at equal heights.
         if view.height == proven.height {
             compare("account", view, &proven)?;
         }
@@ -193,7 +199,7 @@ impl Node {
             };
             let proofs = self
                 .prove_places(all.iter().filter(|one| one.value.settled).filter_map(|one| place(&one.value)));
-            // Without a next node these answers are returned, so each must be marked.
+            // If there is no fallback node, these responses are returned, so each must be marked as unproven.
             let (proofs, unusable) = match proofs {
                 Err(Fault::Unusable(reason)) => (HashMap::new(), Some(reason)),
                 proofs => (proofs?, None),
@@ -212,7 +218,7 @@ impl Node {
         Ok(self.checked(unchecked, prove)?.value)
     }
 
-    /// Checks as much of a transaction as is possible without its block.
+    /// Verifies the parts of a transaction that need no block: its id, signature and fields.
     fn check_unproven(&self, view: &mut TransactionStatusView, reason: &str) -> Result<Check, Fault> {
         view.settled = false;
         if view.status != TransactionStatus::Included {
@@ -235,7 +241,8 @@ impl Node {
         Ok(Check::Unproven(reason.to_owned()))
     }
 
-    /// Each transaction as its block has it, or why that is not proven. It takes one proof for each block.
+    /// Returns the proven status of each transaction, or the reason why it is unproven. Fetches one proof per
+    /// block.
     fn prove_places(
         &self,
         places: impl Iterator<Item = Place>,
@@ -289,13 +296,14 @@ fn views(Excerpt { header, commitment, entries }: &Excerpt) -> impl Iterator<Ite
     })
 }
 
-/// Compares the node's view with the proven one, but for the blocks above it.
+/// Compares the status that the node reported with the proven status, ignoring the fields that depend on
+/// later blocks.
 fn adopt(view: &mut TransactionStatusView, proven: &Checked<TransactionStatusView>) -> Result<Check, Fault> {
-    // Releases put the same revert data into different words.
+    // Different releases format the same revert data differently.
     if let (Some(said), Some(receipt)) = (&mut view.receipt, &proven.value.receipt) {
         said.reason.clone_from(&receipt.reason);
     }
-    // The first release does not tell it.
+    // Nodes of the first release do not report the block time.
     view.block_time = view.block_time.or(proven.value.block_time);
     view.depth = view.depth.max(Some(1));
     let TransactionStatusView { depth, work_on_top, tip_height, .. } = *view;
@@ -303,7 +311,7 @@ fn adopt(view: &mut TransactionStatusView, proven: &Checked<TransactionStatusVie
     Ok(proven.check.clone())
 }
 
-/// Refutes an answer by the first field in which it differs from the proven one.
+/// Compares a reported value with the proven value. The error names the first field that differs.
 fn compare<T: Serialize + PartialEq>(name: &str, said: &T, proven: &T) -> Result<(), Fault> {
     if said == proven {
         return Ok(());

@@ -1,7 +1,7 @@
-//! Keeps what is proven: the committees, the highest block, and the nonces of the wallet's accounts.
+//! Caches proven facts on disk: the committees, the highest block, and the nonces of the wallet's accounts.
 //!
-//! Nodes can prove all of it again. So a file that is missing, damaged or cannot be written stops nothing, and the numbers are not
-//! synced.
+//! Nodes can prove all of these again. A missing, damaged or unwritable file is therefore not an error, and
+//! the numbers are not synced to disk.
 
 use std::collections::HashMap;
 use std::fs::{DirBuilder, File};
@@ -18,7 +18,7 @@ use synod_types::{Height, codec};
 use super::committees::Committees;
 use super::locked;
 
-/// The longest file; enough for 200,000 committees of four.
+/// The maximum size of a cache file. It is enough for 200,000 committees of four members.
 const FILE_LIMIT: usize = 64 * 1024 * 1024;
 
 #[derive(Debug, Default)]
@@ -50,7 +50,7 @@ impl Store {
         self.read(name).max(locked(&self.numbers).get(name).copied()).unwrap_or_default()
     }
 
-    /// Raises a number, and never lowers it.
+    /// Stores `number` under `name` if it is greater than the stored value.
     pub(super) fn raise(&self, name: &str, number: u64) {
         if number <= self.number(name) {
             return;

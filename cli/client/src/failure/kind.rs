@@ -1,16 +1,16 @@
-//! The kinds of failure that a program can match on, and the hints that follow from them.
+//! The kinds of failure that a program can match on, and the hint for each kind.
 
 use synod_api::types::ErrorCode;
 
 use super::Exit;
 
-/// What went wrong. [`Failure::code`](super::Failure::code) tells finer cases apart.
+/// The category of a failure. [`Failure::code`](super::Failure::code) distinguishes more specific cases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ErrorKind {
     /// An argument is not valid.
     InvalidInput,
-    /// The reference belongs to a different payment.
+    /// The reference (idempotency key) is already used by a different payment.
     ReferenceTaken,
     /// The request was rejected with this code. A rejected payment can still execute, so repeat it with the same reference.
     Rejected(ErrorCode),
@@ -20,17 +20,18 @@ pub enum ErrorKind {
     TransactionFailed,
     /// The payment is still pending.
     Pending,
-    /// An equal transaction that was signed elsewhere has used the payment's nonce, and a person must decide what it was.
+    /// A transaction signed elsewhere, with the same recipient, value and data, has used the payment's nonce.
+    /// The user must decide whether that transaction made this payment.
     Ambiguous,
-    /// The payment may have been made, and no node shows its outcome.
+    /// The payment may have been made, but no node reports its outcome.
     OutcomeUnknown,
-    /// The transaction succeeded, and nothing shows whether the tokens arrived.
+    /// The transaction succeeded, but there is no evidence of whether the tokens arrived.
     OutcomeUnclear,
     /// No node can prove the result at the moment.
     NotProven,
     /// No node responds.
     Unreachable,
-    /// The node demands a token, or does not accept the given one.
+    /// The node requires an access token, or rejects the given token.
     Unauthorized,
     /// The node or the home directory belongs to another network.
     WrongNetwork,
@@ -84,7 +85,7 @@ impl ErrorKind {
     }
 }
 
-/// The next step after a refusal with this code.
+/// Returns the hint for a request that was rejected with `code`.
 pub(crate) fn hint_for(code: ErrorCode) -> Option<&'static str> {
     Some(match code {
         ErrorCode::NonceTooLow => "repeat the request, which finds out what has used the nonce",

@@ -1,8 +1,8 @@
-//! A command's failure: an exit code for scripts, a stable code for programs, a sentence for people, and the next
-//! step.
+//! The error type of commands and client calls. A failure has an exit code for scripts, a stable error code
+//! for programs, a message for people, and a hint about what to do next.
 //!
-//! The exit codes are fixed. With `--json` a failure is one object on stderr, `{"error": {"code", "message", "hint",
-//! "details"}}`.
+//! The exit codes are stable. With `--json`, a failure is printed on stderr as one object: `{"error":
+//! {"code", "message", "hint", "details"}}`.
 
 mod kind;
 
@@ -21,7 +21,7 @@ pub(crate) use self::kind::hint_for;
 /// A command's result.
 pub type Outcome<T> = Result<T, Failure>;
 
-/// The kind of a failure. Its number is the command's exit code.
+/// The class of a failure. The discriminant is the CLI's exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Exit {
@@ -29,25 +29,25 @@ pub enum Exit {
     Failed = 1,
     /// The command line or its input is wrong.
     Usage = 2,
-    /// The ledger refused the transaction.
+    /// The ledger rejected the transaction.
     Refused = 3,
-    /// No node answers.
+    /// No node responds.
     Unreachable = 4,
     /// The outcome is not known yet.
     Indeterminate = 5,
-    /// A proof, a signature or a network's name does not hold.
+    /// A proof or a signature is invalid, or the node belongs to another network.
     Verification = 6,
-    /// The simulator found a broken rule.
+    /// The simulator found a violation of a protocol invariant.
     #[doc(hidden)]
     Violation = 7,
-    /// The node's chain differs from its committee's, so it must not be restarted.
+    /// The node's chain differs from its committee's chain, so the node must not be restarted.
     #[doc(hidden)]
     Forked = 8,
-    /// Ctrl-C.
+    /// The user pressed Ctrl-C.
     Interrupted = 130,
 }
 
-/// A failure: its kind, a stable code, a sentence, and the next step.
+/// An error with a kind, a stable code, a message, and an optional hint about what to do next.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Failure(Box<Parts>);
 
@@ -61,7 +61,7 @@ struct Parts {
 }
 
 impl Failure {
-    /// The stable code.
+    /// Returns the stable, machine-readable error code.
     ///
     /// ```
     /// # use synod_client::*;
@@ -74,7 +74,7 @@ impl Failure {
         &self.0.code
     }
 
-    /// What went wrong, for a caller that handles some failures itself.
+    /// Returns the category of the failure, for callers that handle some failures themselves.
     ///
     /// ```
     /// # use synod_client::*;
@@ -87,7 +87,7 @@ impl Failure {
         ErrorKind::of(self.exit(), self.code())
     }
 
-    /// The class of the failure, which is the CLI's exit code.
+    /// Returns the class of the failure, which determines the CLI's exit code.
     ///
     /// ```
     /// # use synod_client::*;
@@ -100,7 +100,7 @@ impl Failure {
         self.0.exit
     }
 
-    /// The hint: the next step.
+    /// Returns a hint about what to do next, if there is one.
     ///
     /// ```
     /// # use synod_client::*;
@@ -116,65 +116,67 @@ impl Failure {
 
 #[doc(hidden)]
 impl Failure {
-    /// A failure with its exit code, its stable snake_case code and one sentence. The sentence may quote what the user
-    /// typed, so tokens are taken out of it.
+    /// Creates a failure from an exit code, a stable snake_case error code and a message. The message may
+    /// quote user input, so access tokens are redacted from it.
     pub fn new(exit: Exit, code: impl Into<Cow<'static, str>>, message: impl Into<String>) -> Self {
         let code = code.into();
         let message = shortened(&redacted(&message.into()));
         Self(Box::new(Parts { exit, code, message, hint: None, details: None }))
     }
 
-    /// An ordinary failure, exit code 1.
+    /// Creates a general failure, with exit code 1.
     pub fn failed(code: &'static str, message: impl Into<String>) -> Self {
         Self::new(Exit::Failed, code, message)
     }
 
-    /// Wrong arguments or input, exit code 2.
+    /// Creates a failure for invalid arguments or input, with exit code 2.
     pub fn usage(code: &'static str, message: impl Into<String>) -> Self {
         Self::new(Exit::Usage, code, message)
     }
 
-    /// A file that cannot be read or written.
+    /// Creates a failure for a file that cannot be read or written.
     pub fn file(path: &Path, error: &std::io::Error) -> Self {
         Self::failed("file", format!("{}: {error}", path.display()))
     }
 
-    /// The same, with the place in front: a line of a file.
+    /// Prefixes the message with a location, such as a line of a file.
     #[must_use]
     pub fn at(mut self, place: &str) -> Self {
         self.0.message = format!("{place}: {}", self.0.message);
         self
     }
 
-    /// The same with a hint: the next step.
+    /// Sets the hint that tells the user what to do next.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.0.hint = Some(shortened(&hint.into())).filter(|hint| !hint.is_empty());
         self
     }
 
-    /// The same for the caller of a library: the hint follows from the kind, and names no command and no flag.
+    /// Replaces the hint with one for library callers. The new hint depends only on the failure's kind, and
+    /// mentions no CLI command or flag.
     #[must_use]
     pub fn for_program(mut self) -> Self {
         self.0.hint = self.kind().next_step().map(str::to_owned);
         self
     }
 
-    /// The same without its hint, if that is `hint`.
+    /// Removes the failure's hint if it equals `hint`.
     #[must_use]
     pub fn without_hint(mut self, hint: &str) -> Self {
         self.0.hint = self.0.hint.filter(|said| said != hint);
         self
     }
 
-    /// The same with the exit code of a wrong command line.
+    /// Changes the exit code to `Exit::Usage`.
     #[must_use]
     pub fn into_usage(mut self) -> Self {
         self.0.exit = Exit::Usage;
         self
     }
 
-    /// The same while a payment may be on its way: a refuted answer then leaves its outcome open.
+    /// Adjusts the exit code when a payment may already have been submitted. A failed verification then means
+    /// that the payment's outcome is unknown.
     #[must_use]
     pub fn with_payment_in_flight(mut self) -> Self {
         if self.0.exit == Exit::Verification {
@@ -183,14 +185,14 @@ impl Failure {
         self
     }
 
-    /// The same with an object of details for programs.
+    /// Attaches a JSON object with machine-readable details.
     #[must_use]
     pub fn details(mut self, details: Value) -> Self {
         self.0.details = Some(details);
         self
     }
 
-    /// The object that `--json` prints on stderr.
+    /// Returns the JSON object that `--json` prints on stderr.
     pub fn to_json(&self) -> Value {
         let parts = &self.0;
         json!({"error": {
@@ -202,7 +204,7 @@ impl Failure {
     }
 }
 
-/// A text without the middle of each line that is too long, as when it repeats a huge value from a file.
+/// Removes the middle of each overlong line in `text`, such as a line that quotes a huge value from a file.
 fn shortened(text: &str) -> String {
     const LONGEST_BYTES: usize = 4_096;
     const KEPT: usize = 200;
@@ -226,7 +228,7 @@ impl fmt::Display for Failure {
 
 impl std::error::Error for Failure {}
 
-/// A file from the user that cannot be read.
+/// Converts an error from reading a user's file into a failure.
 impl From<FileError> for Failure {
     fn from(error: FileError) -> Self {
         Self::failed("file", error.to_string())

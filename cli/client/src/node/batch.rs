@@ -1,4 +1,4 @@
-//! Many calls of one method in few requests.
+//! Batched JSON-RPC calls, which combine many calls of one method into a few HTTP requests.
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -10,46 +10,48 @@ use synod_types::{Address, Bytes, TransactionId};
 
 use super::{CallError, Node};
 
-/// The most calls in one request. A node on another machine answers as many in a second.
+/// The maximum number of calls in one batch. A node serves a remote client this many calls per second.
 pub const BATCH: usize = 500;
-/// The most questions to contracts in one request. Even the slowest and the longest answers to so many come in time.
+/// The maximum number of read-only contract calls in one batch. A batch of this size completes before the
+/// timeout even with the slowest calls and the largest outputs.
 pub const QUESTIONS: usize = 48;
-/// How many bytes [`Node::answers`] keeps of each output.
+/// The number of bytes that [`Node::answers`] keeps of each contract call's output.
 pub const OUTPUT_LIMIT: usize = 1_024;
 
 impl Node {
-    /// `synod_submit` for each transaction. The node checks them together, and syncs once.
+    /// Calls `synod_submit` for each transaction. The node verifies a batch together and syncs to disk once.
     ///
     /// # Errors
-    /// [`CallError`], as every call below. Some of the transactions may have been taken.
+    /// Fails with a [`CallError`], like the other calls. Some of the transactions may have been accepted
+    /// anyway.
     pub fn submit_all(&self, raw: &[Bytes]) -> Result<Answers<SubmitView>, CallError> {
         self.batch("synod_submit", raw, |raw| json!([raw]))
     }
 
-    /// `synod_transaction` for each id.
+    /// Calls `synod_transaction` for each id.
     pub fn transactions(&self, ids: &[TransactionId]) -> Result<Vec<TransactionStatusView>, CallError> {
         self.all("synod_transaction", ids, |id| json!([id.to_string()]))
     }
 
-    /// `synod_account` at the tip, for each address.
+    /// Calls `synod_account` for each address, at the chain tip.
     pub fn accounts(&self, addresses: &[Address]) -> Result<Vec<AccountView>, CallError> {
         self.all("synod_account", addresses, |address| json!([address]))
     }
 
-    /// `synod_call` on the state of a block, for each request.
+    /// Calls `synod_call` for each request, on the state of the block `at`.
     pub fn calls(&self, requests: &[CallRequest], at: BlockReference) -> Result<Vec<CallView>, CallError> {
         self.all("synod_call", requests, |request| json!([request, at]))
     }
 
-    /// The first bytes that each call returns, on the state of its own block. `None` if it fails, or the node lacks that
-    /// state.
+    /// Runs each contract call on the state of its block, and returns the first bytes of each output. An
+    /// entry is `None` if the call fails or the node has pruned that state.
     pub fn outputs(&self, calls: &[(CallRequest, BlockReference)]) -> Result<Vec<Option<Bytes>>, CallError> {
         let output = |view: Option<CallView>| view.filter(|view| view.succeeded).map(|view| view.output);
         Ok(self.answers(calls)?.into_iter().map(output).collect())
     }
 
-    /// The same with the outcome and the gas of each call. A stranger's contract may return so much that the node
-    /// answers only one call at a time.
+    /// Like `outputs`, but also returns the outcome and the gas of each call. An untrusted contract may
+    /// return too much data for a batch, so calls that exceed the limit are repeated one at a time.
     pub fn answers(
         &self,
         calls: &[(CallRequest, BlockReference)],
@@ -83,7 +85,7 @@ impl Node {
         Ok(answers)
     }
 
-    /// The results of many calls, none of which may be refused.
+    /// Calls `method` once for each argument. Fails if the node rejects any of the calls.
     fn all<A, T: DeserializeOwned>(
         &self,
         method: &str,
@@ -96,7 +98,8 @@ impl Node {
         })
     }
 
-    /// Halves the batches for a node or a proxy whose limit is lower.
+    /// Sends the calls in batches, halving the batch size whenever a node or a proxy rejects a batch as too
+    /// large.
     fn batch<A, T: DeserializeOwned>(
         &self,
         method: &str,

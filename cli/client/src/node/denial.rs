@@ -1,34 +1,41 @@
-//! The failures for a token or a certificate that is not accepted.
+//! Builds the failures for rejected access tokens and TLS certificates.
 
 use synod_api::client::{TlsError, Url};
 
 use crate::failure::{Exit, Failure};
 
-/// The failure for a token that would cross a network unencrypted.
+/// Returns the failure for an access token that would be sent over a network unencrypted.
 pub fn exposed(url: &Url) -> Failure {
     Failure::usage("token_over_http", format!("no token is sent to {url}: others could read it on the way"))
         .hint("use the https:// address of the node's proxy, or an SSH tunnel to 127.0.0.1")
 }
 
-/// The failure for HTTP 401.
+/// Returns the failure for an HTTP 401 response.
 pub(super) fn unauthorized(url: &Url) -> Failure {
     match url.has_credentials() {
-        true => Failure::failed("unauthorized", format!("the node at {url} does not accept the token"))
-            .hint("it is mistyped, withdrawn, or another node's; the node's operator makes one with `synod node token NAME`"),
-        false => Failure::failed("unauthorized", format!("the node at {url} demands a token"))
-            .hint("name a file with yours: --rpc-token-file FILE; the node's operator makes one with `synod node token NAME`"),
+        true => Failure::failed("unauthorized", format!("the node at {url} does not accept the token")).hint(
+            "the token is mistyped, revoked, or for another node; the node's operator creates one \
+                 with `synod node token NAME`",
+        ),
+        false => Failure::failed("unauthorized", format!("the node at {url} demands a token")).hint(
+            "pass your token with --rpc-token-file FILE; the node's operator creates one with `synod \
+                 node token NAME`",
+        ),
     }
 }
 
-/// The failure for a handshake that failed.
+/// Returns the failure for a failed TLS handshake.
 pub(super) fn insecure(url: &Url, error: &TlsError) -> Failure {
     let hint = match error {
-        TlsError::UnknownAuthority => "name the proxy's certificate, or that of its authority: --rpc-ca FILE",
+        TlsError::UnknownAuthority => {
+            "pass the certificate of the proxy or of its authority with --rpc-ca FILE"
+        }
         TlsError::AuthorityAsServer => {
-            "the proxy needs another one: add `-addext basicConstraints=CA:FALSE` to `openssl req`"
+            "the proxy needs a server certificate: add `-addext basicConstraints=CA:FALSE` to \
+             `openssl req`"
         }
         TlsError::Certificate(_) => {
-            "call the proxy by a name in its certificate, or ask for a new certificate"
+            "use a host name that the proxy's certificate lists, or ask for a new certificate"
         }
         TlsError::Handshake(_) => "a node itself speaks only http://; https:// needs the port of its proxy",
     };

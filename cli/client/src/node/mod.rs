@@ -1,8 +1,10 @@
-//! A client for a node: JSON-RPC calls that return the node's own structs.
+//! A typed JSON-RPC client for a node.
 //!
-//! A call fails in one of three ways, and the difference matters when money is involved: the node refused
-//! ([`CallError::Refused`]); nothing reached it ([`CallError::Unreachable`], [`CallError::Denied`]); or the outcome is unknown
-//! ([`CallError::Silent`]).
+//! A call can fail in three ways, and the difference matters for payments:
+//!
+//! - The node rejected the request ([`CallError::Refused`]).
+//! - The request never reached the node ([`CallError::Unreachable`], [`CallError::Denied`]).
+//! - The outcome is unknown ([`CallError::Silent`]).
 
 pub mod batch;
 pub mod denial;
@@ -28,78 +30,78 @@ use synod_types::{Address, Bytes, TransactionId};
 use crate::check::Checks;
 use crate::failure::{Exit, Failure, Outcome, hint_for};
 
-/// How long an ordinary call may take.
+/// The timeout of an ordinary RPC call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a busy node may take to tell its status.
+/// The timeout of the status request that distinguishes a busy node from an unreachable node.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a long poll may take: the server holds it for 30 s.
+/// The timeout of a long poll. The server holds such a request for up to 30 s.
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
-/// The error code for a request that a proxy refuses for its size.
+/// The error code for a request that a proxy rejects as too large.
 const TOO_LARGE: &str = "request_too_large";
-/// The error code for an answer that cannot be read.
+/// The error code for a response that cannot be parsed.
 const UNREADABLE: &str = "not_a_node";
 /// How often a pause checks for Ctrl-C.
 const PAUSE_SLICE: Duration = Duration::from_millis(50);
 
-/// Ends all calls and pauses of this process. The command sets it at Ctrl-C.
+/// When set, aborts all RPC calls and pauses in this process. The CLI sets the flag on Ctrl-C.
 pub static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
-/// A node's address, and the hint to print when nothing answers there.
+/// A node's RPC URL, and the hint to print if the node is unreachable.
 #[derive(Debug, Clone)]
 pub struct Located {
-    /// Its address.
+    /// The node's RPC URL.
     pub url: Url,
-    /// How to get a node to answer there.
+    /// The hint to print if no node responds at the URL.
     pub how_to_start: String,
 }
 
-/// Gives a node's URL its token and its certificate authorities.
+/// Attaches an access token and trusted certificate authorities to a node's URL.
 pub trait Authorize {
     fn authorize(&self, url: Url) -> Outcome<Url>;
 }
 
 impl Located {
-    /// The same with its token and its authorities.
+    /// Attaches the access token and the certificate authorities from `access` to the URL.
     pub fn with(self, access: &impl Authorize) -> Outcome<Self> {
         Ok(Self { url: access.authorize(self.url)?, ..self })
     }
 }
 
-/// A node that answers, and those that take its place if it is caught in a lie.
+/// An RPC client for one node, with fallback nodes to use after a false response.
 #[derive(Debug)]
 pub struct Node {
     pub(crate) candidates: Vec<Located>,
-    /// The index of the one that is asked.
+    /// The index in `candidates` of the node that is currently queried.
     pub(crate) current: AtomicUsize,
     pub(crate) checks: Arc<Checks>,
-    /// True if the user has named all candidates, so that payments go through each of them.
+    /// True if the user listed all candidate nodes explicitly. Payments are then submitted to each of them.
     pub(crate) uses_all: bool,
-    /// Without it, each call has a connection of its own.
+    /// The connection pool. If `None`, each call opens its own connection.
     pool: Option<Pool>,
     timeout: Duration,
-    /// Takes the place of [`INTERRUPTED`].
+    /// A cancellation flag that this client uses instead of the global [`INTERRUPTED`].
     abandoned: Option<Arc<AtomicBool>>,
     next_request: AtomicU64,
 }
 
-/// Why a call has no result.
+/// The reason why an RPC call failed.
 #[derive(Debug)]
 pub enum CallError {
-    /// The node refused.
+    /// The node rejected the request.
     Refused(Refusal),
-    /// Nothing listens there, so nothing was sent.
+    /// The connection failed, so the request was not sent.
     Unreachable(Failure),
-    /// The token, the certificate or the request's size was not accepted, so nothing was done; or the last node was caught
-    /// in a lie. Asking again does not help.
+    /// A failure that a retry cannot fix. Either the access token, the TLS certificate or the request size
+    /// was rejected, so the request had no effect, or the last available node gave a false response.
     Denied(Failure),
-    /// The request may have been sent, but no valid answer came back.
+    /// The request may have been sent, but no valid response arrived.
     Silent(Failure),
-    /// Ctrl-C.
+    /// The call was interrupted, usually by Ctrl-C.
     Interrupted,
 }
 
 impl Node {
-    /// The node that was found.
+    /// Creates a client for the given node.
     pub fn new(located: Located) -> Self {
         Self {
             candidates: vec![located],
@@ -113,67 +115,68 @@ impl Node {
         }
     }
 
-    /// A node that is called over open connections, until `abandoned` is set.
+    /// Creates a client that reuses the connections in `pool`. Setting `abandoned` aborts its calls.
     pub fn pooled(url: Url, pool: Pool, timeout: Duration, abandoned: Arc<AtomicBool>) -> Self {
         let node = Self::new(Located { url, how_to_start: String::new() });
         Self { pool: Some(pool), timeout, abandoned: Some(abandoned), ..node }
     }
 
-    /// Where it answers.
+    /// Returns the URL of the node that is currently queried.
     pub fn url(&self) -> &Url {
         &self.located().url
     }
 
-    /// `synod_status`.
+    /// Calls `synod_status`.
     ///
     /// # Errors
-    /// [`CallError`], as every call below.
+    /// Fails with a [`CallError`], like the other calls.
     pub fn status(&self) -> Result<StatusView, CallError> {
         self.call("synod_status", json!([]))
     }
 
-    /// The same, for a node that may hang.
+    /// Calls `synod_status` with a custom timeout, for a node that may hang.
     pub fn status_within(&self, patience: Duration) -> Result<StatusView, CallError> {
         self.call_within("synod_status", json!([]), patience)
     }
 
-    /// `synod_genesis`.
+    /// Calls `synod_genesis`.
     pub fn genesis(&self) -> Result<Value, CallError> {
         self.call("synod_genesis", json!([]))
     }
 
-    /// `synod_submit`.
+    /// Submits a signed transaction with `synod_submit`.
     pub fn submit(&self, raw: &[u8]) -> Result<SubmitView, CallError> {
         self.call("synod_submit", json!([Bytes::copy_from_slice(raw)]))
     }
 
-    /// `synod_account` at the tip.
+    /// Calls `synod_account` at the chain tip.
     pub fn account(&self, address: Address) -> Result<AccountView, CallError> {
-        // The wallet reads the sender of a list from this answer.
+        // The wallet takes the sender of a payment list from this response, so the node must not choose the
+        // address.
         Ok(AccountView { address, ..self.call("synod_account", json!([format_address(&address)]))? })
     }
 
-    /// `synod_account` at a block.
+    /// Calls `synod_account` at the given block.
     pub fn account_at(&self, address: Address, block: BlockReference) -> Result<AccountView, CallError> {
         self.call("synod_account", json!([format_address(&address), block]))
     }
 
-    /// `synod_transaction`.
+    /// Calls `synod_transaction`.
     pub fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, CallError> {
         self.call("synod_transaction", json!([id.to_string()]))
     }
 
-    /// `synod_block`.
+    /// Calls `synod_block`.
     pub fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, CallError> {
         self.call("synod_block", json!([reference, full]))
     }
 
-    /// `synod_fees`.
+    /// Calls `synod_fees`.
     pub fn fees(&self) -> Result<FeesView, CallError> {
         self.call("synod_fees", json!([]))
     }
 
-    /// `synod_history`. Earlier releases refuse all `kinds` but the default.
+    /// Calls `synod_history`. Nodes of earlier releases accept only the default `kinds`.
     pub fn history(
         &self,
         address: Address,
@@ -188,32 +191,33 @@ impl Node {
         self.call("synod_history", params)
     }
 
-    /// `synod_proof`.
+    /// Fetches an account proof with `synod_proof`.
     pub fn proof(&self, address: Address) -> Result<ProofView, CallError> {
         self.call("synod_proof", json!([format_address(&address)]))
     }
 
-    /// `synod_certificate`, the newest or the one that vouches for a block.
+    /// Calls `synod_certificate` for the certificate that covers the block `at`, or for the newest
+    /// certificate.
     pub fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, CallError> {
         self.call("synod_certificate", json!([at]))
     }
 
-    /// `synod_validators`.
+    /// Calls `synod_validators`.
     pub fn validators(&self) -> Result<CommitteeView, CallError> {
         self.call("synod_validators", json!([]))
     }
 
-    /// `synod_peers`.
+    /// Calls `synod_peers`.
     pub fn peers(&self) -> Result<Vec<PeerView>, CallError> {
         self.call("synod_peers", json!([]))
     }
 
-    /// `synod_readIndex`.
+    /// Calls `synod_readIndex`.
     pub fn read_index(&self) -> Result<ReadIndexView, CallError> {
         self.call("synod_readIndex", json!([]))
     }
 
-    /// `synod_rules`.
+    /// Fetches the chain rules with `synod_rules`.
     pub fn rules(
         &self,
         only: Option<Address>,
@@ -222,47 +226,48 @@ impl Node {
         self.call("synod_rules", json!([only, at]))
     }
 
-    /// `synod_readiness`.
+    /// Calls `synod_readiness`.
     pub fn readiness(&self) -> Result<ReadinessView, CallError> {
         self.call("synod_readiness", json!([]))
     }
 
-    /// `synod_evidence`.
+    /// Fetches evidence of equivocation with `synod_evidence`.
     pub fn evidence(&self) -> Result<Vec<EvidenceView>, CallError> {
         self.call("synod_evidence", json!([]))
     }
 
-    /// `synod_pool`, of one account or of all.
+    /// Calls `synod_pool` for the pending transactions of one account, or of all accounts.
     pub fn pool(&self, address: Option<Address>) -> Result<PoolView, CallError> {
         self.call("synod_pool", json!([address.map(|address| format_address(&address))]))
     }
 
-    /// `synod_call` at the tip: what a call would do.
+    /// Simulates a contract call at the chain tip with `synod_call`.
     pub fn call_contract(&self, request: &CallRequest) -> Result<CallView, CallError> {
         self.call("synod_call", json!([request]))
     }
 
-    /// `synod_estimate_gas` at the tip.
+    /// Calls `synod_estimate_gas` at the chain tip.
     pub fn estimate_gas(&self, request: &CallRequest) -> Result<EstimateView, CallError> {
         self.call("synod_estimate_gas", json!([request]))
     }
 
-    /// `synod_code` at the tip.
+    /// Calls `synod_code` at the chain tip.
     pub fn code(&self, address: Address) -> Result<CodeView, CallError> {
         self.call("synod_code", json!([format_address(&address)]))
     }
 
-    /// `synod_logs`.
+    /// Calls `synod_logs`.
     pub fn logs(&self, request: &LogsRequest) -> Result<LogsPage, CallError> {
         self.call("synod_logs", json!([request]))
     }
 
-    /// `synod_trace`.
+    /// Calls `synod_trace`.
     pub fn trace(&self, id: TransactionId) -> Result<TraceView, CallError> {
         self.call("synod_trace", json!([id.to_string()]))
     }
 
-    /// `synod_template`. With `wait_for_change_of` the node answers once that template is out of date.
+    /// Fetches a mining template with `synod_template`. With `wait_for_change_of`, the node responds once
+    /// that template is out of date.
     pub fn template(
         &self,
         reward_to: Address,
@@ -272,7 +277,7 @@ impl Node {
         self.call_within("synod_template", params, POLL_TIMEOUT)
     }
 
-    /// `synod_solve`.
+    /// Submits a proof-of-work solution with `synod_solve`.
     pub fn solve(
         &self,
         template_id: &str,
@@ -283,10 +288,10 @@ impl Node {
         self.call("synod_solve", json!([template_id, extra_nonce.to_string(), time, nonce]))
     }
 
-    /// Waits, unless Ctrl-C is pressed.
+    /// Sleeps for `duration`.
     ///
     /// # Errors
-    /// [`CallError::Interrupted`].
+    /// Fails with [`CallError::Interrupted`] if Ctrl-C is pressed.
     pub fn pause(&self, duration: Duration) -> Result<(), CallError> {
         let end = Instant::now() + duration;
         loop {
@@ -329,7 +334,8 @@ impl Node {
         }
     }
 
-    /// Drops the hints of all further refusals. A command that pays must not pass on a node's advice.
+    /// Discards the hints in all later error responses. A paying command must not relay an untrusted node's
+    /// advice.
     pub fn ignore_hints(&self) {
         self.checks.ignores_hints.store(true, Ordering::Relaxed);
     }
@@ -349,7 +355,8 @@ impl Node {
         self.abandoned.as_deref().unwrap_or(&INTERRUPTED)
     }
 
-    /// A node tells its status without a thread. So one that still does after a timeout is busy, not down.
+    /// Converts an HTTP error into a call error. A node serves `synod_status` without a worker thread, so a
+    /// node that still returns its status after a timeout is reported as busy rather than down.
     fn no_answer_to(&self, method: &str, error: HttpError) -> CallError {
         let may_be_busy = matches!(error, HttpError::Timeout(_)) && method != "synod_status";
         if !may_be_busy || self.status_within(STATUS_TIMEOUT).is_err() {
@@ -396,12 +403,12 @@ impl Node {
 }
 
 impl CallError {
-    /// Whether an answer came, but cannot be read.
+    /// Returns true if a response arrived but could not be parsed.
     pub fn is_unreadable(&self) -> bool {
         matches!(self, Self::Silent(failure) if failure.code() == UNREADABLE)
     }
 
-    /// Whether a smaller request may be answered.
+    /// Returns true if the request exceeded a limit, so that a smaller request may succeed.
     pub(crate) fn is_too_large(&self) -> bool {
         match self {
             Self::Refused(refusal) => refusal.code == ErrorCode::LimitExceeded,
@@ -423,8 +430,8 @@ impl From<CallError> for Failure {
     }
 }
 
-/// Turns a node's refusal into a failure with the same code. The node's words are marked as the node's, and the hint for a
-/// rejected transaction follows from the code alone.
+/// Converts a node's error response into a failure with the same code. Text from the node is attributed to
+/// the node. The hint for a rejected transaction depends only on the code.
 pub fn refused(refusal: &Refusal) -> Failure {
     let node_hint = refusal
         .hint
@@ -439,7 +446,8 @@ pub fn refused(refusal: &Refusal) -> Failure {
     })
 }
 
-/// Turns a refusal that this program has made itself into a failure with the same code, message and hint.
+/// Converts a rejection that this program produced itself into a failure with the same code, message and
+/// hint.
 pub fn refused_locally(refusal: &Refusal) -> Failure {
     let exit = if is_ledgers(refusal.code) { Exit::Refused } else { Exit::Failed };
     let mut failure = Failure::new(exit, refusal.code.as_str(), shown(&refusal.message));
@@ -452,7 +460,7 @@ pub fn refused_locally(refusal: &Refusal) -> Failure {
     }
 }
 
-/// Whether a refusal is about the transaction, not about the node or the question.
+/// Returns true if the code reports a problem with the transaction, rather than with the node or the request.
 pub fn is_ledgers(code: ErrorCode) -> bool {
     use ErrorCode::{
         BadSignature, Expired, FeeTooLow, GasTooLow, InsufficientFunds, NonceTooHigh, NonceTooLow,
@@ -476,15 +484,16 @@ pub fn is_ledgers(code: ErrorCode) -> bool {
     )
 }
 
-/// Whether a refusal is temporary: about the node's present state, not about the transaction.
+/// Returns true if the code reports a temporary condition of the node, rather than a problem with the
+/// transaction.
 pub fn is_passing(code: ErrorCode) -> bool {
     use ErrorCode::{Busy, Internal, LimitExceeded, NotReady};
     matches!(code, Busy | Internal | LimitExceeded | NotReady)
 }
 
-/// Turns a call's result into a command's result.
+/// Converts the result of an RPC call into the result of a command.
 pub trait Settle<T> {
-    /// The value, or the failure that ends the command.
+    /// Converts the call's error, if any, into a `Failure`.
     fn settle(self) -> Outcome<T>;
 }
 

@@ -1,4 +1,5 @@
-//! Uses several nodes, so that one that lags, refuses or stays silent does not decide a result.
+//! Spreads calls over several nodes, so that a node that lags, rejects requests or does not respond cannot
+//! determine a result.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::sync_channel;
@@ -10,13 +11,14 @@ use super::{CallError, Node};
 
 /// How long the other nodes may take to show that they are ahead.
 const COMPARISON_TIMEOUT: Duration = Duration::from_secs(1);
-/// The methods whose responses depend on no earlier response, so that any node can stand in.
+/// The RPC methods whose results depend on no earlier response, so that a call can fail over to any node.
 const INDEPENDENT: [&str; 6] =
     ["synod_account", "synod_call", "synod_code", "synod_estimate_gas", "synod_fees", "synod_rules"];
 
 impl Node {
-    /// A client that shares this one's proofs and warnings, but turns to other nodes independently. Each thread needs its own,
-    /// because another thread's change of node could make it blame the wrong node.
+    /// Returns a client that shares this client's proofs and warnings, but fails over independently. Each
+    /// thread needs its own fork; otherwise a failover in one thread could make another thread blame the
+    /// wrong node.
     #[must_use]
     pub fn fork(&self) -> Self {
         Self {
@@ -31,7 +33,7 @@ impl Node {
         }
     }
 
-    /// A client for each node that payments go through, the current node first.
+    /// Returns a client for each node that payments are submitted to, starting with the current node.
     pub fn each(&self) -> Vec<Self> {
         if !self.uses_all {
             return vec![self.fork()];
@@ -42,8 +44,8 @@ impl Node {
         nodes
     }
 
-    /// Uses all candidates from now on, beginning with the one that has the highest block. `status` is that of the current node,
-    /// before and afterwards.
+    /// Uses all candidate nodes from now on, and switches to the node with the highest block. `status` must
+    /// be the current node's status, and is updated if the current node changes.
     pub fn use_all(&mut self, status: &mut StatusView) {
         self.uses_all = true;
         let others = self.each().split_off(1);
@@ -53,7 +55,7 @@ impl Node {
             let known = status.clone();
             std::thread::spawn(move || {
                 if let Some(ahead) = other.status_if_ahead(&known) {
-                    // The comparison may be over.
+                    // The receiver is gone if the deadline has passed.
                     let _ = sender.send((other.url().clone(), ahead));
                 }
             });
@@ -75,7 +77,8 @@ impl Node {
         }
     }
 
-    /// The node's status, if the node has a higher block of the same network. Under a committee it must prove that.
+    /// Returns the node's status if the node is on the same network and has a higher block than `known`.
+    /// Under a committee, only a proven height counts.
     fn status_if_ahead(&self, known: &StatusView) -> Option<StatusView> {
         let mut status = self.status().ok().filter(|status| status.genesis_hash == known.genesis_hash)?;
         if self.checks_answers() && status.head.height > known.head.height {
@@ -84,7 +87,7 @@ impl Node {
         (status.head.height > known.head.height).then_some(status)
     }
 
-    /// Repeats a failed call at the next node, if the method allows that.
+    /// Runs `call`, and retries it at the next node after a failure if `method` allows failover.
     pub(super) fn with_failover<T>(
         &self,
         method: &str,

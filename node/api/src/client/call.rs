@@ -1,4 +1,4 @@
-//! JSON-RPC calls and batches as bytes, and their results.
+//! Encodes JSON-RPC calls and batches, and decodes their responses.
 
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, Error as _};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::types::Refusal;
 
-/// A result or a refusal for each call of a batch, in the order of the calls.
+/// The result or the error of each call in a batch, in the order of the calls.
 pub type Answers<T> = Vec<Result<T, Refusal>>;
 
 #[derive(Deserialize)]
@@ -30,15 +30,15 @@ impl From<ErrorObject> for Refusal {
     }
 }
 
-/// The body of a JSON-RPC call.
+/// Encodes the request body of a JSON-RPC call.
 pub fn request(id: u64, method: &str, params: Value) -> Vec<u8> {
     json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params}).to_string().into_bytes()
 }
 
-/// The result or the refusal in the answer to a call.
+/// Decodes a JSON-RPC response into its result or its error.
 ///
 /// # Errors
-/// When the body is not such an answer.
+/// Fails if the body is not a valid response of the expected type.
 pub fn answer<T: DeserializeOwned>(body: &[u8]) -> serde_json::Result<Result<T, Refusal>> {
     match envelope(body)? {
         Ok(result) => serde_json::from_value(result).map(Ok),
@@ -51,16 +51,17 @@ fn envelope(body: &[u8]) -> serde_json::Result<Result<Value, Refusal>> {
     Ok(answer.error.map_or(Ok(answer.result.unwrap_or(Value::Null)), |error| Err(error.into())))
 }
 
-/// The body of a batch that calls one method with each of these parameters.
+/// Encodes a batch request that calls `method` once for each item of `params`.
 pub fn batch_request(method: &str, params: impl Iterator<Item = Value>) -> Vec<u8> {
     let calls: Vec<Vec<u8>> = (0..).zip(params).map(|(id, params)| request(id, method, params)).collect();
     [b"[", calls.join(&b',').as_slice(), b"]"].concat()
 }
 
-/// The answers to a [`batch_request`] of so many calls, or the refusal of the whole batch.
+/// Decodes the responses to a [`batch_request`] with `calls` calls, or the error that rejected the whole
+/// batch.
 ///
 /// # Errors
-/// When the body does not have one answer for each call.
+/// Fails unless the body has exactly one response for each call.
 pub fn batch_answer<T: DeserializeOwned>(
     body: &[u8],
     calls: usize,
@@ -73,7 +74,7 @@ pub fn batch_answer<T: DeserializeOwned>(
     let mut answers: Vec<Answer<T>> = serde_json::from_slice(body)?;
     answers.sort_by_key(|answer| answer.id.as_u64());
     if !answers.iter().map(|answer| answer.id.as_u64()).eq((0..calls as u64).map(Some)) {
-        return Err(serde_json::Error::custom("the answers do not match the calls"));
+        return Err(serde_json::Error::custom("the responses do not match the calls"));
     }
     let read = |answer: Answer<T>| match (answer.error, answer.result) {
         (Some(error), _) => Ok(Err(error.into())),

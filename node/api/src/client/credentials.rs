@@ -1,4 +1,4 @@
-//! What a client shows to a node that demands a token, or to a proxy that demands a password.
+//! HTTP credentials for a node that requires an access token, or for a proxy that requires a password.
 
 use std::fmt;
 
@@ -7,22 +7,23 @@ use base64::engine::general_purpose::STANDARD;
 use percent_encoding::percent_decode_str;
 use zeroize::Zeroizing;
 
-/// The value of an `Authorization` header. It cannot be printed.
+/// The value of an `Authorization` header. The `Debug` output omits the secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials(Zeroizing<String>);
 
 impl Credentials {
-    /// A token alone; `None` for a text that cannot be one.
+    /// Creates bearer credentials. Returns `None` if `token` is empty or has characters other than visible
+    /// ASCII.
     pub fn bearer(token: &str) -> Option<Self> {
         let is_token = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
         is_token.then(|| Self(Zeroizing::new(["Bearer ", token].concat())))
     }
 
-    /// The part of a URL before its `@`: `user:token`, or a token alone.
+    /// Parses the part of a URL before the `@`, which is either `user:token` or only a token.
     pub(super) fn of_url(text: &str) -> Option<Self> {
         match text.split_once(':') {
             None => Self::bearer(text),
-            // In a script, `user:$TOKEN@` becomes this if the variable is not set.
+            // Reject an empty token: a script produces it from `user:$TOKEN@` if the variable is not set.
             Some((_, "")) => None,
             Some(_) => {
                 let plain = Zeroizing::new(percent_decode_str(text).collect::<Vec<u8>>());
@@ -31,7 +32,7 @@ impl Credentials {
         }
     }
 
-    /// The header with its line break.
+    /// Returns the `Authorization` header line, including its line break.
     pub(super) fn header(&self) -> String {
         format!("Authorization: {}\r\n", *self.0)
     }

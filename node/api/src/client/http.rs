@@ -1,31 +1,32 @@
-//! HTTP requests and their answers.
+//! A minimal blocking HTTP client.
 //!
-//! A single [`post`] speaks HTTP 1.0, so that a proxy in between never sends chunks. A [`Connection`] stays open
-//! for many requests, and needs a Content-Length in each answer, as nodes send it.
+//! A single [`post`] uses HTTP 1.0, so that a proxy never sends a chunked response. A [`Connection`] stays
+//! open for many requests, and requires a Content-Length in each response. Nodes always send that header.
 
 use std::time::{Duration, Instant};
 
 use super::Url;
 use super::socket::{HttpError, Patience, Socket, cut_short};
 
-/// The longest answer that is read (RPC-1: nodes give at most 16 MiB).
+/// The maximum size of an HTTP response. Nodes send at most 16 MiB (rule RPC-1).
 const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
-/// A connection that was idle for this long is opened again before its next use, because a node closes idle
-/// connections after half a minute.
+/// The idle time after which a connection is reopened before its next use. Nodes close idle connections after
+/// 30 s.
 const IDLE: Duration = Duration::from_secs(10);
 
-/// Posts a JSON body over a connection of its own, and returns the answer's body.
+/// Posts a JSON body over a new connection, and returns the response body.
 pub fn post(url: &Url, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
     let mut socket = Socket::connect(url, patience)?;
     if let Err(broken) = socket.write(&[post_head(url, "1.0", body).as_bytes(), body]) {
-        // A proxy may refuse a request by its head, and close the connection while the body is written.
+        // A proxy may reject a request based on its headers, and close the connection while the body is being
+        // written.
         let answer = read_until(&mut socket, patience, is_whole).and_then(body_of);
         return Err(answer.err().filter(|error| matches!(error, HttpError::TooLarge)).unwrap_or(broken));
     }
     body_of(read_until(&mut socket, patience, is_whole)?)
 }
 
-/// Gets a page, and returns the whole answer with its status line and headers.
+/// Sends a GET request, and returns the whole response, including the status line and the headers.
 pub fn get(url: &Url, patience: Patience<'_>) -> Result<String, HttpError> {
     let mut socket = Socket::connect(url, patience)?;
     let head = format!("GET {} HTTP/1.1\r\n{}Connection: close\r\n\r\n", url.path(), url.headers());
@@ -33,7 +34,7 @@ pub fn get(url: &Url, patience: Patience<'_>) -> Result<String, HttpError> {
     Ok(String::from_utf8_lossy(&read_until(&mut socket, patience, is_whole)?).into_owned())
 }
 
-/// A connection that stays open. After an error, the next request opens a new one.
+/// A persistent HTTP connection. After an error, the next request reconnects.
 #[derive(Debug)]
 pub struct Connection {
     url: Url,
@@ -42,20 +43,20 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Connects.
+    /// Opens a connection to `url`.
     ///
     /// # Errors
-    /// [`HttpError::Connect`].
+    /// Fails with [`HttpError::Connect`] if the server is unreachable.
     pub fn open(url: &Url, patience: Patience<'_>) -> Result<Self, HttpError> {
         Ok(Self { url: url.clone(), open: Some((Socket::connect(url, patience)?, Instant::now())) })
     }
 
-    /// The node's address.
+    /// Returns the node's URL.
     pub fn url(&self) -> &Url {
         &self.url
     }
 
-    /// Posts a JSON body, and returns the answer's body.
+    /// Posts a JSON body, and returns the response body.
     pub fn post(&mut self, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
         let mut socket = match self.open.take() {
             Some((socket, used)) if used.elapsed() < IDLE => socket,
@@ -81,7 +82,7 @@ fn post_head(url: &Url, version: &str, body: &[u8]) -> String {
     )
 }
 
-/// Reads until the answer is complete, or the server closes the connection.
+/// Reads until the response is complete or the server closes the connection.
 fn read_until(
     socket: &mut Socket,
     patience: Patience<'_>,
@@ -101,13 +102,15 @@ fn read_until(
     Ok(answer)
 }
 
-/// Whether the body is complete by its Content-Length. Without one it ends with the connection.
+/// Returns true if the body has reached its Content-Length. A body without that header ends when the
+/// connection closes.
 fn is_whole(answer: &[u8]) -> Result<bool, HttpError> {
     let Some(body) = body_start(answer) else { return Ok(false) };
     Ok(promised_length(&answer[..body])?.is_some_and(|length| answer.len() - body >= length))
 }
 
-/// The same on a connection that stays open, where a body without a length would never end.
+/// Like `is_whole`, but fails without a Content-Length, because such a body would never end on a persistent
+/// connection.
 fn is_whole_and_kept(answer: &[u8]) -> Result<bool, HttpError> {
     let Some(body) = body_start(answer) else { return Ok(false) };
     let length = promised_length(&answer[..body])?;
@@ -132,7 +135,7 @@ fn promised_length(head: &[u8]) -> Result<Option<usize>, HttpError> {
 
 fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
     let Some(start) = body_start(&answer) else {
-        // A node that stops closes the connection before its answer, or in the middle of it.
+        // A node that is stopping closes the connection before or during its response.
         let is_begun = answer.iter().zip(b"HTTP/1.").all(|(byte, expected)| byte == expected);
         return Err(if is_begun { cut_short() } else { HttpError::Answer("not HTTP".to_owned()) });
     };
@@ -161,7 +164,7 @@ fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
     Ok(body)
 }
 
-/// The statuses that mean the same whatever the body says.
+/// Fails for the HTTP statuses that are errors regardless of the response body.
 pub(super) fn check_status(status: &str) -> Result<(), HttpError> {
     match status {
         "401" => Err(HttpError::Unauthorized),
@@ -182,8 +185,8 @@ pub(super) mod tests {
 
     const MINUTE: Duration = Duration::from_secs(60);
 
-    /// Answers one call on each of two connections and then closes it, as a node closes an idle connection. The
-    /// results are 1 and 2.
+    /// Starts a mock node that accepts two connections. It responds to one call on each, with the results 1
+    /// and 2, and then closes the connection as a real node does when idle.
     pub(in crate::client) fn closing_node() -> (Url, JoinHandle<()>) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = Url::at(listener.local_addr().unwrap(), "/");

@@ -1,12 +1,13 @@
-//! The client of a node, for the command, the benches and the test network.
+//! The transport that the CLI, the benchmarks and the test network use to reach a node.
 //!
-//! - [`Url`]: where a node answers. It carries the caller's [`Credentials`], and the [`Roots`] for `https://`.
-//! - [`http`]: one request, or many over a [`Connection`]. [`WebSocket`]: for subscriptions.
-//! - [`request`], [`answer`]: a JSON-RPC call as bytes, and its result. [`batch_request`], [`batch_answer`]: many calls.
-//! - [`Pool`]: connections that stay open.
+//! - [`Url`] is a node's address. It carries the caller's [`Credentials`], and the [`Roots`] for `https://`.
+//! - [`http`] sends a single request, or many over a [`Connection`]. [`WebSocket`] carries subscriptions.
+//! - [`request`] and [`answer`] encode and decode a JSON-RPC call; [`batch_request`] and [`batch_answer`] do
+//!   so for batches.
+//! - [`Pool`] keeps connections open between calls.
 //!
-//! All waiting happens in slices, so that a deadline and Ctrl-C work in the middle of a long poll
-//! ([`Patience`]). Every answer has a size limit.
+//! Reads block only for short intervals, so that a deadline or Ctrl-C can end a long poll ([`Patience`]).
+//! Every response has a size limit.
 
 mod call;
 mod credentials;

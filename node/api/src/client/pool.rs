@@ -1,19 +1,19 @@
-//! Connections that stay open, for a client that makes many calls.
+//! A pool of persistent HTTP connections, for clients that make many calls.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::{Connection, HttpError, Patience, Url};
 
-/// The most connections that stay open between calls.
+/// The maximum number of idle connections in a pool.
 const KEPT: usize = 16;
 
-/// The idle connections to one node. Its clones share them.
+/// A pool of idle connections to one node. Clones of the pool share the connections.
 #[derive(Debug, Clone, Default)]
 pub struct Pool(Arc<Mutex<Vec<Connection>>>);
 
 impl Pool {
-    /// One request. It is sent again if the node has closed an idle connection. That is safe, because transactions
-    /// have nonces.
+    /// Sends a request, and retries once if the node has closed the connection. The retry is safe because
+    /// nonces prevent a transaction from executing twice.
     pub fn post(&self, url: &Url, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
         let idle = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let kept = idle().pop();

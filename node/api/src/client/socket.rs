@@ -1,4 +1,4 @@
-//! A socket, plain or with TLS, whose reads end at a deadline, or when the caller gives up.
+//! A TCP socket, with or without TLS, whose reads end at a deadline or when the caller cancels them.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -9,45 +9,45 @@ use rustls::{ClientConnection, StreamOwned};
 
 use super::{TlsError, Url};
 
-/// How often a blocked read checks the deadline and the caller's flag.
+/// How often a blocked read checks the deadline and the cancellation flag.
 const SLICE: Duration = Duration::from_millis(100);
 
-/// Why a request has no answer.
+/// The reason why an HTTP request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
-    /// Nothing listens there, so nothing was sent.
+    /// The connection could not be opened, so nothing was sent.
     #[error("{0}")]
     Connect(io::Error),
     /// The URL's token would cross a network unencrypted, so nothing was sent.
     #[error("no token is sent over plain HTTP beyond loopback")]
     Exposed,
-    /// The handshake failed, so nothing was sent.
+    /// The TLS handshake failed, so nothing was sent.
     #[error("no secure connection: {0}")]
     Tls(#[from] TlsError),
-    /// The request was turned away for its token, or for having none.
+    /// The server rejected the request because the access token is missing or invalid.
     #[error("it demands a valid token (HTTP 401)")]
     Unauthorized,
-    /// A proxy got no answer from its node; the request may have been sent.
+    /// A proxy got no response from the node. The request may have been delivered.
     #[error("its proxy cannot reach it (HTTP {0})")]
     Gateway(String),
-    /// A proxy refused the request for its size, so the node did not get it.
+    /// A proxy rejected the request as too large, so the node did not receive it.
     #[error("HTTP 413: the request is too large")]
     TooLarge,
     /// The connection broke; the request may have been sent.
     #[error("the connection broke: {0}")]
     Broken(io::Error),
-    /// No answer in time.
+    /// No response arrived before the timeout.
     #[error("no answer within {} s", .0.as_secs())]
     Timeout(Duration),
-    /// The caller gave up.
+    /// The caller cancelled the request.
     #[error("interrupted")]
     Interrupted,
-    /// The answer is not HTTP, or not from a node.
+    /// The response is not valid HTTP, or does not come from a Synod node.
     #[error("the answer is not from a Synod node: {0}")]
     Answer(String),
 }
 
-/// How long one exchange may take.
+/// The deadline of one request, with an optional cancellation flag.
 #[derive(Debug, Clone, Copy)]
 pub struct Patience<'a> {
     begun: Instant,
@@ -56,18 +56,19 @@ pub struct Patience<'a> {
 }
 
 impl<'a> Patience<'a> {
-    /// So long from now on.
+    /// Creates a deadline that expires `timeout` from now.
     pub fn of(timeout: Duration) -> Self {
         Self { begun: Instant::now(), timeout, interrupted: None }
     }
 
-    /// The same, but only until this flag is set.
+    /// Adds a flag that cancels the request when set.
     #[must_use]
     pub fn unless(self, interrupted: &'a AtomicBool) -> Self {
         Self { interrupted: Some(interrupted), ..self }
     }
 
-    /// Repeats a step that waits for one slice, until it has a result.
+    /// Retries an I/O operation that blocks for at most `SLICE`, until it finishes, the deadline passes or
+    /// the caller cancels.
     fn wait_for<T>(self, mut step: impl FnMut() -> io::Result<T>) -> Result<T, HttpError> {
         loop {
             if self.interrupted.is_some_and(|flag| flag.load(Ordering::Relaxed)) {
@@ -117,7 +118,7 @@ impl Socket {
         written.map_err(HttpError::Broken)
     }
 
-    /// Reads at least one byte, or none at the end of the stream.
+    /// Reads at least one byte into `bytes`. Returns 0 at the end of the stream.
     pub(super) fn read(&mut self, bytes: &mut [u8], patience: Patience<'_>) -> Result<usize, HttpError> {
         patience.wait_for(|| match self {
             Self::Plain(stream) => stream.read(bytes),

@@ -1,4 +1,5 @@
-//! TLS for `https://`, through rustls: whose certificates are trusted, and why one is not.
+//! TLS support for `https://` URLs, based on rustls. Defines the trusted root certificates and the handshake
+//! errors.
 
 use std::sync::{Arc, LazyLock};
 
@@ -6,32 +7,34 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{CertificateError, ClientConfig, ClientConnection, RootCertStore};
 
-/// The authorities whose certificates a client trusts.
+/// The root certificate authorities that a client trusts.
 #[derive(Debug, Clone)]
 pub struct Roots(Arc<ClientConfig>);
 
-/// Why there is no secure connection. No request was sent.
+/// The reason why a TLS handshake failed. No request was sent.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// None of the trusted authorities has signed the certificate.
     #[error("its certificate is not signed by a trusted authority")]
     UnknownAuthority,
-    /// The server shows an authority's certificate as its own. `openssl req -x509` makes such ones by default.
+    /// The server presents a CA certificate as its own. `openssl req -x509` creates such certificates by
+    /// default.
     #[error("its certificate is one of an authority (CA:TRUE), and not of a server")]
     AuthorityAsServer,
     /// The certificate has expired, is for another name, or is invalid in another way.
     #[error("{0}")]
     Certificate(rustls::Error),
-    /// The server does not speak TLS, or in no way that this client does.
+    /// The server does not support TLS, or has no TLS parameters in common with this client.
     #[error("{0}")]
     Handshake(rustls::Error),
 }
 
 impl Roots {
-    /// The authorities in a PEM file, and no others.
+    /// Trusts only the certificate authorities in the given PEM text.
     ///
     /// # Errors
-    /// The end of a sentence about the file.
+    /// Fails if the text has no certificate or a damaged one. The error is a phrase to append to the file's
+    /// name.
     pub fn from_pem(text: &str) -> Result<Self, &'static str> {
         const DAMAGED: &str = "has a damaged certificate";
         let mut store = RootCertStore::empty();
@@ -41,7 +44,7 @@ impl Roots {
         if store.is_empty() { Err("has no line -----BEGIN CERTIFICATE-----") } else { Ok(Self::of(store)) }
     }
 
-    /// The system's authorities. They are read at the first use.
+    /// Returns the system's root certificates, which are loaded on first use.
     pub(super) fn system() -> &'static Self {
         static SYSTEM: LazyLock<Roots> = LazyLock::new(|| {
             let mut store = RootCertStore::empty();
@@ -59,7 +62,7 @@ impl Roots {
         Self(Arc::new(config.with_root_certificates(store).with_no_client_auth()))
     }
 
-    /// A session with a host, before its handshake.
+    /// Creates a TLS session for `host`, without starting the handshake.
     pub(super) fn session(&self, host: &str) -> Result<ClientConnection, TlsError> {
         let name = ServerName::try_from(host.to_owned()).map_err(|_| rustls::Error::UnsupportedNameType)?;
         Ok(ClientConnection::new(Arc::clone(&self.0), name)?)
@@ -72,7 +75,7 @@ impl From<rustls::Error> for TlsError {
         match &error {
             // A bad signature means another authority of the same name.
             rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature) => Self::UnknownAuthority,
-            // rustls has no variant for it.
+            // rustls has no variant for this error, so match its text.
             rustls::Error::InvalidCertificate(Other(other)) if other.to_string() == "CaUsedAsEndEntity" => {
                 Self::AuthorityAsServer
             }

@@ -1,4 +1,4 @@
-//! The address of a node, as people write it.
+//! Parses the URL of a node, including short forms such as a bare port number.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, ToSocketAddrs};
@@ -6,28 +6,29 @@ use std::time::Duration;
 
 use super::{Credentials, Roots};
 
-/// The longest that connecting may take.
+/// The maximum time to wait for a TCP connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 const BAD_PORT: &str = "the port is not a number from 1 to 65535";
 
-/// Where requests go: `http://HOST:PORT/PATH` or `https://…`. Its credentials are never printed, and never compared.
+/// A node's URL, of the form `http://HOST:PORT/PATH` or `https://…`. Its credentials are neither printed nor
+/// compared.
 #[derive(Debug, Clone)]
 pub struct Url {
     is_secure: bool,
     authority: String,
     path: String,
     credentials: Option<Credentials>,
-    /// `None` for the system's.
+    /// The trusted root certificates, or `None` to use the system's.
     roots: Option<Roots>,
 }
 
 impl Url {
-    /// Reads a URL, which may have `user:token@` before its host. A port alone means this machine: as a host, `8545`
-    /// would be the address 0.0.33.97.
+    /// Parses a URL, which may have `user:token@` before its host. A bare port refers to the local machine;
+    /// read as a host, `8545` would be the address 0.0.33.97.
     ///
     /// # Errors
-    /// A sentence that says what is wrong.
+    /// Returns a message that explains why the URL is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
         // Docker's --env-file keeps the quotes around a value.
         let text =
@@ -77,39 +78,40 @@ impl Url {
         Self { is_secure, authority, path, credentials: None, roots: None }
     }
 
-    /// A path at an IP address.
+    /// Creates an `http://` URL from a socket address and a path.
     pub fn at(address: SocketAddr, path: &str) -> Self {
         Self::new(false, address.to_string(), path.to_owned())
     }
 
-    /// The same, with credentials for every request.
+    /// Sets the credentials that are sent with every request.
     #[must_use]
     pub fn with_credentials(self, credentials: Credentials) -> Self {
         Self { credentials: Some(credentials), ..self }
     }
 
-    /// The same, trusting these authorities instead of the system's.
+    /// Sets the root certificates to trust instead of the system's.
     #[must_use]
     pub fn with_roots(self, roots: Roots) -> Self {
         Self { roots: Some(roots), ..self }
     }
 
-    /// Whether it begins with `https://`.
+    /// Returns true if the URL's scheme is `https`.
     pub fn is_secure(&self) -> bool {
         self.is_secure
     }
 
-    /// The credentials that requests carry.
+    /// Returns the credentials that are sent with every request.
     pub fn credentials(&self) -> Option<&Credentials> {
         self.credentials.as_ref()
     }
 
-    /// Whether requests carry credentials.
+    /// Returns true if the URL has credentials.
     pub fn has_credentials(&self) -> bool {
         self.credentials.is_some()
     }
 
-    /// Whether credentials would leave this machine unencrypted. No connection is opened to such a URL.
+    /// Returns true if the credentials would leave this machine unencrypted. The client never connects to
+    /// such a URL.
     pub fn would_expose_credentials(&self) -> bool {
         let is_loopback = self.host().eq_ignore_ascii_case("localhost")
             || self.host().parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
@@ -120,13 +122,14 @@ impl Url {
         self.has_credentials() && !self.is_secure
     }
 
-    /// Whether something listens there; takes up to three seconds to find out.
+    /// Returns true if a TCP connection to the URL succeeds. Blocks for up to three seconds.
     pub fn answers(&self) -> bool {
         self.connect(CONNECT_TIMEOUT).is_ok()
     }
 
-    /// Whether both lead to the same node. `localhost`, `127.0.0.1`, `::1` and `0.0.0.0` are one host. A node answers
-    /// at every path of its port, but a proxy may have another node behind each.
+    /// Returns true if both URLs lead to the same node. `localhost`, `127.0.0.1`, `::1` and `0.0.0.0` count
+    /// as one host. Paths are compared only for `https://`: a node serves every path, but a proxy may route
+    /// each path to a different node.
     pub fn is_same_place(&self, other: &Self) -> bool {
         let place = |url: &Self| {
             let host = url.host().to_ascii_lowercase();
@@ -141,31 +144,32 @@ impl Url {
         place(self) == place(other)
     }
 
-    /// The host, without its port and without brackets.
+    /// Returns the host, without the port and without IPv6 brackets.
     pub(super) fn host(&self) -> &str {
         self.authority.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
     }
 
-    /// The headers of every request, each with its line break: `Host`, and `Authorization` if there are credentials.
+    /// Returns the header lines that every request carries: `Host`, and `Authorization` if there are
+    /// credentials.
     pub(super) fn headers(&self) -> String {
         let credentials = self.credentials.as_ref().map(Credentials::header).unwrap_or_default();
         format!("Host: {}\r\n{credentials}", self.authority)
     }
 
-    /// The authorities that are trusted; `None` without TLS.
+    /// Returns the trusted root certificates, or `None` if the URL does not use TLS.
     pub(super) fn roots(&self) -> Option<&Roots> {
         self.is_secure.then(|| self.roots.as_ref().unwrap_or_else(|| Roots::system()))
     }
 
-    /// The path, which begins with a slash.
+    /// Returns the URL's path, which begins with a slash.
     pub(super) fn path(&self) -> &str {
         &self.path
     }
 
-    /// Opens a connection.
+    /// Opens a TCP connection to the URL's host.
     ///
     /// # Errors
-    /// When nothing listens there.
+    /// Fails if the host cannot be resolved or accepts no connection.
     pub(super) fn connect(&self, timeout: Duration) -> std::io::Result<TcpStream> {
         let mut last = ErrorKind::NotFound.into();
         // Even `localhost` may resolve to another machine.
@@ -180,8 +184,8 @@ impl Url {
     }
 }
 
-/// Whether a host is a number or ends in one. Resolvers read such a host as an address: `8.545` as 8.0.2.33, and
-/// `010.0.0.1` as 8.0.0.1.
+/// Returns true if the last label of `host` is a number. Resolvers read such a host as an IP address: `8.545`
+/// as 8.0.2.33, and `010.0.0.1` as 8.0.0.1.
 fn ends_in_number(host: &str) -> bool {
     let last = host.trim_end_matches('.').rsplit('.').next().unwrap_or_default().to_ascii_lowercase();
     last.starts_with("0x") || !last.is_empty() && last.bytes().all(|byte| byte.is_ascii_digit())

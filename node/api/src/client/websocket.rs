@@ -1,15 +1,15 @@
-//! The few parts of RFC 6455 that a subscriber needs.
+//! A minimal WebSocket client, which implements only the parts of RFC 6455 that RPC subscriptions need.
 
 use super::Url;
 use super::http::check_status;
 use super::socket::{HttpError, Patience, Socket};
 
-/// The longest message (RPC-1: nodes give at most 4 MiB over a WebSocket).
+/// The maximum size of a WebSocket message. Nodes send at most 4 MiB (rule RPC-1).
 const MESSAGE_LIMIT: usize = 4 << 20;
-/// The longest answer to the handshake.
+/// The maximum size of the handshake response.
 const HEAD_LIMIT: usize = 16 * 1024;
 
-/// The kinds of frames.
+/// The opcode of a text frame. The opcodes of ping and pong frames follow.
 const TEXT: u8 = 1;
 const PING: u8 = 9;
 const PONG: u8 = 10;
@@ -19,18 +19,20 @@ const PONG: u8 = 10;
 pub struct WebSocket(Socket);
 
 impl WebSocket {
-    /// Connects.
+    /// Opens a WebSocket connection to `url`.
     ///
     /// # Errors
-    /// [`HttpError`]. A refusal, except for the token, is an [`HttpError::Answer`] with the status line.
+    /// Fails with an [`HttpError`]. If the server rejects the upgrade for a reason other than the token, the
+    /// error is an [`HttpError::Answer`] with the status line.
     pub fn open(url: &Url, patience: Patience<'_>) -> Result<Self, HttpError> {
         Self::open_with(url, &url.headers(), patience)
     }
 
-    /// The same with other headers, which include `Host`. Each ends with its line break.
+    /// Opens a WebSocket connection with custom headers. The headers must include `Host`, and each must end
+    /// with a line break.
     ///
     /// # Errors
-    /// As [`WebSocket::open`].
+    /// Fails in the same cases as [`WebSocket::open`].
     pub fn open_with(url: &Url, headers: &str, patience: Patience<'_>) -> Result<Self, HttpError> {
         let mut socket = Socket::connect(url, patience)?;
         let head = format!(
@@ -56,15 +58,15 @@ impl WebSocket {
     /// Sends a text message.
     ///
     /// # Errors
-    /// [`HttpError::Broken`].
+    /// Fails with [`HttpError::Broken`] if the write fails.
     pub fn send(&mut self, text: &[u8]) -> Result<(), HttpError> {
         self.send_frame(TEXT, text)
     }
 
-    /// The next text message. Answers pings in between.
+    /// Waits for the next text message, and replies to pings in the meantime.
     ///
     /// # Errors
-    /// [`HttpError`]. The socket is of no use afterwards.
+    /// Fails with an [`HttpError`], after which the socket is unusable.
     pub fn message(&mut self, patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
         loop {
             let [kind, length] = self.array(patience)?;

@@ -1,28 +1,29 @@
-//! The rule for an isolated node: it has had peers or has configured ones, and reaches none.
+//! Detects an isolated node: a node that has no connected peer, although it has had peers or has peers
+//! configured.
 //!
-//! Isolation is only reported. It never stops the node, because the others may be gone for good.
+//! Isolation is only reported. It never stops the node, because the other nodes may be gone permanently.
 
 use crate::types::Concern;
 
 /// The code of the concern that [`of_isolation`] returns.
 pub const ISOLATED: &str = "isolated";
 
-/// What a node knows about its peers.
+/// The facts about a node's peers that determine whether the node is isolated.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PeerFacts {
     /// The number of connected peers.
     pub connected: u32,
     /// The number of entries in `p2p.peers`.
     pub configured: u32,
-    /// Whether another node was ever connected, also before a restart.
+    /// True if a peer has ever been connected, including before a restart.
     pub has_had_peers: bool,
-    /// Whether `p2p.solo` declares the node deliberately alone.
+    /// True if the setting `p2p.solo` declares that the node is meant to run without peers.
     pub is_solo: bool,
     /// Whether the network uses proof of work.
     pub is_mined: bool,
 }
 
-/// The concern of a node that is isolated.
+/// Returns a concern if the node is isolated.
 pub fn of_isolation(facts: &PeerFacts) -> Option<Concern> {
     let expects_peers = facts.has_had_peers || facts.configured > 0;
     if facts.connected > 0 || facts.is_solo || !expects_peers {

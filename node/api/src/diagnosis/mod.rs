@@ -1,7 +1,8 @@
-//! Finds out what is wrong with a node or its committee, or soon may be, and which command helps.
+//! Diagnoses current and imminent problems of a node or its committee, and suggests a command for each.
 //!
-//! `/ready`, `synod_status` and `synod doctor` agree because all of them use this file. It turns figures into
-//! sentences, and asks no other part of the node. [`of_network`] compares the answers of several nodes.
+//! `/ready`, `synod_status` and `synod doctor` all use this module, so they always agree. The functions are
+//! pure: they turn measurements into messages (*concerns*) and query no other part of the node.
+//! [`of_network`] compares the statuses of several nodes.
 
 mod isolation;
 mod network;
@@ -13,29 +14,30 @@ pub use self::network::{Answer, Witness, of_fork, of_network, of_wall_clock};
 use crate::shell::shell_word;
 use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
 
-/// A payment that could be in a block may wait this long before it is reported.
+/// How long an executable transaction may stay pending before the delay is reported.
 const PATIENCE_SECONDS: u64 = 10;
-/// A clock may be this far behind the blocks of other nodes before it is reported.
+/// How far the local clock may lag behind the timestamps of peers' blocks before it is reported.
 const CLOCK_BEHIND_SECONDS: i64 = 30;
-/// A block may travel for long, so a clock counts as ahead only from here on.
+/// How far the local clock may run ahead of the timestamps of peers' blocks before it is reported. The limit
+/// is high because a block can take a long time to arrive.
 const CLOCK_AHEAD_SECONDS: i64 = 600;
 
-/// The facts that a committee's node knows.
+/// The inputs for diagnosing a committee, as observed by one node.
 #[derive(Debug, Clone, Copy)]
 pub struct CommitteeFacts<'a> {
-    /// The members, and which of them take part.
+    /// The committee's members, with their connection and voting status.
     pub view: &'a CommitteeView,
-    /// How long a payment has waited that a block could take.
+    /// How long the oldest executable transaction has been pending.
     pub oldest_wait_seconds: Option<u64>,
-    /// How old the newest block is.
+    /// The age of the newest block.
     pub head_age_seconds: u64,
-    /// How many attempts in a row to get a leader have failed.
+    /// The number of consecutive failed attempts to establish a leader.
     pub failed_leaders: u64,
-    /// The event that ordering waits for.
+    /// A description of the event that the consensus protocol is waiting for.
     pub waits_for: &'a str,
 }
 
-/// The problems of a committee, the worst first.
+/// Returns the committee's problems, most severe first.
 pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
     let members = Members::of(facts.view);
     let mut concerns = Vec::new();
@@ -51,7 +53,8 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
     stops.into_iter().chain(concerns).collect()
 }
 
-/// The indexes of the members that are there and have a vote; `None` where this node cannot know.
+/// Returns the indexes of the members that are connected and able to vote, or `None` if this node cannot
+/// tell.
 pub fn voters(view: &CommitteeView) -> Option<Vec<u8>> {
     let members = Members::of(view);
     let is_missing = |index: &u8| members.silent.iter().chain(&members.lost).any(|one| one.index == *index);
@@ -59,31 +62,32 @@ pub fn voters(view: &CommitteeView) -> Option<Vec<u8>> {
     members.is_sure().then(|| indexes.filter(|index| !is_missing(index)).collect())
 }
 
-/// How many attempts in a row to get a leader have failed, from the facts in a member's status. They do not count
-/// while it has a leader, or while the others keep theirs.
+/// Returns the number of consecutive failed attempts to establish a leader, from the protocol facts in a
+/// member's status. Returns 0 while the member has a leader, or while the other members keep their leader.
 pub fn failed_leaders(facts: &BTreeMap<String, String>) -> u64 {
     let is = |name: &str, value: &str| facts.get(name).is_some_and(|fact| fact == value);
     let is_over = ["alone", "view_active", "ballot_active"].iter().any(|name| is(name, "true"))
         || is("phase", "leading")
         || is("phase", "broadcast")
         || (is("phase", "following") && !is("leader", "none"));
-    // Each ordering has its own name for them.
+    // Each protocol reports the failed attempts under its own name.
     let failed = ["failed_views", "failed_ballots", "failed_attempts"].iter();
     if is_over { 0 } else { failed.filter_map(|name| facts.get(*name)?.parse::<u64>().ok()).sum() }
 }
 
-/// Whether the member called `name` has left a view that the others keep.
+/// Returns a concern if the member `name` has moved on to a later view than the other members.
 pub fn of_view(name: &str, facts: &BTreeMap<String, String>) -> Option<Concern> {
     facts.get("alone").filter(|alone| *alone == "true")?;
     let sentence = format!(
         "{name} is alone in a later view than the others: it follows the chain, and votes again when they change their leader"
     );
-    let hint = "restart the primary, which `synod chain status` names; until then, one failure more means a short pause";
+    let hint = "restart the primary, which `synod chain status` names; until then, one more failure causes a \
+         short pause";
     Some(Concern::new("alone_in_view", false, sentence, hint))
 }
 
-/// Whether the clock of a node under proof of work is wrong. `ahead_seconds` is how far it is ahead of the
-/// blocks that peers send; it is negative when the clock is behind. The node accepts blocks up to
+/// Returns a concern if the clock of a proof-of-work node is wrong. `ahead_seconds` is how far the clock is
+/// ahead of the blocks that peers send, and is negative if the clock is behind. The node accepts blocks up to
 /// `future_limit_seconds` ahead of its clock.
 pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern> {
     if ahead_seconds < -CLOCK_BEHIND_SECONDS.max(i64::from(future_limit_seconds)) {
@@ -104,8 +108,8 @@ pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern
     })
 }
 
-/// Whether a node under proof of work must wait for its clock: it is at `now`, and no block is valid before `due`. Both
-/// are seconds since 1970.
+/// Returns a concern if a proof-of-work node must wait before it can mine: its clock reads `now`, and no
+/// block is valid before `due`. Both are Unix times in seconds.
 pub fn of_early_clock(now: u64, due: u64, testnet: bool) -> Option<Concern> {
     let wait = due.checked_sub(now).filter(|wait| *wait > 0)?;
     let hour = due / 3_600 % 24;
@@ -126,32 +130,34 @@ pub fn of_early_clock(now: u64, due: u64, testnet: bool) -> Option<Concern> {
 const SET_CLOCK: &str = "set the clock: `timedatectl set-ntp true` makes the system keep it right (on a test network: \
                          `synod testnet fault heal clock`)";
 
-/// A disk with less room than this is nearly full.
+/// The free space, in bytes, below which a disk is reported as nearly full.
 const LOW_DISK: u64 = 256 * 1024 * 1024;
 
-/// Whether the disk of the node called `name` will soon be full.
+/// Returns a concern if the disk of the node `name` is nearly full.
 pub fn of_disk(name: &str, free_bytes: u64) -> Option<Concern> {
     (free_bytes < LOW_DISK).then(|| {
         let sentence = format!(
-            "the disk of {name} has {} MB left: when it is full, the node stops until there is room",
+            "the disk of {name} has {} MB left: when it is full, the node stops until space is freed",
             free_bytes / 1_000_000
         );
         Concern::new("disk_low", false, sentence, FREE_SPACE)
     })
 }
 
-/// The problem of a node that waits because its disk is full. `reason` is the write that failed.
+/// Returns the concern for a node that has paused because its disk is full. `reason` describes the write that
+/// failed.
 pub fn of_full_disk(name: &str, reason: &str) -> Concern {
-    // The rest is advice for a node that has ended.
+    // Drop the advice after the semicolon, which applies only to a node that has exited.
     let reason = reason.split("; ").next().unwrap_or(reason);
-    let sentence = format!("the disk of {name} is full, so the node waits until there is room: {reason}");
+    let sentence = format!("the disk of {name} is full, so the node waits until space is freed: {reason}");
     Concern::new("disk_full", true, sentence, FREE_SPACE)
 }
 
 const FREE_SPACE: &str = "free some space (or inodes: `df -i`), and the node continues by itself (on a test network: `synod testnet \
                           fault heal disk`)";
 
-/// The problem of a node that gets messages twice or out of order, as a test network can arrange it.
+/// Returns the concern for a node that receives duplicated or reordered messages through a test network's
+/// fault injection.
 pub fn of_disorder(name: &str, messages: u64) -> Concern {
     let sentence = format!(
         "{name} gets messages twice or out of order, {messages} since it started: a fault of this test network"
@@ -159,7 +165,7 @@ pub fn of_disorder(name: &str, messages: u64) -> Concern {
     Concern::new("disorder", false, sentence, "`synod testnet fault heal duplicate reorder` ends it")
 }
 
-/// A duration for people, such as `60 minutes` for 3600 s.
+/// Formats a duration for display, such as `60 minutes` for 3600 s.
 pub fn duration(seconds: u64) -> String {
     match seconds {
         0..=119 => format!("{seconds} s"),
@@ -168,12 +174,12 @@ pub fn duration(seconds: u64) -> String {
     }
 }
 
-/// The members by their state.
+/// The committee's members, grouped by their connection and voting status.
 struct Members<'a> {
     view: &'a CommitteeView,
-    /// Members that are connected and vote.
+    /// The number of members that are connected and vote.
     voting: usize,
-    /// Members that run without their memory, and do not vote.
+    /// The members that run but cannot vote, for example because they lost their vote journal.
     lost: Vec<&'a MemberView>,
     /// Members that are not connected.
     silent: Vec<&'a MemberView>,
@@ -188,8 +194,8 @@ impl<'a> Members<'a> {
         Self { view, voting: voting.len(), lost, silent }
     }
 
-    /// Whether this node can know which members are missing. A follower may be connected to a single member,
-    /// and a member of an older release does not tell whom it is connected to.
+    /// Returns true if this node can tell which members are missing. A follower may be connected to only one
+    /// member, and members that run an older release do not report their connections.
     fn is_sure(&self) -> bool {
         let mut heard = self.view.members.iter().filter(|member| member.connected);
         is_member(self.view) || heard.all(|member| member.connected_to.is_some())
@@ -199,14 +205,15 @@ impl<'a> Members<'a> {
         self.view.quorum as usize
     }
 
-    /// Rejoining needs the votes of a quorum. Once too many members have lost their memory, none can rejoin.
+    /// Returns a concern if the quorum is lost permanently. Rejoining needs the votes of a quorum, so no
+    /// member can rejoin once too many have lost their vote journals.
     fn no_quorum_ever(&self) -> Option<Concern> {
         let members = self.view.members.len();
         let quorum = self.quorum();
         (members - self.lost.len() < quorum).then(|| {
             let sentence = format!(
-                "{} lost what {} had promised and cannot vote; {quorum} of {members} members must vote, so \
-                 this network can never decide again",
+                "{} lost the record of how {} voted and cannot vote; {quorum} of {members} members \
+                 must vote, so this network can never decide again",
                 names(&self.lost),
                 they(&self.lost),
             );
@@ -214,10 +221,10 @@ impl<'a> Members<'a> {
                 "quorum_lost",
                 true,
                 sentence,
-                "begin a new network with the last final state: `synod validator state FOLDER --out state.json` on a \
-                 stopped member that still has its blocks, then `synod init NEW --state state.json …` (`synod \
-                 validator balances` takes the money alone); or restart them with the votes/ of their old disks, never of \
-                 a backup",
+                "begin a new network with the last final state: `synod validator state FOLDER --out \
+                 state.json` on a stopped member that still has its blocks, then `synod init NEW \
+                 --state state.json …` (`synod validator balances` exports only the balances); or \
+                 restart these members with the votes/ of their old disks, never of a backup",
             )
         })
     }
@@ -246,7 +253,8 @@ impl<'a> Members<'a> {
         })
     }
 
-    /// The committee still decides, but tolerates fewer failures than it should.
+    /// Returns a concern if some members are missing, so that the committee still has a quorum but tolerates
+    /// fewer failures.
     fn missing(&self) -> Option<Concern> {
         let members = self.view.members.len();
         let spare = self.voting.saturating_sub(self.quorum());
@@ -273,7 +281,8 @@ impl<'a> Members<'a> {
         })
     }
 
-    /// Members that run but do not vote. This node comes first.
+    /// Returns a concern about members that run but do not vote. If this node is such a member, only this
+    /// node is reported.
     fn without_vote(&self) -> Option<Concern> {
         let own = self.lost.iter().find(|member| member.this_node);
         let member = own.or(self.lost.first())?;
@@ -288,7 +297,7 @@ impl<'a> Members<'a> {
     }
 }
 
-/// How a member gets its vote back.
+/// Returns the hint that explains how the member can vote again.
 fn remedy(member: &MemberView) -> String {
     let name = shell_word(&member.name);
     match member.no_vote.unwrap_or(NoVote::Unknown).remedy() {
@@ -299,7 +308,9 @@ fn remedy(member: &MemberView) -> String {
             "restore its newest validator.key and restart it, or give it a new key with `synod validator replace {name}`"
         ),
         Remedy::Wait => {
-            "it votes again when it has caught up; `synod chain peers` shows whom it can ask".to_owned()
+            "it votes again when it has caught up; `synod chain peers` shows the peers that it can \
+             fetch blocks from"
+                .to_owned()
         }
     }
 }
@@ -308,14 +319,15 @@ fn is_member(view: &CommitteeView) -> bool {
     view.members.iter().any(|member| member.this_node)
 }
 
-/// Whether a follower knows from others that the member is connected. A member counts only its own
-/// connections: votes must reach it directly, and what others report may be some seconds old.
+/// Returns true if this node is a follower and a connected member reports a connection to the member at
+/// `index`. Members count only their own connections, because votes must reach them directly and reports may
+/// be several seconds old.
 fn is_heard_of(view: &CommitteeView, index: u8) -> bool {
     let tells = |member: &MemberView| member.connected_to.as_ref().is_some_and(|told| told.contains(&index));
     !is_member(view) && view.members.iter().any(|member| member.connected && tells(member))
 }
 
-/// There is a quorum, but it decides nothing.
+/// Returns a concern if the committee has a quorum and pending transactions, but produces no blocks.
 fn undecided(facts: &CommitteeFacts<'_>) -> Option<Concern> {
     let waited = facts.oldest_wait_seconds.filter(|waited| *waited >= PATIENCE_SECONDS)?;
     (facts.head_age_seconds >= PATIENCE_SECONDS).then(|| {
@@ -345,7 +357,7 @@ fn names(members: &[&MemberView]) -> String {
     listed(&members.iter().map(|member| member.name.as_str()).collect::<Vec<_>>())
 }
 
-/// `a`, `a and b`, or `a, b and c`.
+/// Joins names as `a`, `a and b`, or `a, b and c`.
 fn listed(names: &[&str]) -> String {
     match names {
         [] => "none".to_owned(),

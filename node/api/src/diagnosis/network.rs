@@ -1,7 +1,8 @@
-//! Compares what the nodes of one network say about themselves and each other, and names the fault that explains it.
+//! Compares the statuses of a network's nodes, and identifies the fault that explains them.
 //!
-//! One node alone cannot tell a dead peer from a cut cable. If the peer answers somebody else, the cable is cut; if it
-//! accepts connections and says nothing, its process is stopped.
+//! A single node cannot distinguish a crashed peer from a broken link, but several nodes can. If the peer
+//! responds to another node, the link is broken. If the peer accepts connections but never responds, its
+//! process is suspended.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,45 +12,47 @@ use super::{SET_CLOCK, duration, listed};
 use crate::shell::shell_word;
 use crate::types::{Concern, LinkView, StatusView};
 
-/// Clocks that are this far apart are named.
+/// The smallest difference between two clocks that is reported.
 const CLOCKS_APART_SECONDS: u64 = 30;
-/// An answer that usually takes this long is named. Between continents it takes up to 300 ms.
+/// The typical round-trip time at which a link is reported as slow. Intercontinental links take up to 300 ms.
 const SLOW_ANSWER_MS: u32 = 350;
-/// A single damaged connection may be an accident.
+/// The number of connections broken by corrupt data at which a link is reported. A single failure may be an
+/// accident.
 const DAMAGED: u32 = 2;
-/// A restart replaces a connection once. Two machines with one key do it again and again.
+/// The number of replaced connections that indicates two machines with the same node key. A restart replaces
+/// a connection only once.
 const REPLACED: u32 = 4;
-/// A block's time may be this far ahead of the clocks.
+/// How far the newest block's timestamp may be ahead of all clocks before it is reported.
 const CHAIN_AHEAD_SECONDS: u64 = 60;
-/// How many pairs of nodes a sentence names.
+/// The maximum number of node pairs that a message lists.
 const PAIRS: usize = 3;
-/// Problems of a node's own machine, which that node names best.
+/// The codes of concerns that are local to one node. They are copied unchanged from that node's status.
 const OF_A_MACHINE: [&str; 5] = ["disk_full", "disk_low", "job_failing", "disorder", "alone_in_view"];
 
-/// One node that was asked for its status.
+/// A node that was queried for its status, and the result of the query.
 #[derive(Debug, Clone)]
 pub struct Witness {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// What it said.
+    /// The result of the status query.
     pub answer: Answer,
 }
 
-/// The result of a question.
+/// The result of querying a node for its status.
 #[derive(Debug, Clone)]
 pub enum Answer {
-    /// Its status.
+    /// The node returned its status.
     Status(Box<StatusView>),
-    /// It accepted the connection, and did not answer.
+    /// The node accepted the connection but did not respond.
     Silence,
-    /// Nothing listens at its address.
+    /// Nothing listens at the node's address.
     Nobody,
-    /// It has another genesis.
+    /// The node has a different genesis.
     Foreign,
 }
 
-/// The problems that the answers show, the worst first. `names` has the names of peers that were not asked, by peer id.
-/// `now` is this machine's clock, in seconds since 1970.
+/// Returns the problems that the nodes' statuses reveal, most severe first. `names` maps peer ids to the
+/// names of peers that were not queried. `now` is the local Unix time in seconds.
 pub fn of_network(witnesses: &[Witness], names: &BTreeMap<String, String>, now: u64) -> Vec<Concern> {
     let answers: Vec<&StatusView> = witnesses
         .iter()
@@ -77,7 +80,8 @@ pub fn of_network(witnesses: &[Witness], names: &BTreeMap<String, String>, now: 
     found
 }
 
-/// The problem of a committee whose members have different blocks at one height. `sides` says who has which.
+/// Returns the concern for a committee whose members have different blocks at the same height. `sides`
+/// describes which members have which block.
 pub fn of_fork(height: u64, sides: &str) -> Concern {
     let sentence = format!("the chain has forked at block {height} or before: {sides}");
     let hint = "a restart does not help. Keep the chain that most members have. At each other member, move blocks/, \
@@ -86,7 +90,7 @@ Payments on its branch must be sent again. See \"After a fork\" in docs/recovery
     Concern::new("fork", true, sentence, hint)
 }
 
-/// Two nodes of a committee whose tips have one height and differ.
+/// Returns a concern if two nodes of a committee network have different tips at the same height.
 fn forked(answers: &[&StatusView]) -> Option<Concern> {
     let nodes = || answers.iter().filter(|node| has_committee(node));
     nodes().find_map(|one| {
@@ -103,13 +107,13 @@ fn has_committee(status: &StatusView) -> bool {
     status.ordering != Ordering::Pow.name()
 }
 
-/// The name of a peer, or its id.
+/// Returns a peer's name, or its id if the name is unknown.
 fn called<'a>(peer: &'a str, answers: &[&'a StatusView], names: &'a BTreeMap<String, String>) -> &'a str {
     let asked = answers.iter().find(|node| node.peer_id == peer).map(|node| &node.name);
     asked.or_else(|| names.get(peer)).map_or(peer, String::as_str)
 }
 
-/// The names of the peers on whose link something is true at any node.
+/// Returns the names of the peers for which any node reports a link that satisfies `has`.
 fn peers_with<'a>(
     answers: &[&'a StatusView],
     names: &'a BTreeMap<String, String>,
@@ -119,7 +123,8 @@ fn peers_with<'a>(
     links.map(|link| called(&link.peer_id, answers, names)).collect()
 }
 
-/// Nodes with another genesis: those that were `asked`, or else those that the others have met.
+/// Returns a concern about nodes with a different genesis. It lists the queried nodes in `asked`, or if that
+/// is empty, the peers that other nodes report.
 fn foreign(asked: &[&str], answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Concern> {
     let met: Vec<&str> = peers_with(answers, names, |link| link.other_genesis).into_iter().collect();
     let foreign = if asked.is_empty() { &met } else { asked };
@@ -133,7 +138,7 @@ fn foreign(asked: &[&str], answers: &[&StatusView], names: &BTreeMap<String, Str
     })
 }
 
-/// A node that a closed network refuses.
+/// Returns a concern if a closed (permissioned) network rejects this node's connections.
 fn not_listed(status: &StatusView) -> Option<Concern> {
     status.links.iter().any(|link| link.refuses).then(|| {
         let sentence = format!("the network is closed, and {} is neither a member nor listed", status.name);
@@ -142,7 +147,7 @@ fn not_listed(status: &StatusView) -> Option<Concern> {
     })
 }
 
-/// Nodes whose folder runs twice.
+/// Returns a concern if copies of one data directory run as two nodes with the same key.
 fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Concern> {
     let mut twins = peers_with(answers, names, |link| link.replaced >= REPLACED);
     let has_twin = |one: &&&StatusView| {
@@ -167,7 +172,8 @@ fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Co
     Some(Concern::new("two_machines", false, sentence, hint))
 }
 
-/// Whether a committee's chain is ahead of every clock. A block's time is never below its parent's.
+/// Returns a concern if the newest block of a committee is timestamped ahead of every clock. The problem
+/// persists because a block's time is never earlier than its parent's.
 fn chain_ahead(answers: &[&StatusView], now: u64) -> Option<Concern> {
     let clock = answers.iter().map(|node| node.clock.seconds()).max()?.max(now);
     let chain =
@@ -211,7 +217,7 @@ fn frozen(names: &[&str]) -> Option<Concern> {
     })
 }
 
-/// Whether a node's clock differs from this machine's, which is at `now`, in seconds since 1970.
+/// Returns a concern if a node's clock differs from the local clock. `now` is the local Unix time in seconds.
 pub fn of_wall_clock(status: &StatusView, now: u64) -> Option<Concern> {
     let node = status.clock.seconds();
     let now = now.saturating_add(status.ahead_ms() / 1_000);
@@ -224,13 +230,14 @@ pub fn of_wall_clock(status: &StatusView, now: u64) -> Option<Concern> {
     })
 }
 
-/// What `node` knows of its link to `peer`; none if it has no reason to connect to it.
+/// Returns what `node` reports about its link to `peer`, or `None` if `node` has no reason to connect to
+/// `peer`.
 fn link<'a>(node: &'a StatusView, peer: &StatusView) -> Option<&'a LinkView> {
     node.links.iter().find(|link| link.peer_id == peer.peer_id)
 }
 
-/// Running nodes that should be connected and are not. A node that says nothing of its links has not started yet, or runs
-/// an older release.
+/// Returns a concern about running nodes that should be connected but are not. Nodes that report no links are
+/// skipped, because they are still starting or run an older release.
 fn parted(answers: &[&StatusView]) -> Option<Concern> {
     let nodes: Vec<&StatusView> = answers.iter().copied().filter(|node| !node.links.is_empty()).collect();
     let pairs =
@@ -244,7 +251,7 @@ fn parted(answers: &[&StatusView]) -> Option<Concern> {
     };
     let apart: Vec<(usize, usize)> = pairs().filter(|pair| !is_joined(*pair)).collect();
     let fell_silent = |link: Option<&LinkView>| link.is_some_and(|link| link.fell_silent);
-    // If only one of two nodes lost the other by its silence, data passes in one direction.
+    // If only one of the two nodes timed out waiting for the other, data passes in only one direction.
     let deaf = |(first, second): (usize, usize)| {
         let (one, other) = both((first, second));
         match (fell_silent(one), fell_silent(other)) {
@@ -283,7 +290,7 @@ fn parted(answers: &[&StatusView]) -> Option<Concern> {
     found("apart", format!("running nodes are not connected to each other: {}", several(&apart)))
 }
 
-/// Groups of nodes that are joined, directly or through others.
+/// Returns the connected components of the graph whose edges are `joined`.
 fn parts(nodes: usize, joined: &BTreeSet<(usize, usize)>) -> Vec<BTreeSet<usize>> {
     let mut parts: Vec<BTreeSet<usize>> = (0..nodes).map(|node| BTreeSet::from([node])).collect();
     for (one, other) in joined {
@@ -298,7 +305,7 @@ fn parts(nodes: usize, joined: &BTreeSet<(usize, usize)>) -> Vec<BTreeSet<usize>
     parts
 }
 
-/// Links that lose, delay or damage data.
+/// Returns concerns about links that lose, delay or corrupt data, or have low bandwidth.
 fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern> {
     let name = |peer: &str| {
         let asked = nodes.iter().find(|node| node.peer_id == peer).map(|node| &node.name);
@@ -312,7 +319,7 @@ fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern
             seen.entry(format!("{one} and {other}")).or_default().push(link);
         }
     }
-    // The pairs on which a figure is bad, and the worst figure.
+    // Returns the node pairs for which a measurement is bad, and the worst value.
     let bad = |figure: fn(&LinkView) -> Option<u64>| -> Option<(String, u64)> {
         let worst = |views: &Vec<&LinkView>| views.iter().filter_map(|view| figure(view)).max();
         let found: Vec<(&String, u64)> =
@@ -343,7 +350,8 @@ fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern
                     network: `synod testnet fault heal delay`)";
         Concern::new("slow_link", false, sentence, hint)
     });
-    // The slowest link has the longest wait for a megabyte. Lost packets slow a link down, too, and are named above.
+    // Convert speed to time per megabyte, so that the worst link has the highest value. Lossy links are slow
+    // too, but are reported above.
     let narrow = bad(|link| {
         let speed = link.bytes_per_second.filter(|_| link.connected && !is_lossy(link))?;
         Some(1_000_000_000 / speed.max(1))
@@ -360,12 +368,12 @@ fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern
     [damaged, lost, slow, narrow].into_iter().flatten().collect()
 }
 
-/// Whether at least one answer of eight came late, as after a loss.
+/// Returns true if at least one in eight responses on the link arrived late, which suggests packet loss.
 fn is_lossy(link: &LinkView) -> bool {
     link.answers >= 16 && link.late >= 3 && link.late.saturating_mul(8) >= link.answers
 }
 
-/// The first pairs, and how many more there are.
+/// Formats the first few node pairs, followed by the number of remaining pairs.
 fn several(pairs: &[String]) -> String {
     let first = pairs.iter().take(PAIRS).map(String::as_str).collect::<Vec<_>>().join(", ");
     match pairs.len().saturating_sub(PAIRS) {

@@ -1,4 +1,5 @@
-//! The table of faults: what `synod testnet fault` does, what the nodes then say, and the sentence that names it.
+//! Table-driven tests of the network diagnosis. Each case has a fault of `synod testnet fault`, the statuses
+//! that it causes, and the expected message.
 
 use synod_types::{Address, B256, BlockHash, Gas, Height, U256, UnixMillis};
 
@@ -223,7 +224,7 @@ const TABLE: [Row; 18] = [
         "disk 2",
         |net| net.status(2).concerns = of_disk("node2", 0).into_iter().collect(),
         "disk_low",
-        "the disk of node2 has 0 MB left: when it is full, the node stops until there is room",
+        "the disk of node2 has 0 MB left: when it is full, the node stops until space is freed",
         "heal disk",
     ),
     (
@@ -234,7 +235,7 @@ const TABLE: [Row; 18] = [
             net.status(2).concerns = vec![of_full_disk("node2", "no space left to write a segment")];
         },
         "disk_full",
-        "the disk of node2 is full, so the node waits until there is room: no space left to write a segment",
+        "the disk of node2 is full, so the node waits until space is freed: no space left to write a segment",
         "free some space",
     ),
 ];

@@ -1,4 +1,4 @@
-//! A table of problems, each with its sentence and the command that helps.
+//! Table-driven tests that check the message and the suggested command for each problem.
 
 use synod_types::{Address, Height, PublicKey};
 
@@ -89,7 +89,7 @@ fn each_illness_of_a_committee_has_its_sentence_and_its_command() {
             said: &[(
                 "quorum_lost",
                 true,
-                "node2 and node3 lost what they had promised",
+                "node2 and node3 lost the record of how they voted",
                 "synod validator balances",
             )],
             ..CALM

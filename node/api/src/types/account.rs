@@ -1,17 +1,17 @@
-//! Accounts, their history, and proofs about them.
+//! RPC types for accounts, account histories and account proofs.
 
 use serde::{Deserialize, Serialize};
 use synod_types::{Address, B256, BlockHash, Bytes, Height, TransactionId, U256, UnixMillis};
 
 use super::text;
 
-/// `synod_account`: an account at a block.
+/// The result of `synod_account`: the state of an account at a block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountView {
-    /// The account.
+    /// The account's address.
     #[serde(with = "text::checksummed")]
     pub address: Address,
-    /// The next nonce by the chain alone.
+    /// The account's next nonce on the chain, ignoring pending transactions.
     #[serde(with = "text::exact")]
     pub nonce: u64,
     /// The spendable balance in wei.
@@ -20,37 +20,39 @@ pub struct AccountView {
     /// Mining rewards that are not mature yet, in wei.
     #[serde(with = "text")]
     pub immature: U256,
-    /// The next nonce after the account's pending transactions in this node's pool, up to the first gap.
+    /// The next nonce after the account's pending transactions in this node's mempool, up to the first nonce
+    /// gap.
     #[serde(with = "text::exact")]
     pub pending_nonce: u64,
-    /// The most that pending transactions of the account may cost, in wei.
+    /// The maximum total cost of the account's pending transactions, in wei.
     #[serde(with = "text")]
     pub pending_out: U256,
-    /// The amount that pending transactions of other accounts will pay to it, in wei.
+    /// The total amount that other accounts' pending transactions will pay to this account, in wei.
     #[serde(with = "text")]
     pub pending_in: U256,
-    /// The Keccak-256 of its code, when it is a contract.
+    /// The Keccak-256 hash of the account's code, if the account is a contract.
     #[serde(default)]
     pub code_hash: Option<B256>,
-    /// The height at which this was read.
+    /// The height of the block at which the account was read.
     pub height: Height,
-    /// The block at which this was read.
+    /// The hash of the block at which the account was read.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
 }
 
-/// Which items `synod_history` lists.
+/// Selects the items that `synod_history` lists.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HistoryKinds {
     /// The transactions that the account sent, or that were sent to it.
     #[default]
     Transactions,
-    /// These, and everything else that changed its balance. They sum to the balance, with the immature rewards.
+    /// The account's transactions and all other changes of its balance. The items add up to the balance,
+    /// including immature rewards.
     Balance,
-    /// Only the ERC-20 and ERC-721 transfers from or to it.
+    /// Only the ERC-20 and ERC-721 transfers from or to the account.
     Tokens,
-    /// Changes of the balance, and tokens.
+    /// All balance changes and all token transfers.
     All,
 }
 
@@ -61,21 +63,22 @@ pub enum HistoryKind {
     /// A transaction that the account sent, or that was sent to it.
     #[default]
     Transaction,
-    /// A payment inside a transaction: `sender` is the contract that paid. The first balance of a new contract is one, too.
+    /// An internal transfer within a transaction; `sender` is the contract that paid. The initial balance of
+    /// a new contract also has this kind.
     Contract,
     /// The reward for a mined block.
     Reward,
-    /// The tips of a block.
+    /// The priority fees (tips) that a block paid to its fee recipient.
     Tips,
-    /// The balance in the genesis.
+    /// The account's balance in the genesis.
     Genesis,
-    /// The balance at the node's first block, where it lacks the blocks before.
+    /// The opening balance at the node's first block, if the node does not have the earlier blocks.
     Opening,
     /// An ERC-20 transfer: `value` is in the token's smallest unit.
     Token,
-    /// An ERC-721 transfer: `value` is the token's number.
+    /// An ERC-721 transfer: `value` is the token id.
     Nft,
-    /// Money that the committee made.
+    /// Coins that the committee minted.
     Minted,
 }
 
@@ -85,28 +88,28 @@ impl HistoryKind {
     }
 }
 
-/// One transaction that touched an account, or another change of its balance or its tokens.
+/// An item in an account's history: a transaction, another balance change, or a token transfer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryItem {
-    /// Its kind. Absent for a transaction.
+    /// The kind of the item. Omitted from JSON for a transaction.
     #[serde(default, skip_serializing_if = "HistoryKind::is_transaction")]
     pub kind: HistoryKind,
     /// The token's contract, for a transfer of tokens.
     #[serde(default, with = "text::checksummed::option", skip_serializing_if = "Option::is_none")]
     pub token: Option<Address>,
-    /// The transaction; `null` for a change without one.
+    /// The transaction's id, or `null` if no transaction caused the change.
     #[serde(with = "text::option")]
     pub id: Option<TransactionId>,
-    /// The height of its block.
+    /// The height of the item's block.
     pub height: Height,
-    /// The hash of its block.
+    /// The hash of the item's block.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
-    /// The time of its block.
+    /// The timestamp of the item's block.
     pub time: UnixMillis,
-    /// Its place in the block, from 0.
+    /// The item's zero-based position in the block.
     pub index: u32,
-    /// The sender, who paid; `null` without a transaction.
+    /// The paying account, or `null` if no transaction caused the change.
     #[serde(with = "text::checksummed::option")]
     pub sender: Option<Address>,
     /// The recipient; `null` if a contract was created.
@@ -118,14 +121,15 @@ pub struct HistoryItem {
     /// The fee that the sender paid, in wei.
     #[serde(with = "text")]
     pub fee: U256,
-    /// Whether it succeeded.
+    /// True if the transaction succeeded.
     pub succeeded: bool,
-    /// 1 in the tip.
+    /// The number of confirmations, which is 1 if the item's block is the chain tip.
     pub depth: u64,
 }
 
 impl HistoryItem {
-    /// The wei that `account` gained by this item, and those that it lost, with the fee.
+    /// Returns the wei that `account` received and the wei that it spent in this item. The amount spent
+    /// includes the fee.
     pub fn gained_and_lost(&self, account: Address) -> (U256, U256) {
         let moves_wei = self.succeeded && !matches!(self.kind, HistoryKind::Token | HistoryKind::Nft);
         let moved = if moves_wei { self.value } else { U256::ZERO };
@@ -135,49 +139,51 @@ impl HistoryItem {
     }
 }
 
-/// `synod_history`: a page, newest first.
+/// The result of `synod_history`: one page of an account's history, newest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryPage {
-    /// The items.
+    /// The history items on this page.
     pub items: Vec<HistoryItem>,
-    /// Where the next page begins; `null` at the end.
+    /// The cursor of the next page, or `null` on the last page.
     pub next_cursor: Option<String>,
-    /// The height at which this was read.
+    /// The chain height at which the page was read.
     pub height: Height,
-    /// Blocks up to this height are pruned, so the account's transactions in them are missing here. 0 if none are.
+    /// The height up to which the node has pruned blocks, or 0 if it has pruned none. The history omits
+    /// transactions in pruned blocks.
     #[serde(default)]
     pub base_height: Height,
 }
 
-/// `synod_proof`: an account with a proof that needs no trust in this node.
+/// The result of `synod_proof`: an account with a Merkle proof that can be verified without trusting the
+/// node.
 ///
-/// `synod chain verify` checks it offline: the header's work, the commitment under the header, the state
-/// root in the commitment, and the account under the state root.
+/// `synod chain verify` checks the proof offline: the header's work, the commitment against the header, the
+/// state root in the commitment, and the account against the state root.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProofView {
-    /// The account.
+    /// The account's address.
     #[serde(with = "text::checksummed")]
     pub address: Address,
-    /// The account's canonical bytes, or `null` when the proof shows that there is none.
+    /// The account's canonical encoding, or `null` if the proof shows that the account does not exist.
     pub account: Option<Bytes>,
     /// The proof's canonical bytes.
     pub proof: Bytes,
-    /// The root that the proof leads to.
+    /// The state root against which the proof verifies.
     pub state_root: B256,
-    /// The block whose state this is.
+    /// The hash of the block whose state is proven.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
-    /// Its height.
+    /// The block's height.
     pub height: Height,
-    /// Its 80-byte header.
+    /// The block's 80-byte header.
     pub header: Bytes,
-    /// Its commitment's canonical bytes, whose SHA-256 is in the header.
+    /// The canonical encoding of the block's commitment, whose SHA-256 hash is in the header.
     pub commitment: Bytes,
-    /// Under a committee, the certificate of the block: its canonical bytes.
+    /// The canonical encoding of the block's finality certificate. Absent under proof of work.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<Bytes>,
-    /// Under a later committee, the proof that it follows from the first: the end of each earlier epoch, oldest first,
-    /// in canonical bytes.
+    /// The canonically encoded end-of-epoch proof of each earlier epoch, oldest first. These proofs link the
+    /// certifying committee to the genesis committee.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub epochs: Vec<Bytes>,
 }

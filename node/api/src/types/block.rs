@@ -1,4 +1,4 @@
-//! Blocks: a summary for lists, and the whole block.
+//! RPC types for block references, block summaries and full blocks.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,20 +11,20 @@ use synod_types::{
 use super::text;
 use super::transaction::TransactionView;
 
-/// Names a block in a request: `synod_block("latest")`, `synod_block(17)`, `synod_block("0x…")`.
+/// Identifies a block in a request: `synod_block("latest")`, `synod_block(17)`, `synod_block("0x…")`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BlockReference {
-    /// The tip.
+    /// The block at the chain tip.
     Latest,
     /// The block at depth 6.
     Safe,
-    /// The highest settled block.
+    /// The highest settled block: final under a committee, or deeply confirmed under proof of work.
     Settled,
     /// The genesis block.
     Genesis,
-    /// On the best chain at this height.
+    /// The block at this height on the best chain.
     Height(Height),
-    /// This block, on any branch that the node keeps.
+    /// The block with this hash, on any branch that the node stores.
     Hash(BlockHash),
 }
 
@@ -41,7 +41,7 @@ impl fmt::Display for BlockReference {
     }
 }
 
-/// Not a block reference.
+/// The error for a string that is not a valid block reference.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "a block is named by latest, safe, settled, genesis, its height, or 0x and the 64 hex digits of its hash"
@@ -96,128 +96,128 @@ impl<'de> Deserialize<'de> for BlockReference {
     }
 }
 
-/// A block in one line.
+/// A short summary of a block, for use in lists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockSummary {
-    /// Its hash.
+    /// The block's hash.
     #[serde(with = "text")]
     pub hash: BlockHash,
-    /// Its height.
+    /// The block's height.
     pub height: Height,
-    /// The block below.
+    /// The hash of the parent block.
     #[serde(with = "text")]
     pub parent: BlockHash,
-    /// Its time, in milliseconds since the Unix epoch.
+    /// The block's timestamp, in milliseconds since the Unix epoch.
     pub time: UnixMillis,
-    /// How many transactions it holds.
+    /// The number of transactions in the block.
     pub transactions: u32,
-    /// Gas that they used.
+    /// The total gas that the block's transactions used.
     pub gas_used: Gas,
-    /// The account that got the tips and the reward.
+    /// The account that received the block's tips and reward.
     #[serde(with = "text::checksummed")]
     pub fee_recipient: Address,
 }
 
-/// The 80-byte header, field by field.
+/// The decoded fields of the 80-byte block header.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeaderView {
     /// The header's version.
     pub version: u32,
-    /// The block below.
+    /// The hash of the parent block.
     #[serde(with = "text")]
     pub parent: BlockHash,
-    /// SHA-256 of the commitment.
+    /// The SHA-256 hash of the block's commitment, which holds the roots and the other block fields.
     pub commitment: B256,
-    /// Whole seconds since the Unix epoch.
+    /// The block's timestamp, in whole seconds since the Unix epoch.
     pub time: u32,
-    /// The target in compact form.
+    /// The proof-of-work target in compact form.
     pub bits: u32,
-    /// The number that the miner varied.
+    /// The proof-of-work nonce.
     pub nonce: u32,
-    /// The 80 bytes, `0x` hex.
+    /// The 80 bytes of the header, as `0x`-prefixed hex.
     pub raw: String,
 }
 
 /// The fields that the header commits to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitmentView {
-    /// The format's version.
+    /// The version of the block format.
     pub format: u32,
-    /// The block's place in the order.
+    /// The block's position in the sequence that the consensus protocol decided.
     pub position: Position,
-    /// Milliseconds within the header's second.
+    /// The millisecond part of the block's timestamp. The header holds the whole seconds.
     pub millis: u16,
-    /// Root of the transactions' bytes.
+    /// The Merkle root of the encoded transactions.
     pub transactions_root: B256,
     /// Root of the state after the block.
     pub state_root: B256,
-    /// Root of the receipts' bytes.
+    /// The Merkle root of the encoded receipts.
     pub receipts_root: B256,
-    /// Filter of the logs.
+    /// The Bloom filter of the block's event logs.
     pub logs_bloom: Bloom,
     /// Gas used by all transactions.
     pub gas_used: Gas,
     /// The block's gas limit.
     pub gas_limit: Gas,
-    /// Wei burnt for each unit of gas.
+    /// The base fee: the wei burnt for each unit of gas.
     #[serde(with = "text")]
     pub base_fee: u128,
     /// The account that proposed the block.
     #[serde(with = "text::checksummed")]
     pub proposer: Address,
-    /// The account that got the tips and the reward.
+    /// The account that received the block's tips and reward.
     #[serde(with = "text::checksummed")]
     pub fee_recipient: Address,
     /// Hash of the next committee's record; zero unless this block ends the epoch.
     pub next_committee: B256,
-    /// The number that the miner varied beside the header's nonce.
+    /// A second proof-of-work nonce, which extends the search space of the header's nonce.
     #[serde(with = "text")]
     pub extra_nonce: u64,
 }
 
-/// A block's transactions, by id or whole.
+/// A block's transactions, either as ids or in full.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum BlockTransactions {
-    /// Asked with `full: false`.
+    /// Only the transaction ids, returned for `full: false`.
     #[serde(with = "text::list")]
     Ids(Vec<TransactionId>),
-    /// Asked with `full: true`.
+    /// The full transactions, returned for `full: true`.
     Full(Vec<TransactionView>),
 }
 
-/// `synod_block`: the whole block.
+/// The result of `synod_block`: a block with its header, commitment and transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockView {
-    /// Its hash.
+    /// The block's hash.
     #[serde(with = "text")]
     pub hash: BlockHash,
-    /// Its height.
+    /// The block's height.
     pub height: Height,
-    /// Its time, in milliseconds since the Unix epoch.
+    /// The block's timestamp, in milliseconds since the Unix epoch.
     pub time: UnixMillis,
-    /// The 80 bytes that are hashed.
+    /// The 80-byte header, from which the block's hash is computed.
     pub header: HeaderView,
     /// The fields that the header commits to.
     pub commitment: CommitmentView,
     /// The transactions, in order.
     pub transactions: BlockTransactions,
-    /// Bytes of the whole block's canonical encoding.
+    /// The size of the block's canonical encoding, in bytes.
     pub size: u32,
-    /// 1 for the tip; 0 when it is not on the best chain.
+    /// The number of confirmations: 1 for the chain tip, and 0 for a block that is not on the best chain.
     pub depth: u64,
-    /// Whether it is settled. Under proof of work this is only a report: a settled block can still be reversed
-    /// (POW-14).
+    /// True if the block is final or, under proof of work, deeply confirmed. Under proof of work a settled
+    /// block can still be reverted (rule POW-14).
     pub settled: bool,
-    /// Work of the chain up to and including this block, as `0x` hex.
+    /// The cumulative work of the chain up to and including this block, as `0x`-prefixed hex.
     pub work: U256,
-    /// The reward paid to the fee recipient beside the tips, in wei.
+    /// The block reward that the fee recipient received in addition to the tips, in wei.
     #[serde(with = "text")]
     pub reward: U256,
 }
 
 impl BlockView {
-    /// The fields that follow from the block alone. The others are zero.
+    /// Creates a view of `block`. Fields that cannot be derived from the block alone are zero.
     #[doc(hidden)]
     pub fn new(block: &Block, full: bool, genesis: B256) -> Self {
         let ids = block.transactions.iter().map(|one| one.id(genesis));

@@ -1,4 +1,4 @@
-//! Committees and their certificates.
+//! RPC types for committees (validator sets), finality certificates and evidence of faults.
 
 use serde::{Deserialize, Serialize};
 use synod_types::rules::NodeId;
@@ -6,212 +6,224 @@ use synod_types::{Address, B256, BlockHash, Bytes, Height, Position, PublicKey};
 
 use super::{NoVote, text};
 
-/// `synod_certificate`: proof that a block is final.
+/// The result of `synod_certificate`: a proof that a block is final.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateView {
-    /// The certified block's height. A certificate vouches for every block below, too.
+    /// The height of the certified block. The certificate also makes all of that block's ancestors final.
     pub height: Height,
-    /// The block.
+    /// The hash of the certified block.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
-    /// Its place.
+    /// The block's position in the sequence that the consensus protocol decided.
     pub position: Position,
-    /// The members that signed, by index.
+    /// The indexes of the committee members that signed the certificate.
     pub signers: Vec<u8>,
-    /// How many are needed.
+    /// The number of signatures that a certificate needs.
     pub quorum: u32,
     /// The certificate's canonical bytes.
     pub certificate: Bytes,
-    /// The tip when this was read.
+    /// The height of the node's chain tip at the time of the request.
     pub tip_height: Height,
-    /// The first epoch up to the certificate's own whose protocol assumes that members do not lie. The proof rests on
-    /// that assumption, even if PBFT orders now. `None` if every epoch tolerates lying members.
+    /// The first epoch, up to the certificate's epoch, whose protocol assumes that no member is Byzantine.
+    /// The proof relies on that assumption even if the network now uses PBFT. `None` if every epoch tolerates
+    /// Byzantine members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weakest: Option<WeakestView>,
 }
 
-/// The first epoch of a proof whose members are assumed not to lie.
+/// The first epoch in a chain of proofs whose consensus protocol assumes that no member is Byzantine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WeakestView {
-    /// The epoch.
+    /// The epoch number.
     pub epoch: u64,
-    /// The name of its ordering protocol.
+    /// The name of the epoch's consensus protocol.
     pub ordering: String,
-    /// The assumption about its members.
+    /// A description of what the protocol assumes about the members.
     pub assumes: String,
 }
 
-/// `synod_readiness`: each member's state before the committee changes its ordering or its rules.
+/// The result of `synod_readiness`: whether each member is ready for a change of the consensus protocol or
+/// the chain rules.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadinessView {
-    /// The epoch.
+    /// The current epoch number.
     pub epoch: u64,
-    /// The tip's height on the node that asked the members.
+    /// The chain height of the node that queried the members.
     pub height: Height,
-    /// In the order of their indexes.
+    /// The readiness of each member, ordered by member index.
     pub members: Vec<ReadyMemberView>,
-    /// The members that are proven to have lied, in this epoch or an earlier one.
+    /// The members that are proven to be Byzantine, by evidence from this epoch or an earlier one.
     pub caught: Vec<CaughtView>,
-    /// The keys with which this node and its peers could vote in the next epoch.
+    /// The validator keys with which this node and its peers could vote in the next epoch.
     #[serde(default)]
     pub candidates: Vec<CandidateView>,
-    /// The keys that such nodes have, but cannot vote with until they rejoin.
+    /// The validator keys that this node and its peers hold but cannot vote with until they rejoin the
+    /// committee.
     #[serde(default)]
     pub without_votes: Vec<PublicKey>,
 }
 
-/// A key that a connected node has proved to have.
+/// A validator key that a connected node has proven to hold.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CandidateView {
-    /// The key.
+    /// The public validator key.
     pub key: PublicKey,
-    /// The height of that node's tip.
+    /// The chain height of the node that holds the key.
     pub height: Height,
-    /// The only incarnation with which it can vote. `None` if its release does not tell.
+    /// The only incarnation (rejoin counter) with which the key can vote. `None` if the node's release does
+    /// not report it.
     #[serde(default)]
     pub incarnation: Option<u32>,
-    /// The node's present key, if this is its next one. It votes with the present one while that is a member's.
+    /// The node's current key, if `key` is meant to replace it. The node keeps voting with its current key
+    /// while that key is in the committee.
     #[serde(default)]
     pub replaces: Option<PublicKey>,
 }
 
-/// One member's answer.
+/// A committee member's response to a readiness query.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadyMemberView {
-    /// Its index.
+    /// The member's index in the committee.
     pub index: u8,
-    /// Its name, for people.
+    /// The member's display name.
     pub name: String,
-    /// The key of its votes.
+    /// The public key that verifies the member's votes.
     pub key: PublicKey,
-    /// Whether it answered.
+    /// Whether the member responded to the query.
     pub answer: MemberAnswer,
-    /// The committee orderings that its release supports.
+    /// The committee consensus protocols that the member's release supports.
     pub orderings: Vec<String>,
-    /// Whether it votes in this epoch.
+    /// True if the member votes in this epoch.
     pub votes: bool,
-    /// The height of its tip.
+    /// The height of the member's chain tip.
     pub height: Option<Height>,
-    /// The changes of the rules that its release can apply.
+    /// The chain rule changes that the member's release can apply.
     #[serde(default)]
     pub rules: Vec<String>,
-    /// Its peers that are no members.
+    /// The member's connected peers that are not in the committee.
     #[serde(default)]
     pub followers: Vec<FollowerView>,
-    /// Whether its RPC and its page ask for a token.
+    /// True if the member's RPC server and explorer require an access token.
     #[serde(default)]
     pub has_tokens: bool,
 }
 
-/// A node that follows the chain through a member.
+/// A non-voting node that follows the chain through a committee member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FollowerView {
-    /// Its libp2p id.
+    /// The follower's libp2p peer id.
     pub peer_id: NodeId,
-    /// Its IP address, as the member sees it.
+    /// The follower's IP address, as seen by the member.
     pub ip: String,
-    /// Whether its release is too old to follow a change of the rules.
+    /// True if the follower's release is too old to apply a change of the chain rules.
     pub is_old: bool,
 }
 
-/// The outcome of a request to a member.
+/// The outcome of a readiness query to a committee member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MemberAnswer {
-    /// It answered.
+    /// The member responded.
     Answered,
-    /// Its release does not support the request.
+    /// The member's release does not support the request.
     OldRelease,
-    /// It is not connected, or did not answer in time.
+    /// The member is not connected, or did not respond in time.
     NotConnected,
 }
 
-/// A member that is proven to have lied.
+/// A committee member that is proven to be Byzantine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaughtView {
-    /// Its name then.
+    /// The member's name at the time of the offence.
     pub name: String,
-    /// Its key.
+    /// The member's public validator key.
     pub key: PublicKey,
-    /// The epoch that it was in.
+    /// The epoch in which the offence occurred.
     pub epoch: u64,
-    /// The offence that is proven.
+    /// A description of the proven offence.
     pub proves: String,
 }
 
-/// `synod_readIndex`: the lowest height for a linearizable read.
+/// The result of `synod_readIndex`: the lowest height at which a read is linearizable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadIndexView {
-    /// The block at this height is certified and in this node's chain. No block that was final anywhere at the time of
-    /// the request is higher.
+    /// The height of a certified block in this node's chain. No higher block was final on any node when the
+    /// request arrived.
     pub height: Height,
 }
 
-/// `synod_validators`: the committee that orders, and how many of its members may fail.
+/// The result of `synod_validators`: the current committee (validator set) and its fault tolerance.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitteeView {
-    /// The epoch.
+    /// The committee's epoch number.
     pub epoch: u64,
-    /// The height of the block that it started from.
+    /// The height of the last block before this committee's epoch.
     pub base: Height,
-    /// Its ordering protocol: `"pbft"`, `"paxos"`, `"zab"`, `"fast-paxos"`, `"bpcon"`, `"epaxos"`.
+    /// The committee's consensus protocol: `"pbft"`, `"paxos"`, `"zab"`, `"fast-paxos"`, `"bpcon"` or
+    /// `"epaxos"`.
     pub ordering: String,
-    /// How many faulty members it tolerates. Under PBFT these may lie, under the others they may only crash.
+    /// The number of faulty members that the committee tolerates. Under PBFT and BPCon they may be Byzantine;
+    /// under the other protocols they may only crash.
     pub faults: u32,
     /// How many members must agree on a decision.
     pub quorum: u32,
-    /// In the order of their indexes.
+    /// The committee's members, ordered by index.
     pub members: Vec<MemberView>,
-    /// The height at which this was read.
+    /// The height of the block at which the committee was read.
     pub height: Height,
-    /// Whether the block there is the epoch's last: the next one begins as soon as it is certified.
+    /// True if the block at `height` is the epoch's last block. The next epoch begins as soon as that block
+    /// is certified.
     pub ends: bool,
 }
 
 /// A member of a committee.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberView {
-    /// Its index.
+    /// The member's index in the committee.
     pub index: u8,
-    /// Its name, for people.
+    /// The member's display name.
     pub name: String,
-    /// The key of its votes.
+    /// The public key that verifies the member's votes.
     pub key: PublicKey,
-    /// The account of that key.
+    /// The account address derived from the member's key.
     #[serde(with = "text::checksummed")]
     pub address: Address,
-    /// How often it lost its disk and rejoined.
+    /// The number of times that the member has rejoined with a new vote journal, such as after losing its
+    /// disk.
     pub incarnation: u32,
-    /// Whether this node is connected to it, or is it.
+    /// True if the member is connected to this node, or is this node.
     pub connected: bool,
-    /// Whether it is this node.
+    /// True if the member is this node.
     pub this_node: bool,
-    /// The last height that it announced.
+    /// The latest chain height that the member announced.
     pub height: Option<Height>,
-    /// Whether it votes: a member that lost its disk runs without voting. `None` until it announces it.
+    /// Whether the member votes, or `None` if it has not announced that yet. A member that lost its vote
+    /// journal runs without voting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub votes: Option<bool>,
-    /// Why it does not vote. A node knows that only of itself.
+    /// The reason why the member does not vote. Known only if the member is this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_vote: Option<NoVote>,
-    /// The network identity with which this member connects, signed by it; `None` until it announces it.
+    /// The libp2p peer id from the member's signed announcement, or `None` if no announcement has arrived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer_id: Option<String>,
-    /// Where other members reach it, signed by it: at most four addresses.
+    /// Up to four network addresses from the member's signed announcement, at which other members can reach
+    /// it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<String>,
-    /// The members that it is connected to, by index; `None` until it announces them (older releases never do).
+    /// The indexes of the members that this member is connected to. `None` until the member announces them,
+    /// which older releases never do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connected_to: Option<Vec<u8>>,
 }
 
-/// `synod_evidence`: a fault among the members that this node observed.
+/// An item in the result of `synod_evidence`: a fault in the committee that this node observed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "kind")]
 pub enum EvidenceView {
-    /// A member contradicted itself.
+    /// A member signed two conflicting statements (equivocation).
     Contradiction(ContradictionView),
-    /// This node and the committee disagreed.
+    /// This node built a different block than the committee did.
     Divergence(DivergenceView),
 }
 
@@ -220,13 +232,13 @@ pub enum EvidenceView {
 pub struct ContradictionView {
     /// The id of this evidence.
     pub id: B256,
-    /// The epoch that it was in.
+    /// The epoch in which the statements were signed.
     pub epoch: u64,
-    /// The member, by its index in that epoch.
+    /// The faulty member's index in the committee of that epoch.
     pub member: u8,
-    /// Its name, for people.
+    /// The faulty member's display name.
     pub name: String,
-    /// The key that signed both.
+    /// The key that signed both statements.
     pub key: Option<PublicKey>,
     /// The offence that the two statements prove.
     pub proves: String,
@@ -238,17 +250,17 @@ pub struct ContradictionView {
     pub evidence: Bytes,
 }
 
-/// Two blocks at one place: this node's and the committee's.
+/// A conflict between this node's block and the committee's block at the same position.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DivergenceView {
-    /// The position of both blocks.
+    /// The consensus position of both blocks.
     pub position: Position,
     /// The height of both blocks.
     pub height: Height,
-    /// This node's block.
+    /// A description of this node's block, such as its hash.
     pub ours: String,
-    /// The committee's block.
+    /// A description of the committee's block, such as its hash.
     pub theirs: String,
-    /// When it was seen, in milliseconds since 1970.
+    /// The time when the node detected the divergence, in milliseconds since the Unix epoch.
     pub seen_ms: u64,
 }

@@ -1,7 +1,7 @@
-//! Contracts: calls without consequences, code, storage, events, traces.
+//! RPC types for contracts: simulated calls, code, storage, events and traces.
 //!
-//! A call that reverts or halts is a normal answer, with the revert data in `output` and a `reason` in words. An error
-//! means that the call could not run.
+//! A call that reverts or halts still has a normal result, with the revert data in `output` and a
+//! human-readable `reason`. An RPC error means that the call could not be run at all.
 
 use alloy_primitives::keccak256;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use synod_types::{Address, B256, BlockHash, Bytes, Height, TransactionId, U256, 
 use super::text;
 use super::transaction::{AccessView, LogView};
 
-/// The first parameter of `synod_call` and `synod_estimate_gas`. All members are optional.
+/// The first parameter of `synod_call` and `synod_estimate_gas`. All fields are optional.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct CallRequest {
@@ -20,25 +20,25 @@ pub struct CallRequest {
     /// The account to call; `null` creates a contract.
     #[serde(with = "text::checksummed::option", skip_serializing_if = "Option::is_none")]
     pub to: Option<Address>,
-    /// The call's input, or a creation's code.
+    /// The call data, or the init code of a contract creation.
     pub data: Bytes,
     /// The amount to send with the call, in wei.
     #[serde(with = "text")]
     pub value: U256,
-    /// The most gas that it may use; by default as much as the node allows.
+    /// The call's gas limit. Defaults to the maximum that the node allows.
     #[serde(with = "text::exact::option", skip_serializing_if = "Option::is_none")]
     pub gas_limit: Option<u64>,
-    /// The most paid for a unit of gas, in wei; 0 by default.
+    /// The maximum fee per unit of gas, in wei. Defaults to 0.
     #[serde(with = "text", skip_serializing_if = "is_zero")]
     pub max_fee: u128,
-    /// The most that the fee recipient gets for a unit of gas, in wei.
+    /// The maximum priority fee (tip) per unit of gas, in wei.
     #[serde(with = "text", skip_serializing_if = "is_zero")]
     pub max_tip: u128,
     /// The nonce that the transaction will have. The sender's pending transactions with lower nonces run first. Without
     /// a nonce, all of them do.
     #[serde(with = "text::exact::option", skip_serializing_if = "Option::is_none")]
     pub nonce: Option<u64>,
-    /// Accesses that it declares (EIP-2930).
+    /// The call's access list (EIP-2930).
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub access_list: Vec<AccessView>,
 }
@@ -47,78 +47,78 @@ fn is_zero(fee: &u128) -> bool {
     *fee == 0
 }
 
-/// `synod_call`: the result of a call at a block.
+/// The result of `synod_call`: the outcome of a simulated call on the state of a block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallView {
-    /// Whether it succeeded.
+    /// True if the call succeeded.
     pub succeeded: bool,
     /// The return data (the deployed code for a creation), or the revert data.
     pub output: Bytes,
-    /// Why it failed, in words, as far as possible without the contract's ABI.
+    /// A human-readable reason for the failure, as far as it can be decoded without the contract's ABI.
     pub reason: Option<String>,
-    /// Gas that it would pay for.
+    /// The gas that the call would be charged for.
     #[serde(with = "text::exact")]
     pub gas_used: u64,
-    /// The contract that it would create.
+    /// The address of the contract that the call would create.
     #[serde(with = "text::checksummed::option")]
     pub created: Option<Address>,
-    /// The events that it would emit.
+    /// The events that the call would emit.
     pub logs: Vec<LogView>,
-    /// The height of the block on whose state it was tried.
+    /// The height of the block on whose state the call was simulated.
     pub height: Height,
-    /// That block.
+    /// The hash of the block on whose state the call was simulated.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
 }
 
-/// `synod_estimate_gas`: the gas limit that a call needs at a block.
+/// The result of `synod_estimate_gas`: the gas limit that a call needs on the state of a block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EstimateView {
-    /// A gas limit with which it succeeds, at most a 64th above the lowest one. `null` when it fails even with the most
-    /// gas that this node allows.
+    /// A gas limit with which the call succeeds, at most 1/64 above the minimum. `null` if the call fails
+    /// even with the highest limit that this node allows.
     #[serde(with = "text::exact::option")]
     pub gas: Option<u64>,
-    /// The revert data when it fails.
+    /// The revert data, if the call fails.
     pub output: Bytes,
-    /// Why it fails, in words.
+    /// A human-readable reason, if the call fails.
     pub reason: Option<String>,
-    /// The height at which it was tried.
+    /// The height of the block on whose state the call was simulated.
     pub height: Height,
-    /// The block at which it was tried.
+    /// The hash of the block on whose state the call was simulated.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
 }
 
-/// `synod_code`: an account's code at a block.
+/// The result of `synod_code`: an account's bytecode at a block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CodeView {
-    /// The account.
+    /// The account's address.
     #[serde(with = "text::checksummed")]
     pub address: Address,
-    /// Its code; empty for an account that is no contract.
+    /// The account's bytecode. Empty if the account is not a contract.
     pub code: Bytes,
-    /// The code's Keccak-256; `null` for an account that is no contract.
+    /// The Keccak-256 hash of the bytecode, or `null` if the account is not a contract.
     pub code_hash: Option<B256>,
-    /// The height at which this was read.
+    /// The height of the block at which the code was read.
     pub height: Height,
-    /// The block at which this was read.
+    /// The hash of the block at which the code was read.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
 }
 
-/// `synod_storage`: a storage slot at a block.
+/// The result of `synod_storage`: the value of a contract's storage slot at a block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorageView {
-    /// The contract.
+    /// The contract's address.
     #[serde(with = "text::checksummed")]
     pub address: Address,
-    /// The slot.
+    /// The key of the storage slot.
     pub slot: B256,
-    /// Its value; zeros if nothing was stored.
+    /// The slot's value, which is zero if the slot is unset.
     pub value: B256,
-    /// The height at which this was read.
+    /// The height of the block at which the slot was read.
     pub height: Height,
-    /// The block at which this was read.
+    /// The hash of the block at which the slot was read.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
 }
@@ -127,7 +127,7 @@ pub struct StorageView {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LogsFilter {
-    /// The contracts; an empty list means all.
+    /// The contracts whose events match. An empty list matches all contracts.
     #[serde(with = "text::checksummed::list")]
     pub addresses: Vec<Address>,
     /// The allowed values of each topic, in order. An empty list allows any value.
@@ -141,59 +141,59 @@ pub struct LogsFilter {
 pub struct LogsRequest {
     /// The filter for events.
     pub filter: LogsFilter,
-    /// The first block; the tip by default.
+    /// The first block to search. Defaults to the chain tip.
     pub from_height: Option<Height>,
-    /// The last block; the tip by default.
+    /// The last block to search. Defaults to the chain tip.
     pub to_height: Option<Height>,
-    /// An earlier page's `next_cursor`, instead of `from_height`.
+    /// The `next_cursor` of the previous page. Used instead of `from_height`.
     pub cursor: Option<String>,
-    /// The most events to return, up to 10,000; 1,000 by default.
+    /// The maximum number of events to return, up to 10,000. Defaults to 1,000.
     pub limit: Option<u32>,
 }
 
-/// An event of a contract, and its place in the chain.
+/// A contract event and its position in the chain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogItem {
-    /// The event.
+    /// The event's contract address, topics and data.
     #[serde(flatten)]
     pub log: LogView,
-    /// The transaction that emitted it.
+    /// The id of the transaction that emitted the event.
     #[serde(with = "text")]
     pub transaction: TransactionId,
-    /// That transaction's place in the block, from 0.
+    /// The zero-based index of the emitting transaction in its block.
     pub transaction_index: u32,
-    /// The event's number in the block, from 0.
+    /// The zero-based index of the event among all events of its block.
     pub index: u32,
     /// The block's height.
     pub height: Height,
-    /// The block.
+    /// The hash of the event's block.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
     /// The block's time.
     pub time: UnixMillis,
 }
 
-/// `synod_logs`: a page, oldest first.
+/// The result of `synod_logs`: one page of events, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogsPage {
-    /// The events.
+    /// The matching events on this page.
     pub logs: Vec<LogItem>,
-    /// Where the next page begins; `null` at the end of the range.
+    /// The cursor of the next page, or `null` at the end of the block range.
     pub next_cursor: Option<String>,
-    /// The height at which this was read.
+    /// The chain height at which the page was read.
     pub height: Height,
 }
 
 /// One call or creation of a traced transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TracedCall {
-    /// The index in the list of the call that made it; `null` for the transaction's own.
+    /// The index of the parent call in the trace, or `null` for the top-level call.
     pub parent: Option<u32>,
-    /// 0 for the transaction's own.
+    /// The call depth, which is 0 for the top-level call.
     pub depth: u32,
-    /// `call`, `call_code`, `delegate_call`, `static_call`, `create` or `create2`.
+    /// The kind of call: `call`, `call_code`, `delegate_call`, `static_call`, `create` or `create2`.
     pub kind: String,
-    /// The caller that the code saw.
+    /// The caller as seen by the called code (`msg.sender`).
     #[serde(with = "text::checksummed")]
     pub caller: Address,
     /// The account whose storage the code used; the new contract for a creation.
@@ -205,61 +205,63 @@ pub struct TracedCall {
     /// The amount sent with the call, in wei.
     #[serde(with = "text")]
     pub value: U256,
-    /// Gas that it received.
+    /// The gas that was available to the call.
     #[serde(with = "text::exact")]
     pub gas: u64,
-    /// Gas that it used, its own calls included.
+    /// The gas that the call used, including its subcalls.
     #[serde(with = "text::exact")]
     pub gas_used: u64,
-    /// Its input, or a creation's code; empty when the trace was full.
+    /// The call data, or the init code of a creation. Empty if the trace had reached its size limit.
     pub input: Bytes,
-    /// The return data, or the revert data; empty when the trace was full.
+    /// The return data or the revert data. Empty if the trace had reached its size limit.
     pub output: Bytes,
-    /// Whether it succeeded.
+    /// True if the call succeeded.
     pub succeeded: bool,
-    /// Why it failed, in words.
+    /// A human-readable reason, if the call failed.
     pub reason: Option<String>,
-    /// The events that it emitted itself. They are undone if the call is undone.
+    /// The events that this call emitted, excluding those of subcalls. They are discarded from the chain if
+    /// the call is reverted.
     pub logs: Vec<LogView>,
-    /// The account that got the contract's balance when it destroyed itself.
+    /// The account that received the contract's balance, if the contract self-destructed.
     #[serde(with = "text::checksummed::option")]
     pub self_destructed_to: Option<Address>,
 }
 
-/// `synod_trace`: a transaction executed again on the state that it ran on, call by call.
+/// The result of `synod_trace`: the call trace from re-executing a transaction on its original state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceView {
-    /// The transaction.
+    /// The id of the traced transaction.
     #[serde(with = "text")]
     pub id: TransactionId,
-    /// Its block's height.
+    /// The height of the transaction's block.
     pub height: Height,
-    /// Its block.
+    /// The hash of the transaction's block.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
-    /// Its place in the block, from 0.
+    /// The transaction's zero-based index in its block.
     pub index: u32,
-    /// Whether it succeeded.
+    /// True if the transaction succeeded.
     pub succeeded: bool,
-    /// Why it failed, in words.
+    /// A human-readable reason, if the transaction failed.
     pub reason: Option<String>,
-    /// Gas that it paid for, its own 21,000 and the refund included.
+    /// The gas that the transaction was charged for, including the intrinsic 21,000 and after the refund.
     #[serde(with = "text::exact")]
     pub gas_used: u64,
-    /// Gas that it got back.
+    /// The gas that was refunded to the sender.
     #[serde(with = "text::exact")]
     pub gas_refunded: u64,
-    /// Its calls in the order in which they began, each after the one that made it.
+    /// The transaction's calls in the order in which they started, so each call follows its parent.
     pub calls: Vec<TracedCall>,
-    /// How many calls were left out because there were too many.
+    /// The number of calls that were omitted because the trace reached its limit.
     pub omitted: u32,
 }
 
-/// The longest reason that a contract can give, in characters.
+/// The maximum length of a decoded revert reason, in characters.
 const REASON_LIMIT: usize = 512;
 
-/// The reason in revert data, in words: the text of `Error(string)`, or the meaning of `Panic(uint256)`, as Solidity
-/// encodes them. Contracts choose the text, so control characters become spaces.
+/// Decodes Solidity revert data into a readable reason: the text of `Error(string)`, or the meaning of
+/// `Panic(uint256)`. The text comes from an untrusted contract, so control characters are replaced with
+/// spaces.
 pub fn revert_reason(output: &[u8]) -> Option<String> {
     let (selector, rest) = output.split_first_chunk::<4>()?;
     let word = |index: usize| rest.get(index * 32..index * 32 + 32).map(U256::from_be_slice);
@@ -276,7 +278,7 @@ pub fn revert_reason(output: &[u8]) -> Option<String> {
     None
 }
 
-/// Solidity's panic codes.
+/// Returns the meaning of a Solidity panic code.
 fn panic_meaning(code: u8) -> &'static str {
     match code {
         0x01 => "an assertion failed",

@@ -1,9 +1,11 @@
-//! Subscriptions: their events, and how one resumes without a gap.
+//! RPC types for subscriptions and their events.
 //!
-//! A subscriber's view of the chain is a path of blocks, and the [`Cursor`] is its end. Each event moves that end by
-//! one block, up (`block`) or down (`reverted`), and carries the new cursor. A subscription that resumes from a
-//! cursor gets the steps from that block to the present one: down to the fork, then up. A cursor belongs to the
-//! chain, not to a node: any node that knows the block can continue from it, also after a restart.
+//! A subscriber's view of the chain is a path of blocks that ends at its [`Cursor`]. Each event moves the
+//! cursor by one block, either up (`block`) or down (`reverted`), and carries the new cursor.
+//!
+//! A subscription can resume from a cursor without a gap. It then receives the steps from the cursor's block
+//! to the current tip: first down to the fork point, then up. A cursor is not tied to a node, so any node
+//! that knows the block can resume from it, even after a restart.
 
 use std::fmt;
 use std::str::FromStr;
@@ -19,22 +21,23 @@ use super::text;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Topic {
-    /// The tip: each block that joins or leaves the best chain.
+    /// Each block that joins or leaves the best chain.
     Blocks,
-    /// The same, with the outcomes of the transactions in each block.
+    /// Each block that joins or leaves the best chain, with the outcomes of its transactions.
     Transactions,
-    /// The tip, with the events of contracts in each block; blocks without matching events are left out.
+    /// Each block that joins or leaves the best chain, with its contract events. Blocks without matching
+    /// events are skipped.
     Logs,
-    /// Blocks that become settled, and settled blocks that are reversed.
+    /// Blocks that become settled (final or deeply confirmed), and settled blocks that are reverted.
     Settled,
 }
 
 /// The block up to which a subscriber has seen the chain: `HEIGHT:HASH`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Cursor {
-    /// Its height.
+    /// The height of the last block that the subscriber has seen.
     pub height: Height,
-    /// Its hash.
+    /// The hash of the last block that the subscriber has seen.
     pub hash: BlockHash,
 }
 
@@ -44,7 +47,7 @@ impl fmt::Display for Cursor {
     }
 }
 
-/// Not a cursor.
+/// The error for a string that is not a valid subscription cursor.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a cursor is a height, a colon and a block hash, as events carry it")]
 pub struct CursorError;
@@ -64,10 +67,11 @@ impl FromStr for Cursor {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SubscribeOptions {
-    /// Resume after this block; without it the subscription begins with the next block.
+    /// The block after which to resume. If absent, the subscription starts with the next block.
     #[serde(default, with = "text::option", skip_serializing_if = "Option::is_none")]
     pub cursor: Option<Cursor>,
-    /// For the topic `transactions`: only those that these accounts sent or received, at most 64 accounts.
+    /// For the topic `transactions`, limits the events to transactions from or to these accounts. At most 64
+    /// accounts are allowed.
     #[serde(default, with = "text::checksummed::list", skip_serializing_if = "Vec::is_empty")]
     pub accounts: Vec<Address>,
     /// For the topic `logs`: the filter for events.
@@ -79,55 +83,56 @@ pub struct SubscribeOptions {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EventKind {
-    /// It joined the best chain.
+    /// The block joined the best chain.
     Block,
-    /// It left the best chain: its transactions are pending again, or gone.
+    /// The block left the best chain. Its transactions are pending again, or were dropped.
     Reverted,
-    /// It became settled.
+    /// The block became settled (final or deeply confirmed).
     Settled,
-    /// It was settled, and left the best chain nevertheless.
+    /// The block left the best chain although it had been reported as settled.
     SettledReversed,
 }
 
 /// The outcome of a transaction in the event's block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransactionOutcome {
-    /// The transaction.
+    /// The transaction's id.
     #[serde(with = "text")]
     pub id: TransactionId,
-    /// Its place in the block, from 0.
+    /// The transaction's zero-based index in its block.
     pub index: u32,
-    /// The sender, who paid.
+    /// The sender's address.
     #[serde(with = "text::checksummed")]
     pub sender: Address,
-    /// The recipient; `null` creates a contract.
+    /// The recipient's address, or `null` for a contract creation.
     #[serde(with = "text::checksummed::option")]
     pub to: Option<Address>,
     /// The amount in wei.
     #[serde(with = "text")]
     pub value: U256,
-    /// Whether it succeeded.
+    /// True if the transaction succeeded.
     pub succeeded: bool,
 }
 
-/// One step of a subscriber's view.
+/// A subscription event, which moves the subscriber's view of the chain by one block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// Up or down.
+    /// Whether the block was added, reverted or settled.
     pub kind: EventKind,
-    /// Where the subscriber's view ends after this event.
+    /// The subscriber's cursor after this event, from which it can resume.
     #[serde(with = "text")]
     pub cursor: Cursor,
-    /// The block that joined or left.
+    /// The block that joined or left the chain.
     pub block: BlockSummary,
-    /// For the topic `transactions`: those of the block that the subscriber asked for.
+    /// For the topic `transactions`, the block's transactions that match the subscription.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<Vec<TransactionOutcome>>,
-    /// For the topic `logs`: the events of the block that the subscriber asked for. If the block left the chain, the
-    /// list is empty, and its events that were sent before are void.
+    /// For the topic `logs`, the block's contract events that match the subscription. If the block left the
+    /// chain, the list is empty, and the events sent earlier for that block no longer apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub logs: Option<Vec<LogItem>>,
-    /// Whether the block has more such events than are listed: `synod_logs` has them all.
+    /// True if the block has more matching contract events than `logs` lists. `synod_logs` returns all of
+    /// them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub truncated: bool,
 }

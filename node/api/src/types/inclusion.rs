@@ -1,34 +1,38 @@
-//! Proofs that transactions are in a block.
+//! The RPC type for Merkle proofs that transactions are included in a block.
 
 use serde::{Deserialize, Serialize};
 use synod_types::proof::list;
 use synod_types::{B256, Block, Bytes, Receipt, codec};
 
-/// `synod_inclusion`: transactions of one block and their receipts, with a proof. All bytes are canonical.
+/// The result of `synod_inclusion`: transactions of one block and their receipts, with Merkle proofs. All
+/// byte fields use the canonical encoding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InclusionView {
     /// The block's 80-byte header.
     pub header: Bytes,
-    /// Its commitment, which has the roots of both lists.
+    /// The block's commitment, which contains the transactions root and the receipts root.
     pub commitment: Bytes,
     /// How many transactions the block has.
     pub count: u32,
-    /// The places of the proven ones, in increasing order.
+    /// The indexes of the proven transactions in the block, in increasing order.
     pub indexes: Vec<u32>,
-    /// The transactions at these places.
+    /// The encoded transactions at `indexes`.
     pub transactions: Vec<Bytes>,
-    /// The other hashes on their way to the root: level by level from the leaves, and from left to right.
+    /// The sibling hashes on the paths from the transactions to their Merkle root, level by level from the
+    /// leaves, and from left to right.
     pub transactions_proof: Vec<B256>,
-    /// Their receipts.
+    /// The encoded receipts of the proven transactions.
     pub receipts: Vec<Bytes>,
-    /// The other hashes on the receipts' way to their root.
+    /// The sibling hashes on the paths from the receipts to their Merkle root.
     pub receipts_proof: Vec<B256>,
-    /// The certificate of this block or of a later one; `null` if there is none yet, and under proof of work.
+    /// The finality certificate of this block or of a descendant. `null` if there is none yet, or under proof
+    /// of work.
     pub certificate: Option<Bytes>,
 }
 
 impl InclusionView {
-    /// The proof for those of `indexes` that the block has.
+    /// Builds the inclusion proof for the transactions at `indexes`. Indexes that are out of range are
+    /// ignored.
     #[doc(hidden)]
     pub fn new(
         block: &Block,

@@ -1,56 +1,58 @@
-//! Templates for outside miners, and their solutions.
+//! RPC types for external miners: block templates and submitted solutions.
 
 use serde::{Deserialize, Serialize};
 use synod_types::{Address, B256, BlockHash, Bytes, Height, U256};
 
 use super::text;
 
-/// `synod_template`: work for a miner.
+/// The result of `synod_template`: a block template to mine.
 ///
-/// The miner writes its extra nonce, big-endian, over the last eight bytes of `commitment`, puts the
-/// SHA-256 of the result at bytes 36 to 68 of `header`, its time in seconds at 68 to 72 and its nonce at 76
-/// to 80 (both little-endian), and looks for SHA-256d of the header, read as a little-endian number, not
-/// above `target`.
+/// The miner proceeds as follows:
+///
+/// 1. Write the extra nonce, big-endian, over the last eight bytes of `commitment`.
+/// 2. Put the SHA-256 hash of the result at bytes 36 to 68 of `header`.
+/// 3. Put the time in seconds at bytes 68 to 72, and the nonce at bytes 76 to 80, both little-endian.
+/// 4. Search for a header whose SHA-256d hash, read as a little-endian number, is at most `target`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TemplateView {
-    /// The template's id, which a solution must name.
+    /// The template's id, which must be submitted with a solution.
     pub template_id: String,
     /// The height of the next block.
     pub height: Height,
-    /// The block below.
+    /// The hash of the parent block.
     #[serde(with = "text")]
     pub parent: BlockHash,
     /// The target in compact form.
     pub bits: u32,
-    /// The target as a number, `0x` hex.
+    /// The proof-of-work target as a 256-bit number, in `0x`-prefixed hex.
     pub target: B256,
-    /// The commitment's canonical bytes; its last eight are the extra nonce.
+    /// The canonical encoding of the block's commitment. Its last eight bytes are the extra nonce.
     pub commitment: Bytes,
-    /// The 80-byte header with extra nonce and nonce 0.
+    /// The 80-byte header, with both the nonce and the extra nonce set to 0.
     pub header: Bytes,
     /// The earliest time, in seconds since the Unix epoch, that the header may carry.
     pub min_time: u32,
-    /// The latest time, in seconds, that other nodes accept now.
+    /// The latest header time that other nodes currently accept, in seconds since the Unix epoch.
     pub max_time: u32,
-    /// The time to ask for a new template, in milliseconds since the Unix epoch.
+    /// The time at which the miner should request a new template, in milliseconds since the Unix epoch.
     pub expires_at: u64,
     /// How many transactions the block would hold.
     pub transactions: u32,
     /// The block's reward and tips, in wei.
     #[serde(with = "text")]
     pub pays: U256,
-    /// The account that it pays.
+    /// The account that receives the block's reward and tips.
     #[serde(with = "text::checksummed")]
     pub reward_to: Address,
 }
 
-/// The outcome of a solution.
+/// The outcome of submitting a proof-of-work solution.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SolveOutcome {
     /// The block is on the node's chain.
     Accepted,
-    /// The template is of an older tip or unknown, or the chain did not take the block.
+    /// The template is unknown or builds on an earlier tip, or the chain rejected the block.
     Stale,
     /// This solution was submitted before.
     Duplicate,
@@ -58,16 +60,16 @@ pub enum SolveOutcome {
     Wrong,
 }
 
-/// `synod_solve`.
+/// The result of `synod_solve`, which submits a proof-of-work solution.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SolveView {
-    /// The outcome.
+    /// Whether the solution was accepted.
     pub outcome: SolveOutcome,
     /// The block's hash, unless the template is unknown.
     #[serde(with = "text::option")]
     pub block_hash: Option<BlockHash>,
     /// The block's height, unless the template is unknown.
     pub height: Option<Height>,
-    /// One sentence when it was not accepted.
+    /// An explanation, if the solution was not accepted.
     pub reason: Option<String>,
 }

@@ -1,12 +1,12 @@
-//! The parameters and results of the JSON-RPC methods. The server writes these structs, and the command reads them.
+//! The parameters and results of the JSON-RPC methods, shared by the server and its clients.
 //!
-//! Amounts are decimal strings of wei, hashes `0x` hex (block hashes reversed, as Bitcoin prints them),
-//! addresses carry their EIP-55 checksum, heights are numbers, times are milliseconds since the Unix epoch.
-//! Readers ignore fields that they do not know, so that fields can be added.
+//! Amounts are decimal strings in wei. Hashes are `0x`-prefixed hex, and block hashes are byte-reversed as in
+//! Bitcoin. Addresses carry their EIP-55 checksum, heights are numbers, and times are milliseconds since the
+//! Unix epoch. Clients ignore unknown fields, so later releases can add fields.
 //!
-//! Every answer that depends on the chain names the height it was read at (RPC-5). Under proof of work no block is
-//! final: blocks have a depth, and `settled` only reports a configured depth (POW-12, POW-14). Under a committee
-//! settled blocks are certified and final.
+//! Every response that depends on the chain includes the height at which it was read (RPC-5). Under a
+//! committee, *settled* blocks are certified and final. Under proof of work no block is final, and `settled`
+//! only reports that a block has reached a configured depth (POW-12, POW-14).
 
 mod account;
 mod block;

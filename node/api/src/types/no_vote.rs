@@ -1,4 +1,4 @@
-//! Why a node of a committee's network does not vote, and what helps.
+//! The reasons why a node in a committee network does not vote, and the remedy for each.
 
 use std::fmt;
 
@@ -6,51 +6,52 @@ use serde::de::IntoDeserializer;
 use serde::de::value::Error;
 use serde::{Deserialize, Serialize};
 
-/// Why a node does not vote.
+/// The reason why a node does not vote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum NoVote {
-    /// None of its keys is a member's.
+    /// None of the node's validator keys belongs to a committee member.
     NoMember,
-    /// It was made to lie, on a test network.
+    /// The node was made to behave as a Byzantine member on a test network.
     Lied,
-    /// It has no `votes/`, or one that is damaged or has no owner.
+    /// The vote journal (`votes/`) is missing or damaged, or does not record the key that it belongs to.
     Missing,
-    /// A peer has shown a signature that the folder cannot account for.
+    /// The vote journal is outdated: a peer has shown a signature by this member that the data directory does
+    /// not account for.
     Outdated,
-    /// Its `votes/` was made for another key.
+    /// The vote journal (`votes/`) was created for another validator key.
     OtherKey,
-    /// Its `votes/` was made for another incarnation.
+    /// The vote journal (`votes/`) was created for another incarnation (rejoin counter) of the member.
     OtherIncarnation,
-    /// Its `votes/` is for a later epoch than its blocks have reached.
+    /// The vote journal (`votes/`) is from a later epoch than the node's blocks have reached.
     Behind,
     /// The vote journal (`votes/`) was used in a network with another genesis.
     OtherNetwork,
-    /// The node did not say, or gave a reason of a later release.
+    /// The node gave no reason, or a reason that only a later release knows.
     #[serde(other)]
     Unknown,
 }
 
-/// What gives a member its vote back.
+/// The action that lets a committee member vote again.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
-    /// `synod validator replace`.
+    /// Give the member a new key with `synod validator replace`.
     Replace,
-    /// `synod validator rejoin`.
+    /// Start a new vote journal with `synod validator rejoin`.
     Rejoin,
-    /// The node catches up by itself.
+    /// Wait until the node has caught up with the chain.
     Wait,
 }
 
 impl NoVote {
-    /// Its name in JSON, and in a status's fact `no_vote`.
+    /// Returns the reason's name as used in JSON and in the `no_vote` entry of a status's `facts`.
     pub fn name(self) -> String {
         serde_json::json!(self).as_str().unwrap_or_default().to_owned()
     }
 
-    /// The reason with this name.
+    /// Parses a reason from its JSON name. Returns `Unknown` for an unrecognised name.
     pub fn from_name(name: &str) -> Self {
         Self::deserialize(IntoDeserializer::<Error>::into_deserializer(name)).unwrap_or(Self::Unknown)
     }
@@ -70,13 +71,13 @@ impl fmt::Display for NoVote {
         formatter.write_str(match self {
             Self::NoMember => "validator.key is not the key of a member",
             Self::Lied => "the member has lied (`synod testnet attack`), so its votes are void",
-            Self::Missing => "the record of promises (votes/) is missing or damaged",
-            Self::Outdated => "the record of promises (votes/) was outdated, as in a restored copy",
-            Self::OtherKey => "the record of promises (votes/) was made for another key",
-            Self::OtherIncarnation => "the record of promises (votes/) was made for another incarnation",
-            Self::Behind => "the record of promises (votes/) is of a later epoch than the blocks",
+            Self::Missing => "the vote journal (votes/) is missing or damaged",
+            Self::Outdated => "the vote journal (votes/) was outdated, as in a restored copy",
+            Self::OtherKey => "the vote journal (votes/) was made for another key",
+            Self::OtherIncarnation => "the vote journal (votes/) was made for another incarnation",
+            Self::Behind => "the vote journal (votes/) is of a later epoch than the blocks",
             Self::OtherNetwork => "the vote journal (votes/) belongs to another network",
-            Self::Unknown => "the record of promises (votes/) is missing, or outdated as in a restored copy",
+            Self::Unknown => "the vote journal (votes/) is missing, or outdated as in a restored copy",
         })
     }
 }

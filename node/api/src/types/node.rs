@@ -1,4 +1,4 @@
-//! The status of a node, and its fees.
+//! RPC types for a node's status and for the current fees.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use super::reorganisation::ReorganisationView;
 use super::text;
 use crate::diagnosis::{PeerFacts, of_isolation};
 
-/// `synod_status`.
+/// The result of `synod_status`: the node's identity, chain tip, peers and health.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatusView {
     /// The software's version.
@@ -24,115 +24,121 @@ pub struct StatusView {
     pub name: String,
     /// The chain's id.
     pub chain_id: u64,
-    /// The network's name: the genesis hash.
+    /// The genesis hash, which identifies the network.
     pub genesis_hash: B256,
-    /// The ordering in force: `"pow"`, `"pbft"`, `"paxos"`, `"zab"`, `"fast-paxos"`, `"bpcon"`, `"epaxos"`.
+    /// The current consensus protocol: `"pow"`, `"pbft"`, `"paxos"`, `"zab"`, `"fast-paxos"`, `"bpcon"` or
+    /// `"epaxos"`.
     pub ordering: String,
-    /// The ordering's own figures as texts by name: under PBFT the view, its primary and what is certified; under Zab
-    /// the epoch, zxid and phase.
+    /// Protocol-specific state as key-value strings. For example, PBFT reports its view, its primary and what
+    /// is certified, and Zab reports its epoch, zxid and phase.
     #[serde(default)]
     pub facts: BTreeMap<String, String>,
-    /// The event that ordering waits for.
+    /// A description of the event that the consensus protocol is waiting for.
     #[serde(default)]
     pub waits_for: String,
     /// Whether the genesis says that this is a test network.
     pub testnet: bool,
     /// The node's libp2p peer id.
     pub peer_id: String,
-    /// The tip.
+    /// The block at the chain tip.
     pub head: BlockSummary,
-    /// The height at depth 6.
+    /// The height of the `safe` block, which under proof of work has 6 confirmations.
     pub safe_height: Height,
     /// The highest settled height. Under a committee it is certified and final. Under proof of work it is at the depth
     /// that the genesis sets, and can still be reversed.
     pub settled_height: Height,
-    /// How often settled blocks were reversed since the node started (POW-14).
+    /// The number of times that a reorganisation reverted settled (deeply confirmed) blocks since the node
+    /// started (rule POW-14).
     #[serde(default)]
     pub settled_reversals: u64,
-    /// This node has only the blocks above this height: 0, that of the snapshot that it started from, or the last one
-    /// that it has pruned.
+    /// The height above which this node has all blocks. It is the height of the snapshot that the node
+    /// started from or of the last pruned block, and otherwise 0.
     #[serde(default)]
     pub base_height: Height,
-    /// The lowest height whose state it has; `null` from an earlier release, which has only the last few hundred.
+    /// The lowest height whose state the node can serve. `null` from earlier releases, which keep the state
+    /// of only the last few hundred blocks.
     #[serde(default)]
     pub state_height: Option<Height>,
-    /// The height of the newest snapshot that it offers to others.
+    /// The height of the newest state snapshot that the node offers to peers.
     #[serde(default)]
     pub snapshot_height: Option<Height>,
-    /// The tip's base fee, wei for each gas.
+    /// The base fee of the newest block, in wei per unit of gas.
     #[serde(with = "text")]
     pub base_fee: u128,
-    /// Work of the best chain, `0x` hex.
+    /// The cumulative work of the best chain, as `0x`-prefixed hex.
     pub work: U256,
     /// How many peers are connected.
     pub peers: u32,
-    /// How many peers its settings name.
+    /// The number of peers listed in the node's configuration.
     #[serde(default)]
     pub configured_peers: u32,
-    /// Whether the node has no peer although it has had peers or has configured ones. See [`StatusView::isolation`].
+    /// True if the node has no connected peer, although it has had peers or has peers configured. See
+    /// [`StatusView::isolation`].
     #[serde(default)]
     pub isolated: bool,
     /// The reorganisations of the last day that dropped this node's blocks, settled blocks or transactions, newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reorganisations: Vec<ReorganisationView>,
-    /// Whether it and its peers can reach each other. Earlier releases leave it out.
+    /// Information on whether the node and its peers can reach each other. Earlier releases omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reach: Option<ReachView>,
-    /// The pending transactions.
+    /// The size of the mempool.
     pub mempool: MempoolSummary,
-    /// `null` when the node does not mine.
+    /// The status of the built-in miner, or `null` if the node does not mine.
     pub mining: Option<MiningView>,
-    /// `null` when the node is not behind.
+    /// The sync progress, or `null` if the node is not behind its peers.
     pub syncing: Option<SyncView>,
     /// When the node started.
     pub started_at: UnixMillis,
-    /// Whether it is ready for transactions.
+    /// True if the node is ready to process transactions.
     pub ready: bool,
-    /// Why it is not ready.
+    /// The reason why the node is not ready.
     #[serde(default)]
     pub reason: Option<String>,
-    /// Problems, present or soon to come, the worst first.
+    /// The node's current and imminent problems, most severe first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub concerns: Vec<Concern>,
-    /// The peers that are connected or should be, and how their links behaved lately.
+    /// Recent link statistics for each peer that is connected or should be.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<LinkView>,
-    /// The node's clock when it answered; 0 from older nodes.
+    /// The node's clock at the time of the response. 0 from older releases.
     #[serde(default)]
     pub clock: UnixMillis,
-    /// Whether the node admits only callers with a token.
+    /// True if the node requires an access token.
     #[serde(default)]
     pub tokens: bool,
-    /// The time of a test network. Other networks and earlier releases leave it out.
+    /// The clock offset of a test network. Other networks and earlier releases omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_time: Option<TestTimeView>,
 }
 
-/// How `synod testnet time` has moved a network's time. The node's `clock` includes it.
+/// The offset that `synod testnet time` has applied to a test network's clocks. The status's `clock` includes
+/// the offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TestTimeView {
     /// How far the network is ahead of the real time, in milliseconds.
     pub ahead_ms: u64,
-    /// The network's time right after its last move; 0 if there was none.
+    /// The network's time immediately after it was last moved forward, or 0 if it was never moved.
     pub moved_to: UnixMillis,
 }
 
 impl StatusView {
-    /// The name of the fact behind [`StatusView::serves_chain`].
+    /// The key in `facts` that [`StatusView::serves_chain`] reads.
     #[doc(hidden)]
     pub const SERVES_CHAIN: &str = "serves_chain";
 
-    /// False while the node repairs its block log or waits for disk space. The heights are only lower bounds then.
+    /// Returns false while the node is repairing its block log or waiting for disk space. The heights in the
+    /// status are then only lower bounds.
     pub fn serves_chain(&self) -> bool {
         self.facts.get(Self::SERVES_CHAIN).is_none_or(|serves| serves != "false")
     }
 
-    /// The name of the fact that is present when `p2p.solo` declares the node deliberately alone.
+    /// The key in `facts` that is present if `p2p.solo` declares that the node is meant to run without peers.
     #[doc(hidden)]
     pub const SOLO: &str = "solo";
 
-    /// The warning of an isolated node. Releases up to 0.4.0 report no isolation, so it is also derived from their counts
-    /// of peers.
+    /// Returns a warning if the node is isolated from its peers. Releases up to 0.4.0 do not report
+    /// isolation, so it is also derived from the peer counts.
     pub fn isolation(&self) -> Option<Concern> {
         of_isolation(&PeerFacts {
             connected: self.peers,
@@ -143,12 +149,12 @@ impl StatusView {
         })
     }
 
-    /// How far a test network's time was moved forward, in milliseconds.
+    /// Returns how far a test network's time was moved forward, in milliseconds.
     pub fn ahead_ms(&self) -> u64 {
         self.test_time.map_or(0, |time| time.ahead_ms)
     }
 
-    /// The version with the commit, if that is known: `0.3.0+728a9f0`.
+    /// Returns the version followed by the commit, if known, such as `0.3.0+728a9f0`.
     pub fn full_version(&self) -> String {
         synod_types::version::with_commit(&self.version, self.commit.as_deref())
     }
@@ -157,48 +163,48 @@ impl StatusView {
 /// A problem of a node or its committee that an operator should know about.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Concern {
-    /// The stable name for programs.
+    /// The stable, machine-readable code of the problem.
     pub code: String,
-    /// Whether no payment becomes final here until this is fixed.
+    /// True if the problem prevents transactions from becoming final on this node.
     pub stops: bool,
     /// The problem, in one sentence.
     pub sentence: String,
-    /// The way to fix it.
+    /// Advice on how to fix the problem.
     pub hint: String,
 }
 
 impl Concern {
-    /// A concern with its stable code, its sentence and its hint.
+    /// Creates a concern from its stable code, its severity, its description and its hint.
     pub fn new(code: &str, stops: bool, sentence: String, hint: impl Into<String>) -> Self {
         Self { code: code.to_owned(), stops, sentence, hint: hint.into() }
     }
 }
 
-/// The size of the pool.
+/// The size of the mempool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct MempoolSummary {
     /// How many transactions are pending.
     pub transactions: u64,
-    /// Their bytes.
+    /// The total size of the pending transactions, in bytes.
     pub bytes: u64,
 }
 
-/// The node's own miner.
+/// The status of the node's built-in miner.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MiningView {
-    /// Whether it is mining now.
+    /// True if the miner is currently running.
     pub enabled: bool,
     /// How many threads mine.
     pub threads: u32,
-    /// Hashes a second, of all threads.
+    /// The total hashes per second of all threads.
     pub hash_rate: u64,
-    /// Hashes a second of each thread.
+    /// The hashes per second of each thread.
     #[serde(default)]
     pub hash_rates: Vec<u64>,
     /// Expected hashes for a block at the current target, as a decimal string.
     #[serde(with = "text")]
     pub difficulty: U256,
-    /// The hashing kernel.
+    /// The name of the SHA-256 implementation (kernel) that the miner uses.
     pub kernel: String,
     /// The account that gets the rewards.
     #[serde(with = "text::checksummed")]
@@ -207,37 +213,37 @@ pub struct MiningView {
     pub blocks_found: u64,
 }
 
-/// The progress of a node that catches up.
+/// The progress of a node that is catching up with its peers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncView {
     /// The best height that peers announced.
     pub target_height: Height,
-    /// The height reached.
+    /// The height that the node has reached.
     pub current_height: Height,
-    /// The event that it waits for, in one sentence.
+    /// A description of what the sync is waiting for.
     pub waiting_for: String,
 }
 
-/// `synod_fees`.
+/// The result of `synod_fees`: the current base fee and a suggested priority fee.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeesView {
-    /// The tip's base fee, wei for each gas.
+    /// The base fee of the newest block, in wei per unit of gas.
     #[serde(with = "text")]
     pub base_fee: u128,
-    /// The base fee of a block on the tip at this moment.
+    /// The base fee that the next block would have if it were built now.
     #[serde(with = "text")]
     pub next_base_fee: u128,
-    /// A tip that gets into a block soon, wei for each gas.
+    /// A priority fee (tip) that should get a transaction included soon, in wei per unit of gas.
     #[serde(with = "text")]
     pub suggested_tip: u128,
-    /// The gas for each second of chain time at which the base fee stays the same.
+    /// The gas usage per second of chain time at which the base fee stays constant.
     pub gas_target_per_second: u64,
-    /// The next block's fork, which sets the gas of data and of code.
+    /// The EVM fork of the next block, which determines the gas cost of call data and code.
     #[serde(default)]
     pub fork: synod_types::ForkName,
     /// The highest gas limit of one transaction, if the network has a cap below that of a block.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transaction_gas: Option<synod_types::Gas>,
-    /// The height at which this was read.
+    /// The chain height at which the fees were read.
     pub height: Height,
 }

@@ -1,4 +1,4 @@
-//! Connected peers, and the links to them.
+//! RPC types for connected peers, link statistics and reachability.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -8,66 +8,73 @@ use synod_types::Height;
 /// A connected peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerView {
-    /// Its libp2p id.
+    /// The peer's libp2p id.
     pub peer_id: String,
-    /// Its address.
+    /// The peer's network address.
     pub address: String,
-    /// Whether this node dialled.
+    /// True if this node dialled the connection.
     pub outbound: bool,
-    /// The best height that it announced.
+    /// The highest block height that the peer announced.
     pub height: Option<Height>,
-    /// Milliseconds since it connected.
+    /// The age of the connection, in milliseconds.
     pub connected_ms: u64,
-    /// Its software.
+    /// The peer's software name and version.
     pub agent: Option<String>,
 }
 
-/// How the link to a peer behaved during the last 30 seconds, for `synod doctor`.
+/// Statistics of the link to a peer over the last 30 seconds, used by `synod doctor`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LinkView {
-    /// Its libp2p id.
+    /// The peer's libp2p id.
     pub peer_id: String,
-    /// Whether it is connected.
+    /// True if the peer is connected.
     pub connected: bool,
-    /// How many answers to short questions were measured, at most 32.
+    /// The number of round trips of small requests that were measured, at most 32.
     pub answers: u32,
-    /// The median time until such an answer, in milliseconds.
+    /// The median round-trip time of small requests, in milliseconds.
     pub answer_ms: u32,
-    /// How many of them came at least 180 ms later than that, here and there, as after a loss.
+    /// The number of sporadic responses that took at least 180 ms longer than the median, which suggests
+    /// packet loss.
     pub late: u32,
-    /// How many connections ended because data arrived damaged.
+    /// The number of connections that ended because corrupt data arrived.
     pub damaged: u32,
-    /// How fast data reaches the peer, if that is less than 1 Mbit/s.
+    /// The measured throughput to the peer, if it is below 1 Mbit/s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bytes_per_second: Option<u64>,
-    /// Whether the last connection ended because nothing more came from the peer.
+    /// True if the last connection ended because the peer stopped sending data.
     pub fell_silent: bool,
-    /// How often the peer connected again while it was still connected, as two machines with one key do.
+    /// The number of times that the peer reconnected while still connected, which happens when two machines
+    /// share a node key.
     pub replaced: u32,
     /// Whether the peer has another genesis.
     pub other_genesis: bool,
-    /// Whether the peer refuses this node, which is not listed in its closed network.
+    /// True if the peer rejects this node because the network is closed and this node is not on its
+    /// allowlist.
     pub refuses: bool,
 }
 
-/// Whether a node and its peers can reach each other.
+/// Information on whether a node and its peers can reach each other.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ReachView {
-    /// Where it listens for peers.
+    /// The addresses on which the node listens for peers.
     pub listen: Vec<SocketAddr>,
-    /// The addresses that it announces: the one that its router has mapped, and those in `p2p.announce`.
+    /// The addresses that the node announces: the address that its router has mapped, and those in
+    /// `p2p.announce`.
     pub announce: Vec<String>,
-    /// The farthest place from which a peer has connected since it started; `null` if none has.
+    /// The widest network scope from which a peer has connected since the node started, or `null` if no peer
+    /// has.
     pub reached_from: Option<ReachedFrom>,
-    /// How many peers of its address book answered at the last attempt; `null` without peer exchange.
+    /// The number of peers in the address book that were reachable at the last attempt. `null` if peer
+    /// exchange is off.
     pub reachable_peers: Option<usize>,
-    /// How many of its connections it has dialled.
+    /// The number of current connections that this node dialled.
     pub outbound_peers: usize,
-    /// How many of its present peers have dialled it from a public address; `null` from releases up to 0.4.0.
+    /// The number of connected peers that dialled this node from a public address. `null` from releases up to
+    /// 0.4.0.
     pub public_inbound_peers: Option<usize>,
-    /// The NAT between it and the internet; `null` if it knows of none.
+    /// The state of the NAT between the node and the internet, or `null` if no NAT was detected.
     pub nat: Option<NatView>,
 }
 
@@ -78,31 +85,32 @@ pub struct ReachView {
 pub enum NatView {
     /// The node has a private address behind a router, and `p2p.map_port` is off.
     BehindRouter,
-    /// The first request for a mapping is in progress.
+    /// The first port mapping request is in progress.
     Pending,
     /// The router forwards a public address to the peer port.
     Mapped {
         /// The public address.
         address: SocketAddr,
-        /// `UPnP`, `NAT-PMP` or `PCP`.
+        /// The port mapping protocol: `UPnP`, `NAT-PMP` or `PCP`.
         protocol: String,
     },
     /// The connection has no public IPv4 address, as behind carrier-grade NAT, so a mapping cannot help.
     NoPublicAddress {
-        /// The outermost known address. Some routers do not reveal a private one.
+        /// The outermost known IP address. Some routers do not reveal their external address if it is
+        /// private.
         outer: Option<IpAddr>,
     },
-    /// No mapping was obtained.
+    /// The router granted no port mapping.
     Failed {
-        /// The reason for each protocol.
+        /// The reason why each port mapping protocol failed.
         reason: String,
     },
-    /// A state of a later release.
+    /// A state that only a later release knows.
     #[serde(other)]
     Unknown,
 }
 
-/// From where a peer has connected.
+/// The network scope from which a peer has connected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReachedFrom {

@@ -1,36 +1,36 @@
-//! Submitting transactions, and what waits.
+//! RPC types for submitting transactions and inspecting the mempool.
 
 use serde::{Deserialize, Serialize};
 use synod_types::{Address, Height, TransactionId, U256};
 
 use super::text;
 
-/// The status of a submission that was not refused (RPC-4).
+/// The status of a submitted transaction that the node accepted (rule RPC-4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SubmitOutcome {
-    /// In the pool, now or before. Not final.
+    /// The transaction was added to the mempool, or was already there.
     Pending,
-    /// In a block of the best chain already. Not final below the depth that the user wants.
+    /// The transaction is already in a block of the best chain. The block is not necessarily final.
     Included,
 }
 
-/// `synod_submit`: submitting the same transaction again gives its current status.
+/// The result of `synod_submit`. Submitting the same transaction again returns its current status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SubmitView {
     /// The transaction's id.
     #[serde(with = "text")]
     pub id: TransactionId,
-    /// Where it stands.
+    /// Whether the transaction is pending or already in a block.
     pub outcome: SubmitOutcome,
-    /// The block's height, when included.
+    /// The height of the transaction's block, if the transaction is included.
     pub height: Option<Height>,
-    /// 1 in the tip, when included.
+    /// The number of confirmations, if the transaction is included. A transaction in the newest block has 1.
     pub depth: Option<u64>,
-    /// The transaction of the same sender and nonce that it pushed out.
+    /// The pending transaction with the same sender and nonce that this transaction replaced.
     #[serde(default, with = "text::option")]
     pub replaced: Option<TransactionId>,
-    /// Why it cannot be in the next block yet.
+    /// The reason why the transaction cannot be included in the next block yet.
     #[serde(default)]
     pub reason: Option<String>,
 }
@@ -38,56 +38,57 @@ pub struct SubmitView {
 /// A pending transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolEntry {
-    /// Its id.
+    /// The transaction's id.
     #[serde(with = "text")]
     pub id: TransactionId,
-    /// The sender, who pays.
+    /// The sender's address.
     #[serde(with = "text::checksummed")]
     pub sender: Address,
-    /// Its nonce.
+    /// The transaction's nonce.
     #[serde(with = "text::exact")]
     pub nonce: u64,
-    /// The recipient; `null` creates a contract.
+    /// The recipient's address, or `null` for a contract creation.
     #[serde(with = "text::checksummed::option")]
     pub to: Option<Address>,
     /// The amount in wei.
     #[serde(with = "text")]
     pub value: U256,
-    /// The most paid for a unit of gas, in wei.
+    /// The maximum fee per unit of gas, in wei.
     #[serde(with = "text")]
     pub max_fee: u128,
-    /// The most that the fee recipient gets for a unit of gas, in wei.
+    /// The maximum priority fee (tip) per unit of gas, in wei.
     #[serde(with = "text")]
     pub max_tip: u128,
-    /// Its gas limit.
+    /// The transaction's gas limit.
     #[serde(with = "text::exact")]
     pub gas_limit: u64,
-    /// Bytes of its canonical encoding.
+    /// The size of the transaction's canonical encoding, in bytes.
     pub size: u32,
-    /// Milliseconds since it came.
+    /// The time since the transaction entered the mempool, in milliseconds.
     pub waiting_ms: u64,
-    /// Whether it was submitted to this node itself.
+    /// True if a client submitted the transaction directly to this node.
     pub local: bool,
-    /// Why it cannot be in the next block yet.
+    /// The reason why the transaction cannot be included in the next block yet.
     pub reason: Option<String>,
 }
 
-/// `synod_pool`: the pending transactions, of which at most 1,000 are listed.
+/// The result of `synod_pool`: mempool statistics and up to 1,000 pending transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolView {
-    /// All transactions in the pool.
+    /// The total number of transactions in the mempool.
     pub transactions: u64,
-    /// Their bytes.
+    /// The total size of the transactions in the mempool, in bytes.
     pub bytes: u64,
-    /// The pool's limit in bytes.
+    /// The mempool's capacity, in bytes.
     pub bytes_limit: u64,
     /// How many senders have pending transactions.
     pub senders: u64,
-    /// The lowest fee for a unit of gas, in wei, that a full pool takes now; 0 while it has room.
+    /// The lowest fee per unit of gas, in wei, that the full mempool accepts. 0 while the mempool has free
+    /// space.
     #[serde(with = "text")]
     pub fee_to_enter: u128,
-    /// The transactions, by sender and nonce.
+    /// The pending transactions, ordered by sender and nonce.
     pub entries: Vec<PoolEntry>,
-    /// Whether more are pending than are listed.
+    /// True if more transactions are pending than `entries` lists.
     pub truncated: bool,
 }

@@ -1,43 +1,46 @@
-//! What a node remembers of changes of leader and of branch.
+//! RPC types for a node's recent leader changes and reorganisations.
 
 use serde::{Deserialize, Serialize};
 use synod_types::UnixMillis;
 
 use super::BlockSummary;
 
-/// `synod_recent`. Both lists have the newest first, and begin anew when the node starts.
+/// The result of `synod_recent`: recent leader changes and reverted blocks. Both lists are ordered newest
+/// first, and are empty after a restart.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecentView {
-    /// The last leaders. Proof of work and EPaxos have none.
+    /// The most recent leader changes. Empty under proof of work and EPaxos, which have no leader.
     pub leaders: Vec<LeaderChange>,
-    /// The last blocks that left the chain.
+    /// The most recent blocks that reorganisations removed from the chain.
     pub lost: Vec<LostBlock>,
 }
 
-/// A view, ballot or Zab epoch that began at this node.
+/// The start of a view, ballot or Zab epoch, as observed by this node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaderChange {
-    /// When, by the node's clock.
+    /// The time of the leader change, by the node's clock.
     pub at: UnixMillis,
     /// The committee's epoch.
     pub epoch: u64,
-    /// Its ordering.
+    /// The name of the epoch's consensus protocol.
     pub ordering: String,
     /// The number of the view, ballot or Zab epoch.
     pub round: u64,
-    /// The leader's index.
+    /// The new leader's index in the committee.
     pub leader: u8,
-    /// Its name.
+    /// The new leader's name.
     pub name: String,
-    /// The name of the leader before it, in the same epoch.
+    /// The name of the previous leader in the same epoch.
     pub before: Option<String>,
-    /// Why that one was replaced.
+    /// The reason why the previous leader was replaced.
     pub reason: LeaderReason,
-    /// The rounds between the two, which did not begin at this node.
+    /// The number of views or ballots between the previous leader's and this one that never started at this
+    /// node.
     pub skipped: u64,
 }
 
-/// What this node knew of the old leader when the new one began. Other nodes may have seen it differently.
+/// The reason for a leader change, inferred from what this node knew about the previous leader. Other nodes
+/// may infer a different reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LeaderReason {
@@ -47,20 +50,20 @@ pub enum LeaderReason {
     NewEpoch,
     /// The same member leads again.
     Renewed,
-    /// It had contradicted itself.
+    /// The previous leader signed conflicting statements.
     Lied,
-    /// It was not connected.
+    /// The previous leader was not connected.
     Disconnected,
-    /// It was connected, but the members ran out of patience.
+    /// The previous leader was connected, but made no progress before the timeout.
     NoProgress,
 }
 
 /// A block that a reorganisation undid.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostBlock {
-    /// The block.
+    /// A summary of the reverted block.
     #[serde(flatten)]
     pub block: BlockSummary,
-    /// When, by the node's clock.
+    /// The time when the block was reverted, by the node's clock.
     pub at: UnixMillis,
 }

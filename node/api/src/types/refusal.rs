@@ -1,7 +1,7 @@
-//! Refusals: JSON-RPC errors whose `data` is `{code, hint, details}`.
+//! The RPC's error type, which is sent as a JSON-RPC error whose `data` is `{code, hint, details}`.
 //!
-//! `code` is stable and for programs, `message` is one sentence for people, `hint` is the next step.
-//! None of them ever holds a path, a key or a password (RPC-6).
+//! `code` is a stable, machine-readable name, `message` describes the error for people, and `hint` says what
+//! to do next. None of them ever contains a file path, a key or a password (RPC-6).
 
 use jsonrpsee_types::ErrorObjectOwned;
 use serde::{Deserialize, Serialize};
@@ -10,8 +10,8 @@ use synod_types::transaction::TransactionError;
 
 macro_rules! codes {
     ($($name:ident = $text:literal, $number:literal, $meaning:literal;)*) => {
-        /// Why a request is refused. Programs rely on the snake_case names: new names may be added, but none is
-        /// changed.
+        /// The reason why a request was rejected. Programs rely on the snake_case names, so names may be
+        /// added but are never changed.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
         #[non_exhaustive]
@@ -20,20 +20,20 @@ macro_rules! codes {
         }
 
         impl ErrorCode {
-            /// All codes, for the manual and tests.
+            /// All error codes, for generating the manual and for tests.
             pub const ALL: &'static [Self] = &[$(Self::$name,)*];
 
-            /// The name in `data.code`.
+            /// Returns the name that appears in the error's `data.code`.
             pub const fn as_str(self) -> &'static str {
                 match self { $(Self::$name => $text,)* }
             }
 
-            /// The JSON-RPC error number that goes with it.
+            /// Returns the corresponding numeric JSON-RPC error code.
             pub const fn number(self) -> i32 {
                 match self { $(Self::$name => $number,)* }
             }
 
-            /// The meaning, for the manual.
+            /// Returns the code's description for the manual.
             pub const fn meaning(self) -> &'static str {
                 match self { $(Self::$name => $meaning,)* }
             }
@@ -42,36 +42,36 @@ macro_rules! codes {
 }
 
 codes! {
-    NonceTooLow = "nonce_too_low", -32000, "the account has used this nonce";
-    NonceTooHigh = "nonce_too_high", -32000, "further ahead of the account than the pool holds";
+    NonceTooLow = "nonce_too_low", -32000, "the account has already used this nonce";
+    NonceTooHigh = "nonce_too_high", -32000, "the nonce is too far ahead of the account's next nonce for the mempool";
     InsufficientFunds = "insufficient_funds", -32000, "the account cannot pay the value and the fee";
-    FeeTooLow = "fee_too_low", -32000, "the fee is below what the pool or the network takes";
+    FeeTooLow = "fee_too_low", -32000, "the fee is below the minimum of the mempool or the network";
     ReplacementUnderpriced = "replacement_underpriced", -32000,
-        "a transaction with this nonce is pending, and this one does not pay 10 % more";
-    PoolFull = "pool_full", -32000, "the pool is full of transactions that pay more";
-    NotPermitted = "not_permitted", -32000, "only listed accounts may send or deploy, and the sender is not one";
-    BadSignature = "bad_signature", -32000, "the signature is not the sender's";
-    WeakKey = "weak_key", -32000, "the key may not own an account";
-    WrongChain = "wrong_chain", -32000, "signed for another chain";
-    Malformed = "malformed", -32602, "not a transaction, an address, or JSON of the right shape";
-    Expired = "expired", -32000, "`valid_until` has passed";
-    GasTooLow = "gas_too_low", -32000, "the gas limit is below the least that the transaction costs";
-    TooLarge = "too_large", -32000, "more gas or bytes than any block has room for";
-    Reverted = "reverted", 3, "the contract reverted the call; `data` is what it gave as the reason";
-    NotIncluded = "not_included", 4, "no block took the transaction in time, and it still waits; `data` is its hash";
-    Failed = "failed", -32000, "the call ran and failed, such as for lack of gas";
-    FilterNotFound = "filter_not_found", -32000, "no such filter, or nobody asked for it in the last 5 minutes";
-    NotFound = "not_found", -32001, "no such block, transaction or account";
-    Pruned = "pruned", -32001, "it existed, and this node no longer keeps it";
+        "a transaction with this nonce is pending, and the replacement does not pay 10 % more";
+    PoolFull = "pool_full", -32000, "the mempool is full of transactions that pay higher fees";
+    NotPermitted = "not_permitted", -32000, "only listed accounts may send or deploy, and the sender is not listed";
+    BadSignature = "bad_signature", -32000, "the signature does not match the sender";
+    WeakKey = "weak_key", -32000, "the public key is cryptographically weak, so it cannot own an account";
+    WrongChain = "wrong_chain", -32000, "the transaction is signed for another chain";
+    Malformed = "malformed", -32602, "a transaction, an address or the JSON of a parameter cannot be parsed";
+    Expired = "expired", -32000, "the chain has passed the transaction's `valid_until` height";
+    GasTooLow = "gas_too_low", -32000, "the gas limit is below the transaction's intrinsic gas";
+    TooLarge = "too_large", -32000, "the transaction needs more gas or bytes than a block allows";
+    Reverted = "reverted", 3, "the contract reverted the call; `data` is the revert data";
+    NotIncluded = "not_included", 4, "the transaction was not included in time and is still pending; `data` is its hash";
+    Failed = "failed", -32000, "the call failed during execution, for example by running out of gas";
+    FilterNotFound = "filter_not_found", -32000, "the filter does not exist, or was not polled in the last 5 minutes";
+    NotFound = "not_found", -32001, "the block, transaction or account does not exist";
+    Pruned = "pruned", -32001, "this node has pruned the requested data";
     CursorTooOld = "cursor_too_old", -32001,
         "the cursor names a block that this node does not know or no longer keeps";
     NotReady = "not_ready", -32002, "the node is starting or catching up";
-    Unavailable = "unavailable", -32002, "this node does not offer it, such as mining under a committee";
-    Unauthorized = "unauthorized", -32002, "the node demands a token, and got none that it knows; with HTTP 401";
-    Busy = "busy", -32005, "too many requests of this kind at once";
-    LimitExceeded = "limit_exceeded", -32005, "a limit on sizes, counts or rates was passed";
-    MethodNotFound = "method_not_found", -32601, "no such method";
-    Internal = "internal", -32603, "a fault of this node; its log says more";
+    Unavailable = "unavailable", -32002, "this node does not offer the feature, such as mining under a committee";
+    Unauthorized = "unauthorized", -32002, "the access token is missing or unknown; sent with HTTP 401";
+    Busy = "busy", -32005, "the node is handling too many requests of this kind";
+    LimitExceeded = "limit_exceeded", -32005, "the request exceeds a size, count or rate limit";
+    MethodNotFound = "method_not_found", -32601, "the method does not exist";
+    Internal = "internal", -32603, "an internal error occurred; the node's log has the details";
 }
 
 impl std::fmt::Display for ErrorCode {
@@ -80,17 +80,17 @@ impl std::fmt::Display for ErrorCode {
     }
 }
 
-/// A refusal: one sentence for people, one code for programs, and a hint.
+/// An RPC error, with a machine-readable code, a message for people, and an optional hint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct Refusal {
-    /// For programs.
+    /// The machine-readable error code.
     pub code: ErrorCode,
-    /// For people.
+    /// The human-readable description of the error.
     pub message: String,
-    /// The next step.
+    /// Advice on what to do next.
     pub hint: Option<String>,
-    /// Figures for programs, as an object.
+    /// Machine-readable details, as a JSON object.
     pub details: Option<Value>,
 }
 
@@ -105,40 +105,41 @@ struct Data {
 }
 
 impl Refusal {
-    /// The refusal of committee methods under proof of work, where there are neither members nor certificates.
+    /// Returns the error for a committee method that is called under proof of work, which has neither members
+    /// nor certificates.
     pub fn no_committee() -> Self {
         Self::new(ErrorCode::Unavailable, "proof of work orders this network: it has no committee")
             .hint("blocks have a depth: `synod chain block HEIGHT`")
     }
 
-    /// A refusal without a hint.
+    /// Creates an error without a hint or details.
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), hint: None, details: None }
     }
 
-    /// The same with a hint: the next step.
+    /// Sets the hint that tells the user what to do next.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
 
-    /// The same with an object of details.
+    /// Attaches a JSON object with machine-readable details.
     #[must_use]
     pub fn details(mut self, details: Value) -> Self {
         self.details = Some(details);
         self
     }
 
-    /// A fault of this node. The details belong in the log, never in the answer.
+    /// Returns a generic internal error. The cause belongs in the node's log, never in the response.
     pub fn internal() -> Self {
         Self::new(ErrorCode::Internal, "the node failed to answer").hint("see the node's log")
     }
 
-    /// The `data` member of the JSON-RPC error.
+    /// Returns the `data` member of the JSON-RPC error.
     pub fn to_data(&self) -> Value {
         if let (ErrorCode::Reverted | ErrorCode::NotIncluded, Some(data)) = (self.code, &self.details) {
-            // Ethereum's tools expect these bytes alone: the contract's reason, or the transaction's hash.
+            // Ethereum tools expect only the raw bytes here: the revert data or the transaction's hash.
             return data.clone();
         }
         let data = Data {
@@ -149,8 +150,8 @@ impl Refusal {
         serde_json::to_value(data).expect("strings and JSON values always serialize")
     }
 
-    /// The refusal in a JSON-RPC error of any server. If `data` does not have our form, the code follows from the
-    /// error's number.
+    /// Parses a JSON-RPC error from any server. If `data` is not in Synod's format, the code is derived from
+    /// the error's number.
     pub fn from_error(number: i32, message: &str, data: Option<&Value>) -> Self {
         let ours = data.and_then(|data| Data::deserialize(data).ok());
         let code = ours.as_ref().and_then(|data| code_named(&data.code)).unwrap_or(match number {

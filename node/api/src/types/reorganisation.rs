@@ -1,4 +1,5 @@
-//! Reorganisations under proof of work: a branch with more work replaces blocks of the node's chain.
+//! RPC types for proof-of-work reorganisations, in which a branch with more work replaces blocks of the
+//! node's chain.
 
 use std::fmt;
 
@@ -24,7 +25,7 @@ pub struct ReorganisationView {
     pub last_block: BlockHash,
     /// The number of dropped blocks.
     pub blocks: u64,
-    /// How many of the dropped blocks counted as settled.
+    /// The number of dropped blocks that were deep enough to have been reported as settled.
     pub settled_blocks: u64,
     /// How many of the dropped blocks paid an account that mines through this node.
     pub own_blocks: u64,
@@ -37,7 +38,7 @@ pub struct ReorganisationView {
 /// The block rewards that one account lost in a reorganisation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostReward {
-    /// The account.
+    /// The account that lost the rewards.
     #[serde(with = "text::checksummed")]
     pub account: Address,
     /// The sum of the rewards in wei, without tips.
@@ -46,7 +47,8 @@ pub struct LostReward {
 }
 
 impl ReorganisationView {
-    /// Whether the node's operator should be told: it dropped this node's blocks, or settled ones.
+    /// Returns true if the reorganisation dropped settled blocks or blocks mined through this node, so that
+    /// the operator should be warned.
     pub fn affects_node(&self) -> bool {
         self.own_blocks > 0 || self.settled_blocks > 0
     }

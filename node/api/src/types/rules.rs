@@ -1,4 +1,4 @@
-//! A chain's rules, and who may take part.
+//! RPC types for the chain rules, the allowlists of nodes and accounts, and the coin supply.
 
 use std::collections::BTreeMap;
 
@@ -8,54 +8,55 @@ use synod_types::{Address, Height, U256};
 
 use super::text;
 
-/// `synod_rules`: the rules of the block after `height`.
+/// The result of `synod_rules`: the chain rules that apply to the block after `height`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RulesView {
-    /// The block whose state was read.
+    /// The height of the block whose state was read.
     pub height: Height,
-    /// The rules with one value each.
+    /// The chain rules that have a single value each, as opposed to the allowlists.
     #[serde(flatten)]
     pub settings: Settings,
-    /// For each rule that was changed, by its name in `synod validator set`: the first block with its present value.
+    /// For each rule that has been changed, the first block to which its current value applies. The keys are
+    /// the rule names of `synod validator set`.
     pub since: BTreeMap<String, Height>,
-    /// The listed nodes, by name.
+    /// The allowlisted nodes, ordered by name.
     pub nodes: Vec<ListedNodeView>,
-    /// The listed accounts, at most 10,000; or only the one that was asked for, if it is listed.
+    /// Up to 10,000 allowlisted accounts. If the request names an account, contains at most that account.
     pub accounts: Vec<ListedAccountView>,
-    /// How many accounts are listed.
+    /// The total number of allowlisted accounts.
     pub listed_accounts: u64,
-    /// Whether a quorum may make money.
+    /// True if a quorum of the committee may mint coins.
     pub mintable: bool,
-    /// All money that was minted or mined, in wei.
+    /// The total amount minted or mined, in wei.
     #[serde(with = "text")]
     pub issued: U256,
-    /// All money that was burnt, in wei.
+    /// The total amount burnt, in wei.
     #[serde(with = "text")]
     pub burnt: U256,
-    /// The money that exists, in wei: that of the genesis, with the issued and without the burnt.
+    /// The total supply, in wei: the genesis balances plus `issued` minus `burnt`.
     #[serde(with = "text")]
     pub supply: U256,
 }
 
-/// A node that may connect to a closed network.
+/// An allowlisted node, which may connect to a closed (permissioned) network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListedNodeView {
-    /// Its name in the list.
+    /// The node's name in the allowlist.
     pub name: String,
-    /// Its libp2p id.
+    /// The node's libp2p peer id.
     pub peer_id: NodeId,
-    /// The first block with this entry; 0 for the genesis.
+    /// The first block to which this allowlist entry applies, or 0 if it is in the genesis.
     pub since: Height,
 }
 
-/// A listed account.
+/// An allowlisted account and its role.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListedAccountView {
-    /// Its address.
+    /// The account's address.
     #[serde(with = "text::checksummed")]
     pub address: Address,
-    /// What it may do.
+    /// The role that determines which transactions the account may send.
     pub role: Role,
-    /// The first block with this role; 0 for the genesis.
+    /// The first block to which the account's role applies, or 0 if it is in the genesis.
     pub since: Height,
 }

@@ -1,13 +1,13 @@
-//! Serde adapters for what JSON cannot hold exactly, or what people read in another form than bytes.
+//! Serde adapters for values that JSON cannot represent exactly, or that have a conventional text form.
 //!
-//! - [`text`](self): any value as the text of its `Display`, read back by `FromStr`: amounts in wei as
-//!   decimal strings, block hashes reversed as Bitcoin prints them.
-//! - [`option`], [`list`]: the same for `Option` and `Vec`.
-//! - [`checksummed`]: addresses with their EIP-55 checksum; a wrong one is refused.
-//! - [`exact`]: numbers that a sender chooses freely: JSON numbers up to 2^53 − 1, decimal strings beyond,
-//!   since many readers of JSON round there (RPC-6).
+//! - [`text`](self) writes a value with `Display` and reads it with `FromStr`. Amounts in wei become decimal
+//!   strings, and block hashes are byte-reversed as in Bitcoin.
+//! - [`option`] and [`list`] apply that format to `Option` and `Vec`.
+//! - [`checksummed`] writes addresses with their EIP-55 checksum, and rejects a wrong checksum.
+//! - [`exact`] is for integers that a sender chooses freely. It writes JSON numbers up to 2^53 − 1 and
+//!   decimal strings above, because many JSON parsers round larger numbers (RPC-6).
 //!
-//! The adapters are for JSON alone.
+//! The adapters are meant only for JSON.
 
 use std::borrow::Cow;
 use std::fmt::Display;
@@ -16,12 +16,12 @@ use std::str::FromStr;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serializer};
 
-/// Writes the value's `Display`.
+/// Serialises a value as its `Display` string.
 pub fn serialize<T: Display, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(value)
 }
 
-/// Reads the text through `FromStr`.
+/// Deserialises a value from a string with `FromStr`.
 pub fn deserialize<'de, T, D>(deserializer: D) -> Result<T, D::Error>
 where
     T: FromStr<Err: Display>,
@@ -30,7 +30,8 @@ where
     parse(&Cow::<'de, str>::deserialize(deserializer)?)
 }
 
-/// Reads an amount or a hash. A number's parser takes a text without digits for 0, and nobody means that.
+/// Parses an amount or a hash. Rejects text without digits, which the number parser would otherwise read as
+/// 0.
 fn parse<T: FromStr<Err: Display>, E: Error>(text: &str) -> Result<T, E> {
     if !text.trim_start_matches("0x").bytes().any(|byte| byte.is_ascii_hexdigit()) {
         return Err(E::custom(format!("{text:?} has no digits")));
@@ -38,7 +39,7 @@ fn parse<T: FromStr<Err: Display>, E: Error>(text: &str) -> Result<T, E> {
     text.parse().map_err(E::custom)
 }
 
-/// `null` or the text.
+/// A serde adapter that represents an `Option` as `null` or a string.
 pub mod option {
     use super::*;
 
@@ -60,7 +61,7 @@ pub mod option {
     }
 }
 
-/// A list of texts.
+/// A serde adapter that represents a `Vec` as an array of strings.
 pub mod list {
     use super::*;
 
@@ -79,7 +80,7 @@ pub mod list {
     }
 }
 
-/// Addresses as people write them.
+/// A serde adapter for addresses with an EIP-55 checksum.
 pub mod checksummed {
     use super::*;
     use synod_types::Address;
@@ -95,7 +96,7 @@ pub mod checksummed {
         parse_address(&Cow::<'de, str>::deserialize(deserializer)?).map_err(D::Error::custom)
     }
 
-    /// `null` or an address.
+    /// A serde adapter for an optional checksummed address.
     pub mod option {
         use super::*;
 
@@ -114,7 +115,7 @@ pub mod checksummed {
         }
     }
 
-    /// A list of addresses.
+    /// A serde adapter for a list of checksummed addresses.
     pub mod list {
         use super::*;
 
@@ -131,11 +132,11 @@ pub mod checksummed {
     }
 }
 
-/// Numbers of 64 bits that may pass what JSON readers keep exactly.
+/// A serde adapter for 64-bit integers that may be too large for JSON parsers to represent exactly.
 pub mod exact {
     use super::*;
 
-    /// The largest integer that every reader of JSON keeps exactly.
+    /// The largest integer that every JSON parser represents exactly.
     pub const LARGEST_NUMBER: u64 = (1 << 53) - 1;
 
     #[derive(Deserialize)]
@@ -155,7 +156,7 @@ pub mod exact {
         }
     }
 
-    /// Reads either form.
+    /// Reads a JSON number or a decimal string.
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
         match Either::deserialize(deserializer)? {
             Either::Number(value) => Ok(value),
@@ -163,7 +164,7 @@ pub mod exact {
         }
     }
 
-    /// `null` or such a number.
+    /// A serde adapter for an optional 64-bit integer, written as `null`, a number or a decimal string.
     pub mod option {
         use super::*;
 

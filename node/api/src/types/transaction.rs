@@ -1,4 +1,4 @@
-//! Transactions, their receipts, and where they stand.
+//! RPC types for transactions, their receipts and their status.
 
 use serde::{Deserialize, Serialize};
 use synod_types::{
@@ -9,60 +9,60 @@ use synod_types::{
 use super::contract::revert_reason;
 use super::text;
 
-/// Declared accesses to one account.
+/// An entry of an access list (EIP-2930).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessView {
-    /// The account.
+    /// The address of the accessed account.
     #[serde(with = "text::checksummed")]
     pub address: Address,
-    /// Its slots.
+    /// The accessed storage slots of the account.
     pub slots: Vec<B256>,
 }
 
-/// A transaction, field by field.
+/// The decoded fields of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransactionView {
-    /// Its id.
+    /// The transaction's id.
     #[serde(with = "text")]
     pub id: TransactionId,
-    /// `"native"`, or `"ethereum"` for one of Ethereum's tools.
+    /// The transaction's format: `"native"` or `"ethereum"`.
     pub kind: String,
-    /// The sender, who pays.
+    /// The sender's address.
     #[serde(with = "text::checksummed")]
     pub sender: Address,
-    /// The key that signed; `null` for one of Ethereum's tools, which do not name it.
+    /// The signer's public key. `null` for an Ethereum transaction, which does not contain the key.
     pub public_key: Option<PublicKey>,
-    /// How many transactions of the sender came before.
+    /// The nonce: the number of earlier transactions from the sender.
     #[serde(with = "text::exact")]
     pub nonce: u64,
-    /// The most paid for a unit of gas, in wei, tip included.
+    /// The maximum fee per unit of gas, including the tip, in wei.
     #[serde(with = "text")]
     pub max_fee: u128,
-    /// The most that the fee recipient gets for a unit of gas, in wei.
+    /// The maximum priority fee (tip) per unit of gas, in wei.
     #[serde(with = "text")]
     pub max_tip: u128,
-    /// The most gas that it may use.
+    /// The maximum gas that the transaction may use.
     #[serde(with = "text::exact")]
     pub gas_limit: u64,
-    /// The recipient; `null` creates a contract.
+    /// The recipient's address, or `null` for a contract creation.
     #[serde(with = "text::checksummed::option")]
     pub to: Option<Address>,
     /// The amount in wei.
     #[serde(with = "text")]
     pub value: U256,
-    /// The call's input, or a creation's code.
+    /// The call data, or the init code of a contract creation.
     pub data: Bytes,
-    /// Declared accesses.
+    /// The transaction's access list (EIP-2930).
     pub access_list: Vec<AccessView>,
-    /// The last height at which it may be included.
+    /// The last height at which the transaction may be included.
     #[serde(with = "text::exact::option")]
     pub valid_until: Option<u64>,
-    /// Its canonical bytes, signature included: `synod_submit` takes them again.
+    /// The canonical encoding of the signed transaction, which `synod_submit` accepts.
     pub raw: Bytes,
 }
 
 impl TransactionView {
-    /// How `transaction`, whose id and sender are known, is shown.
+    /// Creates the view of a transaction whose id and sender are already known.
     pub fn new(transaction: &Transaction, id: TransactionId, sender: Address) -> Self {
         let body = transaction.body();
         let access = |item: &synod_types::transaction::AccessListItem| AccessView {
@@ -91,12 +91,12 @@ impl TransactionView {
 /// An event of a contract.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogView {
-    /// The contract.
+    /// The address of the contract that emitted the event.
     #[serde(with = "text::checksummed")]
     pub address: Address,
-    /// At most four.
+    /// The event's indexed topics, at most four.
     pub topics: Vec<B256>,
-    /// The rest.
+    /// The event's non-indexed data.
     pub data: Bytes,
 }
 
@@ -109,9 +109,9 @@ impl From<&Log> for LogView {
 /// The outcome of a transaction in its block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReceiptView {
-    /// Whether it succeeded; a failed one still pays for its gas.
+    /// True if the transaction succeeded. A failed transaction still pays for its gas.
     pub succeeded: bool,
-    /// Gas used.
+    /// The gas that the transaction used.
     pub gas_used: Gas,
     /// Wei paid for each unit of gas, base fee and tip together.
     #[serde(with = "text")]
@@ -119,15 +119,15 @@ pub struct ReceiptView {
     /// The whole fee, in wei: gas used times the effective fee.
     #[serde(with = "text")]
     pub fee: U256,
-    /// The contract that it created.
+    /// The address of the contract that the transaction created.
     #[serde(with = "text::checksummed::option")]
     pub created: Option<Address>,
-    /// Returned bytes or revert data, at most 1 KiB of them.
+    /// Up to 1 KiB of the return data or revert data.
     pub output: Bytes,
-    /// Why it failed, in words, when its revert data says so; `synod_trace` knows more.
+    /// The failure reason decoded from the revert data, if any. `synod_trace` gives more detail.
     #[serde(default)]
     pub reason: Option<String>,
-    /// Events.
+    /// The events that the transaction emitted.
     pub logs: Vec<LogView>,
 }
 
@@ -146,52 +146,53 @@ impl From<&Receipt> for ReceiptView {
     }
 }
 
-/// Where a transaction stands.
+/// The status of a transaction on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TransactionStatus {
-    /// In this node's pool.
+    /// The transaction is in this node's mempool.
     Pending,
-    /// In a block of the best chain, which may still change.
+    /// The transaction is in a block of the best chain. The block is not necessarily final.
     Included,
-    /// Not known here: never seen, dropped, or older than this node's index.
+    /// This node has never seen the transaction, has dropped it, or has no index entries that old.
     Unknown,
 }
 
-/// `synod_transaction`: where a transaction stands, read at `height`.
+/// The result of `synod_transaction`: a transaction's status as of `tip_height`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransactionStatusView {
-    /// The id that was asked for.
+    /// The requested transaction id.
     #[serde(with = "text")]
     pub id: TransactionId,
-    /// Where it stands.
+    /// Whether the transaction is pending, included or unknown.
     pub status: TransactionStatus,
     /// The transaction, when it is known.
     pub transaction: Option<TransactionView>,
-    /// Its outcome, when it is included.
+    /// The transaction's receipt, if the transaction is included.
     pub receipt: Option<ReceiptView>,
-    /// The block that holds it.
+    /// The hash of the transaction's block.
     #[serde(with = "text::option")]
     pub block_hash: Option<BlockHash>,
-    /// That block's height.
+    /// The height of the transaction's block.
     pub height: Option<Height>,
-    /// The time of its block.
+    /// The timestamp of the transaction's block.
     pub block_time: Option<UnixMillis>,
-    /// Its place in the block, from 0.
+    /// The transaction's zero-based index in its block.
     pub index: Option<u32>,
-    /// 1 in the tip.
+    /// The number of confirmations, which is 1 if the transaction is in the newest block.
     pub depth: Option<u64>,
-    /// Work of the blocks above its block, `0x` hex (POW-12).
+    /// The total work of the blocks after the transaction's block, as `0x`-prefixed hex (rule POW-12).
     #[serde(default)]
     pub work_on_top: Option<U256>,
-    /// Whether it is as deep as the genesis calls settled. A report, never a lock.
+    /// True if the transaction's block is final or, under proof of work, at the settlement depth that the
+    /// genesis sets. Under proof of work the block can still be reverted.
     pub settled: bool,
-    /// Why a pending one is not in a block yet.
+    /// The reason why a pending transaction is not in a block yet.
     pub reason: Option<String>,
-    /// Of an unknown one: the transaction of the same sender and nonce that took its place, where the node
-    /// remembers that. Only one of the two can ever be in the chain.
+    /// For an unknown transaction, the id of its replacement with the same sender and nonce, if the node
+    /// remembers one. At most one of the two transactions can be in the chain.
     #[serde(default, with = "text::option")]
     pub replaced_by: Option<TransactionId>,
-    /// The tip's height when this was read.
+    /// The height of the chain tip at which the status was read.
     pub tip_height: Height,
 }

@@ -1,5 +1,6 @@
-//! A victim in a process of its own (`testing::apart`). It answers as a node does, with the real decoders,
-//! and is told when to measure its memory and when to end. An honest peer tests whether it still works.
+//! Runs the victim of the attack tests in its own process (`testing::apart`). The victim responds like a
+//! node, with the real decoders, and the test tells it when to measure its memory and when to exit. An honest
+//! peer checks that the victim still works.
 
 use super::*;
 use rand_chacha::ChaCha20Rng;

@@ -1,4 +1,5 @@
-//! Attacks on the direct stream: bad hellos, long frames, silence, and floods that nobody reads.
+//! Tests attacks on the direct stream: invalid hellos, oversized frames, silence, and floods that are never
+//! read.
 
 use super::*;
 use crate::config::{MESSAGE_LIMIT, MIB};

@@ -1,9 +1,9 @@
-//! Sends hundreds of thousands of hostile inputs over real connections to a victim in a process of its own
-//! (`apart`). They are random or partly valid, at every layer and in every protocol. Several attackers work
-//! at once, and each returns with a new name when it was dropped (P2P-1 to P2P-8, S-N4, R14).
+//! Sends hundreds of thousands of hostile inputs over real connections to a victim in its own process
+//! (`apart`). The inputs are random or partly valid, and cover every layer and protocol. Several attackers
+//! run at once, and each reconnects with a new identity after it is dropped (P2P-1 to P2P-8, S-N4, R14).
 //!
-//! `SYNOD_HOSTILE_INPUTS` sets their number. The honest peer must keep its connection, nothing may panic, and
-//! the victim's memory must stay within 64 MiB of its start.
+//! `SYNOD_HOSTILE_INPUTS` sets the number of inputs. The honest peer must keep its connection, nothing may
+//! panic, and the victim's memory may grow by at most 64 MiB.
 
 use super::apart::Apart;
 use super::gossip::{field, graft, ihave, iwant, number_field, prune, publish, subscribe, topic, varint};

@@ -1,8 +1,10 @@
-//! A hostile peer for tests: a raw swarm that knows our protocols' names and sends anything over them.
+//! Attack tests. The attacker is a raw libp2p swarm that knows Synod's protocol names and sends arbitrary
+//! data over them.
 //!
-//! The victim is a whole node on loopback. The long searches (`flood`) use one in a process of its own
-//! (`apart`). After each attack the victim must still serve an honest peer, must have dropped or limited the
-//! attacker where the rules say so, and must not use much more memory than before.
+//! The victim is a complete network instance on loopback. The long fuzzing runs (`flood`) put the victim in
+//! its own process (`apart`). After each attack, the victim must still serve an honest peer, must have
+//! dropped or rate-limited the attacker where the rules require it, and must not use much more memory than
+//! before.
 
 mod apart;
 mod direct;

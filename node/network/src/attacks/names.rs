@@ -1,4 +1,5 @@
-//! Not attacks: a peer whose host name moves, and a peer of an older release.
+//! Tests with unusual but honest peers: a peer whose host name changes its address, and a peer that runs an
+//! older release.
 
 use super::*;
 use crate::lookup::Lookup;

@@ -1,4 +1,5 @@
-//! Attacks on requests: floods, long questions, and questions that are never sent (P2P-5).
+//! Tests attacks on the request protocols: floods, oversized requests, and streams on which no request is
+//! ever sent (P2P-5).
 
 use super::*;
 use crate::config::{KIB, MIB, REQUEST_LIMIT};

@@ -1,9 +1,12 @@
-//! The address book: the addresses that peers have told, and this node's experience with each (P2P-11).
+//! The address book, which stores the addresses that peers have advertised and the results of dialling them
+//! (P2P-11).
 //!
-//! As in Bitcoin Core, an address is filed under the group of the peer that told it: its *source*. Each source has one
-//! small bucket, so it gains nothing by offering more addresses. Unlike Bitcoin Core, the book assumes a network of a few
-//! nodes, where any address may be the last one that works. So addresses are retried often, and are evicted only to make
-//! room or after a week of failures. Time and the seed are inputs.
+//! As in Bitcoin Core, an address is filed under its *source*: the address group of the peer that advertised
+//! it. Each source has one small bucket, so a source gains nothing by advertising more addresses.
+//!
+//! Unlike Bitcoin Core, the book assumes a network of a few nodes, where any address may be the last one that
+//! works. Addresses are therefore retried often, and are evicted only to free space or after a week of
+//! failures. The caller supplies the time and the random seed, so the book is deterministic.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -18,30 +21,31 @@ use synod_types::hash::sha256;
 use super::is_mutant;
 use crate::{PeerAddress, PeerName, Scope};
 
-/// How many outbound peers are dialled first after a restart.
+/// The number of anchors: outbound peers that are remembered and dialled first after a restart.
 const ANCHORS: usize = 2;
-/// The most sources.
+/// The maximum number of buckets. Each bucket holds the addresses advertised by peers of one address group.
 pub(super) const BUCKETS: usize = 64;
-/// The most addresses from one source, and in one answer.
+/// The maximum number of addresses in one bucket, and in one peer exchange response.
 pub(super) const BUCKET: usize = 32;
 /// When a bucket is full, addresses with this many failures in a row are evicted first.
 const FAILING: u32 = 3;
 /// An address is forgotten when it has failed for this long while the node was online.
 pub(super) const EXPIRY: Duration = Duration::from_secs(7 * 24 * 3600);
-/// Each failure adds this much to the pause before the next attempt.
+/// The amount by which each failed dial increases the back-off of an address.
 const BACKOFF: Duration = Duration::from_secs(2);
 const LONGEST_BACKOFF: Duration = Duration::from_secs(20);
-/// The longest pause for a peer that accepts connections, but takes no part in the exchange.
+/// The maximum back-off for a peer that accepts connections but rejects peer exchange.
 const LONGEST_REFUSAL_BACKOFF: Duration = Duration::from_secs(600);
 
-/// A peer at a socket. Host names are resolved before they get here.
+/// A peer id with a socket address. Host names are resolved before they enter the address book.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct Address {
     pub(super) name: PeerName,
     pub(super) socket: SocketAddr,
 }
 
-/// Addresses that one party may easily hold: a public /16 or /32. In a private network each peer is a group.
+/// A range of addresses that one party could easily control: a public IPv4 /16 or IPv6 /32. In a private
+/// network, each peer is its own group.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub(super) enum Group {
     V4(u32),
@@ -68,17 +72,17 @@ impl Address {
 pub(super) struct Candidate {
     pub(super) address: Address,
     pub(super) source: Group,
-    /// Whether the last attempt failed.
+    /// True if the last dial to this address failed.
     pub(super) has_failed: bool,
-    /// When its backoff ended.
+    /// The time at which the address's back-off ended.
     pub(super) due_since: Duration,
 }
 
-/// This node's own experience with an address, the least valuable first.
+/// The result of this node's own dials to an address. Variants are ordered from least to most valuable.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 enum State {
     Unverified,
-    /// It was reached once, but not at the last attempt.
+    /// The address was reachable once, but the last attempt failed.
     Lost,
     Reached,
 }
@@ -91,7 +95,7 @@ struct Entry {
     failures: u32,
     #[serde(skip)]
     retry_at: Duration,
-    /// Since when every attempt has failed although this node was online.
+    /// The time since which every dial has failed while this node was online.
     #[serde(skip)]
     failing_since: Option<Duration>,
     #[serde(skip)]
@@ -121,10 +125,10 @@ pub struct AddressBook {
 }
 
 impl AddressBook {
-    /// No stored book has more bytes.
+    /// The maximum size of a serialised address book, in bytes.
     pub const LIMIT: usize = 512 * 1024;
 
-    /// Reads a stored book. `None` if it is damaged, or of another network.
+    /// Decodes a stored address book. Returns `None` if the data is corrupt or belongs to another network.
     pub fn from_bytes(bytes: &[u8], genesis: B256) -> Option<Self> {
         let (checksum, body) = bytes.split_first_chunk::<32>()?;
         let book = codec::decode::<Self, { AddressBook::LIMIT }>(body).ok();
@@ -136,7 +140,7 @@ impl AddressBook {
         [sha256(&[genesis.as_slice(), &body]).as_slice(), &body].concat()
     }
 
-    /// The peers that this node has reached at its last attempt.
+    /// Returns the peers that were reachable at the last attempt.
     pub fn reachable(&self) -> Vec<PeerAddress> {
         self.verified().iter().map(|address| PeerAddress::new(address.name, address.socket)).collect()
     }
@@ -150,7 +154,7 @@ impl AddressBook {
         self.buckets.values().map(Vec::len).sum()
     }
 
-    /// A new random order: the rank of each value in it.
+    /// Returns a function that gives each value a pseudo-random sort key. Every call yields a new order.
     pub(super) fn shuffle<T: Hash>(&mut self) -> impl Fn(&T) -> u64 + use<T> {
         self.seed = self.seed.wrapping_add(1);
         let seed = self.seed;
@@ -161,7 +165,8 @@ impl AddressBook {
         }
     }
 
-    /// Files an address that `teller` has told. Returns false if that peer may not tell it, or has no room left.
+    /// Adds an address that the peer `teller` advertised. Returns false if the address is outside the scope
+    /// that the peer may share, or if the peer's bucket is full of reachable addresses.
     pub(super) fn add(&mut self, address: Address, teller: Address) -> bool {
         if !teller.scope().may_share(address.socket) {
             return false;
@@ -184,7 +189,7 @@ impl AddressBook {
         true
     }
 
-    /// Forgets a random source, if possible one without an anchor and without a reachable address.
+    /// Evicts a random bucket, preferring buckets that hold neither an anchor nor a reachable address.
     fn evict_bucket(&mut self) {
         let rank = self.shuffle::<Group>();
         let value = |entry: &Entry| (self.anchors.contains(&entry.address), entry.state);
@@ -195,15 +200,15 @@ impl AddressBook {
         }
     }
 
-    /// Records that the peer has proved its key at this address.
+    /// Records that the peer was reached and authenticated at this address.
     pub(super) fn reached(&mut self, address: Address) {
         for entry in self.entries_of(address) {
             *entry = Entry { state: State::Reached, ..Entry::new(address) };
         }
     }
 
-    /// Records that a dial has failed, or a connection has ended. A failure while this node is offline says nothing
-    /// about the address, so it restarts the time until [`EXPIRY`].
+    /// Records a failed dial or a closed connection. A failure while this node is offline says nothing about
+    /// the address, so it resets the [`EXPIRY`] timer.
     pub(super) fn failed(&mut self, address: Address, now: Duration, is_online: bool) {
         let longest = if is_mutant("peers-long-backoff") { LONGEST_REFUSAL_BACKOFF } else { LONGEST_BACKOFF };
         let mut has_expired = false;
@@ -224,14 +229,14 @@ impl AddressBook {
         }
     }
 
-    /// Keeps a peer from being dialled until then.
+    /// Prevents dials to a peer before the time `until`.
     pub(super) fn postpone(&mut self, name: PeerName, until: Duration) {
         for entry in self.buckets.values_mut().flatten().filter(|entry| entry.address.name == name) {
             entry.retry_at = entry.retry_at.max(until);
         }
     }
 
-    /// Stops passing a peer on, and dials it ever more rarely, because it takes no part in the exchange.
+    /// Stops advertising a peer that rejects peer exchange, and doubles the back-off for dialling it.
     pub(super) fn withdraw(&mut self, name: PeerName, now: Duration) {
         for entry in self.buckets.values_mut().flatten().filter(|entry| entry.address.name == name) {
             entry.state = State::Unverified;
@@ -240,8 +245,8 @@ impl AddressBook {
         }
     }
 
-    /// Makes the first of the `regular` peers the anchors. Earlier anchors stay while there are too few, unless they
-    /// are now `provisional`.
+    /// Makes the first `regular` peers the anchors, which are dialled first after a restart. Earlier anchors
+    /// fill any remaining places, unless they are now in `provisional`.
     pub(super) fn set_anchors(&mut self, mut regular: Vec<Address>, provisional: &[Address]) {
         self.anchors.retain(|anchor| !regular.contains(anchor) && !provisional.contains(anchor));
         regular.append(&mut self.anchors);
@@ -253,7 +258,8 @@ impl AddressBook {
         self.anchors.contains(address)
     }
 
-    /// Random addresses that this node has reached, that a peer of this scope may hear, and whose owner is wanted.
+    /// Returns a random sample of verified addresses that may be shared with a peer in `scope`, and whose
+    /// peers satisfy `is_wanted`.
     pub(super) fn sample(&mut self, scope: Scope, is_wanted: impl Fn(&PeerName) -> bool) -> Vec<Address> {
         let mut all: Vec<_> = self.verified().into_iter().collect();
         all.retain(|address| scope.may_share(address.socket) && is_wanted(&address.name));
@@ -262,7 +268,7 @@ impl AddressBook {
         all
     }
 
-    /// The sources that have told this address.
+    /// Returns the address groups of the peers that advertised this address.
     pub(super) fn sources_of(&self, address: Address) -> impl Iterator<Item = Group> {
         let telling = self
             .buckets
@@ -271,7 +277,7 @@ impl AddressBook {
         telling.map(|(source, _)| *source)
     }
 
-    /// The addresses whose backoff has ended, once for each source.
+    /// Returns the addresses whose back-off has ended. An address appears once for each bucket that holds it.
     pub(super) fn candidates(&self, now: Duration) -> impl Iterator<Item = Candidate> {
         self.buckets.iter().flat_map(move |(source, bucket)| {
             bucket.iter().filter(move |entry| entry.retry_at <= now).map(|entry| Candidate {

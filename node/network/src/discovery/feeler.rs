@@ -1,7 +1,7 @@
-//! A feeler is a connection that ends once the peer has proved its key.
+//! Feeler connections, which verify an address and close as soon as the peer has authenticated.
 //!
-//! It has a key of its own. The peer may be connected to this node already, and would take a second connection under the
-//! same name for a restart.
+//! A feeler uses a temporary key. The peer may already be connected to this node, and would mistake a second
+//! connection with the same identity for a restart.
 
 use libp2p::core::transport::{DialOpts, PortUse};
 use libp2p::core::{Endpoint, upgrade};
@@ -11,7 +11,7 @@ use super::book::Address;
 use crate::multiplexer::Multiplexer;
 use crate::name;
 
-/// Whether the peer answers at this address. The caller limits the time.
+/// Returns true if the expected peer completes a handshake at this address. The caller must apply a timeout.
 pub(super) async fn reaches(address: Address) -> bool {
     let Ok(noise) = noise::Config::new(&identity::Keypair::generate_ed25519()) else { return false };
     let tcp = tcp::tokio::Transport::new(tcp::Config::new());

@@ -1,11 +1,13 @@
-//! Peer exchange: a node requests addresses from its peers, and keeps eight outbound connections (P2P-11).
+//! Peer exchange: a node requests addresses from its peers, and maintains eight outbound connections
+//! (P2P-11).
 //!
-//! The [`selector`] makes all decisions, and this module carries them out on the network. A response holds the peer's own
-//! addresses, and those at which it has reached its peers. Nothing is accepted without a request. A [`feeler`] checks a
-//! peer's own addresses before they are passed on, and [`Scope`] says which addresses may travel.
+//! The [`selector`] makes all decisions, and this module carries them out on the network. A response contains
+//! the peer's own addresses, and the addresses at which it has reached its peers. Unsolicited addresses are
+//! never accepted. A [`feeler`] verifies a peer's own addresses before they are shared, and [`Scope`]
+//! determines which addresses may be shared with which peers.
 //!
-//! A peer that rejects the request is not passed on, and keeps no outbound slot. So members, nodes behind a test network's
-//! proxies and older releases stay out of the exchange.
+//! A peer that rejects the request is not advertised, and loses its outbound slot. This keeps committee
+//! members, nodes behind a test network's proxies, and older releases out of the exchange.
 
 mod book;
 mod feeler;
@@ -37,10 +39,11 @@ use crate::{Endpoint, Network, PeerInfo, RequestError, Scope, Subject, interface
 
 const ANSWER_LIMIT: usize = 8 * 1024;
 
-/// The answer on the wire. The question is empty.
+/// The wire format of a peer exchange response. The request has no content.
 #[derive(Serialize, Deserialize)]
 struct Answer {
-    /// Where the sender listens. An unspecified IP address stands for the one that its connection comes from.
+    /// The addresses on which the sender listens. An unspecified IP address stands for the source address of
+    /// the sender's connection.
     own: Vec<String>,
     others: Vec<Address>,
 }
@@ -51,14 +54,15 @@ struct Discovery {
     selector: Selector,
     announced: Vec<Endpoint>,
     begun: Instant,
-    /// The job of each dial. Aborting the job closes the connection.
+    /// The task that tracks each dial and its connection. Aborting the task closes the connection.
     dials: BTreeMap<Address, AbortHandle>,
     jobs: JoinSet<Event>,
 }
 
 impl Network {
-    /// Exchanges addresses and dials learnt peers, until it is dropped. It acts only while [`Network::allow_discovery`] lets
-    /// it, and the network is open. `stored` gets the book's bytes whenever they change.
+    /// Runs peer exchange and dials discovered peers until the future is dropped. It is active only while
+    /// [`Network::allow_discovery`] permits it and the network is open to all peers. The serialised address
+    /// book is sent to `stored` whenever it changes.
     pub async fn discover(
         self,
         mut book: AddressBook,
@@ -99,17 +103,19 @@ impl Network {
         }
     }
 
-    /// Turns peer exchange on or off. It is off at first, and for a committee's members.
+    /// Turns peer exchange on or off. It is off initially, and committee members leave it off.
     pub fn allow_discovery(&self, is_allowed: bool) {
         self.0.may_discover.store(is_allowed, Ordering::Relaxed);
     }
 
-    /// Sets the public address that a router forwards to this node. Peers hear of it at their next address request.
+    /// Sets the public address that a router forwards to this node. Peers learn the address with their next
+    /// address request.
     pub fn set_mapped_address(&self, address: Option<SocketAddr>) {
         self.0.mapped_address.send_replace(address);
     }
 
-    /// How many peers of the address book answered at the last attempt; `None` without peer exchange.
+    /// Returns the number of peers in the address book that were reachable at the last attempt, or `None` if
+    /// peer exchange is off.
     pub fn reachable_peers(&self) -> Option<usize> {
         *self.0.reachable_peers.borrow()
     }
@@ -187,7 +193,7 @@ impl Discovery {
     fn answer(&mut self, question: Question) {
         let peer = self.network.0.links.find(&question.from).and_then(|link| link.info());
         let Some(peer) = peer.filter(|_| self.is_on()) else { return };
-        // The sample reads the whole book, so it costs the peer as much as a long answer.
+        // Sampling reads the whole book, so charge the peer as much as for the largest response.
         self.network.charge_answer(peer.name, crate::RESPONSE_LIMIT);
         let scope = connection_of(&peer).address.scope();
         let own = own_addresses(&self.advertised(scope), self.network.listening(), scope);
@@ -196,8 +202,9 @@ impl Discovery {
             .send(codec::encode(&Answer { own, others: self.selector.addresses_for(scope) }).into());
     }
 
-    /// The addresses that a peer cannot infer from its connection: the mapped one, then the announced ones or else one
-    /// public address of each family. So a peer that came over IPv4 also learns the IPv6 address.
+    /// Returns this node's addresses that a peer cannot infer from its connection. The address mapped by the
+    /// router comes first, followed by the announced addresses. If none are announced, one public address of
+    /// each IP family is used, so that a peer connected over IPv4 also learns the IPv6 address.
     fn advertised(&self, scope: Scope) -> Vec<Endpoint> {
         let mapped = *self.network.0.mapped_address.borrow();
         let mut addresses: Vec<_> = mapped.map(Endpoint::from).into_iter().collect();
@@ -219,13 +226,13 @@ fn connection_of(peer: &PeerInfo) -> Connection {
     Connection { address: Address { name: peer.name, socket: peer.address }, is_outbound: peer.outbound }
 }
 
-/// Whether a deliberate bug is on. Only this crate's own tests switch one on.
+/// Returns true if the mutant (deliberate bug) `id` is enabled, which happens only in this crate's tests.
 fn is_mutant(id: &str) -> bool {
     cfg!(test) && synod_types::mutant::active(id)
 }
 
-/// This node's addresses for a peer of this scope. Of a private listener, a public peer hears only the port: a router may
-/// forward it.
+/// Returns the addresses that this node advertises to a peer in `scope`. For a private listen address, a
+/// public peer learns only the port, because a router may forward that port.
 fn own_addresses(announced: &[Endpoint], listening: &[SocketAddr], scope: Scope) -> Vec<String> {
     let announced = announced.iter().filter(|one| one.socket().is_none_or(|socket| scope.may_share(socket)));
     let listening = listening.iter().filter_map(|&socket| match scope.may_share(socket) {
@@ -248,7 +255,8 @@ async fn request_addresses(network: &Network, peer: Address) -> Result<Addresses
     Ok(Addresses { own: resolve(&own, peer.socket, &Lookup::system(), patience).await, others })
 }
 
-/// The sockets behind the addresses that the peer at `from` gives for itself, as far as it may name them.
+/// Resolves the addresses that the peer at `from` advertises for itself, dropping those outside the scope
+/// that it may share.
 async fn resolve(own: &[String], from: SocketAddr, lookup: &Lookup, patience: Duration) -> Vec<SocketAddr> {
     let complete = |endpoint: Endpoint| match endpoint.socket() {
         Some(socket) if socket.ip().is_unspecified() => SocketAddr::new(from.ip(), socket.port()).into(),

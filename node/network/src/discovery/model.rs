@@ -1,4 +1,4 @@
-//! The address book against attackers, with seeds and without sockets.
+//! Seeded tests of the address book and the peer selector against attackers. They use no sockets.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use super::book::{Address, AddressBook, BUCKET, BUCKETS, EXPIRY};
 use super::selector::{Action, Connection, Event, OUTBOUND, Selector, TICK};
 use crate::{PeerName, Scope};
 
-/// The groups below this one are honest.
+/// The number of the first address group that the attacker controls. Lower groups are honest.
 const HOSTILE: u32 = 20;
 
 /// A peer in one of 16,384 public address groups.
@@ -19,7 +19,7 @@ fn peer(group: u32, number: u32) -> Address {
     Address { name: PeerName::from_bytes(name.0), socket: (ip.to_be_bytes(), 30300).into() }
 }
 
-/// Four honest peers have each told of all honest groups.
+/// Returns an address book in which four honest peers have each advertised a peer in every honest group.
 fn honest_book() -> AddressBook {
     let mut book = AddressBook::default();
     for teller in 0..4 {
@@ -52,7 +52,8 @@ fn fill(selector: &mut Selector, outbound: &mut Vec<Address>, start: Duration) {
     }
 }
 
-/// The most slots that the attacker gets, if it keeps every one while honest connections end again and again.
+/// Returns the largest number of outbound slots that the attacker captures if its connections persist while
+/// honest connections keep closing.
 fn most_captured(book: &AddressBook) -> usize {
     let is_honest = |address: &mut Address| address.socket < peer(HOSTILE, 0).socket;
     let run = |seed: u64| {

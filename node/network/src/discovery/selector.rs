@@ -1,14 +1,16 @@
-//! Peer selection as a pure state machine: [`Event`]s go in, and [`Action`]s come out (P2P-11).
+//! Peer selection as a pure state machine that takes [`Event`]s and returns [`Action`]s (P2P-11).
 //!
-//! The invariant: nodes that could form one network with the addresses that they have heard do so within a minute.
+//! Invariant: nodes that could form one network with the addresses that they have learnt do so within a
+//! minute.
 //!
-//! - **Diversity is a preference.** An outbound slot is *regular* if no older slot has its address group, and its source
-//!   has supplied less than a quarter of the slots. Any other slot is *provisional*: it is never an anchor, and it is
-//!   the first to be given up.
-//! - **A node with full slots keeps dialling.** It prefers peers that none of its peers is connected to, since they may
-//!   be in another part of a split network. The new peer stays for a short visit, and then the least valuable slot closes.
-//! - **A configured peer is also dialled at learnt addresses**, under the same quotas and backoff as any other address.
-//!   The driver keeps dialling its configured addresses.
+//! - **Diversity is preferred, not required.** An outbound slot is *regular* if no older slot has its address
+//!   group, and its source has supplied less than a quarter of the slots. Any other slot is *provisional*: it
+//!   is never an anchor, and it is evicted first.
+//! - **A node with full slots keeps dialling.** It prefers peers that none of its peers is connected to,
+//!   since they may be in another partition of the network. The extra connection stays for a short *visit*,
+//!   and then the least valuable slot is closed.
+//! - **A configured peer is also dialled at learnt addresses**, under the same quotas and back-off as any
+//!   other address. The driver keeps dialling the peer's configured addresses.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,25 +23,29 @@ use crate::{PeerAddress, PeerName, Scope};
 
 /// The time between two [`Event::Tick`]s.
 pub(super) const TICK: Duration = Duration::from_millis(500);
-/// How many outbound peers a node wants.
+/// The target number of outbound peers.
 pub(super) const OUTBOUND: usize = 8;
-/// The most addresses that a peer may give for itself.
+/// The maximum number of addresses that a peer may advertise for itself.
 pub(super) const OWN_ADDRESSES: usize = 4;
-/// How many regular slots one source may supply.
+/// The quota of outbound slots for addresses advertised by one address group. Slots beyond the quota are
+/// evicted first.
 const OUTBOUND_PER_SOURCE: usize = OUTBOUND / 4;
-/// This many of the oldest regular slots are never given up for a new peer.
+/// The number of oldest outbound connections within the diversity quotas that are never evicted for a new
+/// peer.
 const PROTECTED_SLOTS: usize = OUTBOUND / 2;
-/// The most dials in flight.
+/// The maximum number of concurrent dials.
 const MAX_DIALS: usize = 24;
-/// The most probes in flight.
+/// The maximum number of concurrent feeler connections, which verify advertised addresses.
 const MAX_PROBES: usize = 16;
-/// A dial that takes longer will probably time out, so it no longer reserves a slot.
+/// The time after which a pending dial stops reserving an outbound slot, because it will probably time out.
 const SLOW_DIAL: Duration = Duration::from_secs(2);
-/// How long an extra connection stays, so that both sides can exchange addresses and their tips.
+/// How long a connection beyond the outbound limit is kept, so that both sides can exchange addresses and
+/// chain tips.
 const VISIT: Duration = Duration::from_secs(5);
-/// How often a node with full slots visits an arbitrary peer, and how long an evicted peer is not dialled.
+/// How often a node with full outbound slots briefly connects to an arbitrary peer. It is also the back-off
+/// for an evicted peer.
 const VISIT_PAUSE: Duration = Duration::from_secs(30);
-/// The pause between two address requests to a peer doubles from one second up to this.
+/// The maximum interval between address requests to one peer. The interval starts at one second and doubles.
 const LONGEST_REQUEST_PAUSE: Duration = Duration::from_secs(15);
 
 /// An established connection.
@@ -52,22 +58,23 @@ pub(super) struct Connection {
 /// A peer's response to an address request, with host names resolved.
 #[derive(Debug)]
 pub(super) struct Addresses {
-    /// Where the peer listens.
+    /// The addresses on which the responding peer listens.
     pub(super) own: Vec<SocketAddr>,
-    /// Where it has reached its peers.
+    /// The addresses at which the responding peer has reached its own peers.
     pub(super) others: Vec<Address>,
 }
 
 /// An input of the [`Selector`].
 #[derive(Debug)]
 pub(super) enum Event {
-    /// Time has passed. `reserved` names the members and the configured peers, which the driver dials itself.
+    /// A periodic tick with the current connections. `reserved` lists the committee members and configured
+    /// peers, which the driver dials itself.
     Tick { connections: Vec<Connection>, reserved: BTreeSet<PeerName> },
     /// A peer has responded to [`Action::RequestAddresses`].
     Responded(Connection, Addresses),
-    /// A peer has rejected that request, because it takes no part in the exchange.
+    /// A peer has rejected an address request, because it does not take part in peer exchange.
     Rejected(PeerName),
-    /// That request has failed or timed out.
+    /// An address request has failed or timed out.
     RequestFailed(PeerName),
     /// An [`Action::Dial`] has failed, or its connection has ended.
     Closed(Address),
@@ -81,7 +88,7 @@ pub(super) enum Action {
     Dial(Address),
     /// Close the connection of an earlier dial. No [`Event::Closed`] follows.
     Evict(Address),
-    /// Check that the peer proves its key at this address, without keeping the connection.
+    /// Check that the peer authenticates at this address, and then close the connection.
     Probe(Address),
     RequestAddresses(Connection),
 }
@@ -114,7 +121,7 @@ struct Peer {
     /// When to request addresses; `None` while a request is in flight.
     request_at: Option<Duration>,
     request_pause: Duration,
-    /// The peers named in its last response; `None` until it has responded.
+    /// The peers listed in this peer's last address response, or `None` before its first response.
     neighbours: Option<Vec<PeerName>>,
 }
 
@@ -127,7 +134,8 @@ struct Slot {
     is_provisional: bool,
 }
 
-/// The groups and sources that regular slots have used.
+/// Tracks the diversity quotas: the address groups that have an outbound slot, and the number of slots per
+/// advertising source.
 #[derive(Default)]
 struct Quotas {
     groups: BTreeSet<Group>,
@@ -196,12 +204,13 @@ impl Selector {
         actions
     }
 
-    /// The addresses to tell a peer of this scope: the verified ones of this node's connected peers.
+    /// Returns the addresses to share with a peer in `scope`, which are the verified addresses of this node's
+    /// connected peers.
     pub(super) fn addresses_for(&mut self, scope: Scope) -> Vec<Address> {
         self.book.sample(scope, |name| self.peers.contains_key(name))
     }
 
-    /// Forgets all connections and requests, after the caller has ended them. The book stays.
+    /// Forgets all connections and requests after the caller has closed them. The address book is kept.
     pub(super) fn suspend(&mut self) {
         self.peers.clear();
         self.dials.clear();
@@ -277,12 +286,12 @@ impl Selector {
     }
 
     fn record_failure(&mut self, address: Address, now: Duration) {
-        // A peer in the same house does not show that the internet can be reached.
+        // A peer on the local network does not prove that the internet is reachable.
         let is_online = self.peers.values().any(|peer| peer.connection.address.scope() >= address.scope());
         self.book.failed(address, now, is_online);
     }
 
-    /// The outbound connections that the driver has opened to members and configured addresses.
+    /// Returns the outbound connections that the driver has opened to committee members and configured peers.
     fn reserved_outbound(&self) -> impl Iterator<Item = Address> {
         let connections = self.reserved.iter().filter_map(|name| Some(self.peers.get(name)?.connection));
         let outbound =
@@ -290,19 +299,22 @@ impl Selector {
         outbound.filter(|address| self.slots.iter().all(|slot| slot.address != *address))
     }
 
-    /// How many slots the reserved peers leave for learnt addresses. One always remains, to join a split network.
+    /// Returns the number of outbound slots that reserved peers leave for discovered addresses. At least one
+    /// remains, so that a partitioned network can merge.
     fn capacity(&self) -> usize {
         OUTBOUND.saturating_sub(self.reserved_outbound().count()).max(1)
     }
 
-    /// Marks each slot as regular or provisional, the oldest first. Returns what the regular slots have used.
+    /// Marks each outbound slot that exceeds the diversity quotas as provisional, giving priority to older
+    /// slots. Returns the quotas that the remaining slots use.
     fn classify_slots(&mut self) -> Quotas {
         let mut quotas = Quotas::default();
         quotas.groups.extend(self.reserved_outbound().map(|address| address.group()));
         for slot in &mut self.slots {
             let group = slot.address.group();
             if !quotas.groups.contains(&group) && !quotas.allow(slot.address, slot.source) {
-                // Another source may have told the address since. The peer's own word does not lift its source's quota.
+                // Another source may have advertised the address since. The peer's own advertisement does not
+                // count, or it could bypass the quota.
                 let is_usable = |source: &Group| *source != group && quotas.allow(slot.address, *source);
                 slot.source = self.book.sources_of(slot.address).find(is_usable).unwrap_or(slot.source);
             }
@@ -324,12 +336,13 @@ impl Selector {
         self.book.set_anchors(regular, &provisional);
     }
 
-    /// The nodes that this node's peers are connected to. Blocks reach them without a connection of its own.
+    /// Returns the peers of this node's peers. Blocks reach these nodes without a direct connection.
     fn indirect_peers(&self) -> BTreeSet<PeerName> {
         self.peers.values().filter_map(|peer| peer.neighbours.as_ref()).flatten().copied().collect()
     }
 
-    /// Dials as many addresses as there are free slots, or else one to visit.
+    /// Dials one address for each free outbound slot. If no slot is free, dials at most one address for a
+    /// temporary extra connection.
     fn dial(&mut self, mut quotas: Quotas, now: Duration, actions: &mut Vec<Action>) {
         let Some(mut free) = self.capacity().checked_sub(self.slots.len()) else { return };
         for dial in self.dials.iter().filter(|dial| now < dial.since + SLOW_DIAL) {
@@ -370,7 +383,8 @@ impl Selector {
         !is_left_to_driver && !self.dials.iter().chain(&self.slots).any(blocks)
     }
 
-    /// Keeps the candidates that could replace a provisional slot, or that may be in another part of the network.
+    /// Keeps only the candidates that could replace a connection that exceeds the diversity quotas, or that
+    /// may be in another network partition.
     fn keep_worth_visiting(&mut self, candidates: &mut Vec<Candidate>, quotas: &Quotas, now: Duration) {
         if is_mutant("peers-no-visits") {
             return candidates.clear();
@@ -388,7 +402,8 @@ impl Selector {
         });
     }
 
-    /// An anchor, else an address within the quotas, else any: of a random source, the one that has waited longest.
+    /// Picks the next address to dial. Anchors come first, then addresses within the diversity quotas, then
+    /// all others. Ties go to a random source, and then to the address that has waited longest.
     fn best_of(&mut self, candidates: &[Candidate], quotas: &Quotas) -> Option<Candidate> {
         let source_rank = self.book.shuffle::<Group>();
         let address_rank = self.book.shuffle::<Address>();
@@ -411,8 +426,9 @@ impl Selector {
         candidates.iter().copied().filter(|candidate| !is_strict || is_regular(candidate)).max_by_key(rank)
     }
 
-    /// Closes the least valuable slot after a visit: a provisional one before a regular one, then one whose peer stays
-    /// connected indirectly, then the newest.
+    /// Closes the least valuable outbound connection once an extra connection has lasted for `VISIT`. It
+    /// prefers a connection that exceeds the diversity quotas, then a peer that stays indirectly connected,
+    /// then the newest connection.
     fn evict_surplus(&mut self, now: Duration, actions: &mut Vec<Action>) {
         let capacity = self.capacity();
         if self.slots.get(capacity).is_none_or(|visit| now < visit.since + VISIT) {
@@ -440,7 +456,7 @@ impl Quotas {
         supplied < OUTBOUND_PER_SOURCE && !self.groups.contains(&address.group())
     }
 
-    /// Counts a regular slot, if the quotas allow one.
+    /// Counts an outbound slot against the quotas. Returns false and counts nothing if a quota is exhausted.
     fn take(&mut self, address: Address, source: Group) -> bool {
         if !self.allow(address, source) {
             return false;

@@ -1,4 +1,4 @@
-//! Closed networks. Node `n` has the network key and the validator key of the seed `n`.
+//! Tests of closed networks. Node `n` derives its network key and its validator key from the seed `n`.
 
 use synod_types::{Epoch, SecretKey};
 

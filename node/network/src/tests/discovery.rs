@@ -1,4 +1,4 @@
-//! Peer exchange, and the genesis for newcomers.
+//! Tests of peer exchange, and of the genesis download for joining nodes.
 
 use synod_types::Height;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

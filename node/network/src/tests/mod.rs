@@ -1,6 +1,7 @@
-//! The network between whole nodes, over real sockets on loopback: meshes, blocks, restarts, strangers.
+//! Integration tests of the network over real loopback sockets, covering meshes, blocks, restarts and
+//! untrusted peers.
 //!
-//! Each test waits for events with a generous time limit, and none sleeps.
+//! Each test waits for events with a generous timeout instead of sleeping.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod closed;

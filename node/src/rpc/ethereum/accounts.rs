@@ -1,4 +1,5 @@
-//! Accounts: `eth_getBalance`, `eth_getTransactionCount`, `eth_getCode`, `eth_getStorageAt`.
+//! The Ethereum methods for accounts: `eth_getBalance`, `eth_getTransactionCount`, `eth_getCode` and
+//! `eth_getStorageAt`.
 
 use alloy_primitives::{Address, B256, U64, U256};
 
@@ -31,7 +32,8 @@ pub(super) async fn nonce<B: Backend>(mut call: Call<'_, B>) -> Answer {
         .await
 }
 
-/// An account's next nonce after all that waits. Usually that is a short look-up.
+/// Returns an account's next nonce after its pending transactions. This usually needs only a lookup, and
+/// otherwise executes the pending block.
 pub(super) async fn pending_nonce<B: Backend>(
     steps: &Steps<'_, B>,
     address: Address,

@@ -1,4 +1,4 @@
-//! A block, as Ethereum's tools read it.
+//! The JSON representation of a block in the Ethereum RPC.
 
 use alloy_primitives::{Address, B64, B256, Bloom, Bytes, U64, U128, U256, b256};
 use serde::Serialize;
@@ -9,15 +9,16 @@ use synod_types::{Block, BlockHash, TransactionId};
 
 use super::transaction::{Style, TransactionAnswer};
 
-/// The hash of a list without uncles.
+/// The hash of an empty list of uncles.
 const NO_UNCLES: B256 = b256!("1dcc4de8dec75d7aab85b567b6ccd41ad312451b948a7413f0a142fd40d49347");
-/// The root of Ethereum's empty trie. Go's client refuses a block without transactions that has another one.
+/// The root of Ethereum's empty trie. The go-ethereum client rejects an empty block that has any other
+/// transactions root.
 const EMPTY_ROOT: B256 = b256!("56e81f171bcc55a6ff8345e692c0f86e5b48e01b996cadc001622fb5e363b421");
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct BlockAnswer {
-    /// The next block has none yet.
+    /// The block's hash, or `None` for the pending block.
     hash: Option<B256>,
     parent_hash: B256,
     sha3_uncles: B256,
@@ -49,7 +50,8 @@ pub(super) enum Transactions {
 }
 
 impl BlockAnswer {
-    /// A block with its transactions, whole or by their hashes. `hash` is the block's, unless it is the next one.
+    /// Converts a block, with either its full transactions or their hashes. `hash` is `None` for the pending
+    /// block.
     pub(super) fn new(block: &Block, hash: Option<BlockHash>, full: bool, style: Style) -> Self {
         let transactions = if full {
             Transactions::Whole(
@@ -67,7 +69,8 @@ impl BlockAnswer {
         }
     }
 
-    /// A simulated block. No roots are computed for it, so they are zero unless it is empty.
+    /// Converts a block from `eth_simulateV1`. Its roots are not computed, so they are zero, except for the
+    /// transactions and receipts roots of an empty block.
     pub(super) fn simulated(simulated: &SimulatedBlock, transactions: Transactions) -> Self {
         let SimulatedBlock { block, hash, parent, calls } = simulated;
         let root = if calls.is_empty() { EMPTY_ROOT } else { B256::ZERO };
@@ -95,7 +98,7 @@ impl BlockAnswer {
         }
     }
 
-    /// A block without its transactions, as subscribers get new heads.
+    /// Converts a block without its transactions, as sent to `newHeads` subscribers.
     pub(super) fn head(block: &Block) -> Self {
         let bound = &block.commitment;
         let root = |root| if block.transactions.is_empty() { EMPTY_ROOT } else { root };

@@ -1,4 +1,4 @@
-//! Blocks, the transactions in them, and their receipts.
+//! The Ethereum methods that return blocks, transactions and receipts.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, json, json_within};
 use crate::rpc::types::{BlockReference, Refusal, TransactionStatusView};
 
-/// How long the question for a receipt waits for a block that is on its way.
+/// How long a receipt request waits for a block that is about to include the transaction.
 const MOMENT: Duration = Duration::from_millis(100);
 
 pub(super) async fn number<B: Backend>(call: Call<'_, B>) -> Answer {
@@ -50,7 +50,7 @@ pub(super) async fn transactions_by_hash<B: Backend>(mut call: Call<'_, B>) -> A
     about(call, at, |block, _, _| U64::from(block.transactions.len())).await
 }
 
-/// No block has uncles.
+/// Returns the uncle count of a block, which is always zero.
 pub(super) async fn uncles<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
     call.read(
@@ -78,8 +78,8 @@ fn of_hash(hash: B256) -> Reference {
     Reference::Block(BlockReference::Hash(BlockHash(hash)))
 }
 
-/// Answers with something about a block, or with `null` if there is no such block. The next block is executed for it,
-/// and has no hash.
+/// Responds with the result of applying `tell` to a block, or with `null` if the block does not exist. The
+/// pending block is executed on demand, and has no hash.
 async fn about<B: Backend, T: Serialize>(
     call: Call<'_, B>,
     at: Reference,
@@ -105,7 +105,7 @@ pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer
     call.look_up(move |backend| Ok(decoded(&backend.transaction(id)?)?.as_ref().map(raw))).await
 }
 
-/// A transaction of a block or of the pool.
+/// Looks up a transaction in the chain or in the mempool.
 pub(super) fn known_transaction<B: Backend>(
     backend: &B,
     id: TransactionId,
@@ -130,8 +130,8 @@ fn place_of(found: &TransactionStatusView) -> Option<Place> {
     })
 }
 
-/// Tools ask once right after they have sent a transaction, and then only after seconds. So the answer waits a moment for
-/// a block that is on its way.
+/// Handles `eth_getTransactionReceipt`. It waits briefly if the transaction is about to be included, because
+/// tools poll once right after sending and then only seconds later.
 pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id: TransactionId = call.arguments.required()?;
     let steps = call.steps()?;
@@ -148,7 +148,7 @@ pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
     }
 }
 
-/// The receipt of a transaction that a block holds.
+/// Returns a transaction's receipt, or `None` if the transaction is not in a block.
 pub(super) fn receipt_of<B: Backend>(
     backend: &B,
     id: TransactionId,
@@ -175,7 +175,7 @@ pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-/// A block of the best chain and its receipts.
+/// Returns a block of the best chain together with its receipts.
 pub(super) fn executed<B: Backend>(
     backend: &B,
     at: BlockReference,

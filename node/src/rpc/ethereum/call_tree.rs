@@ -1,6 +1,6 @@
-//! A call tree in the form of geth's `callTracer`.
+//! Serialises a call tree in the format of geth's `callTracer`.
 //!
-//! Calls are nested up to 1,025 deep. So the JSON is written call by call, without recursion.
+//! Calls can be nested 1,025 levels deep, so the JSON is written call by call, without recursion.
 
 use alloy_primitives::{Address, B256, Bytes, U64, U256};
 use serde::{Deserialize, Serialize};
@@ -11,11 +11,12 @@ use synod_vm::{Execution, Status};
 use super::calls::error_of;
 use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
 
-/// The most calls of one trace, and the most bytes of their data. Its JSON must fit into an answer.
+/// The maximum number of calls in a trace. Together with `BYTES`, the limit on their data, it keeps the JSON
+/// within one response.
 pub(super) const CALLS: usize = 10_000;
 pub(super) const BYTES: usize = 4 * 1024 * 1024;
 
-/// `tracerConfig`.
+/// The `tracerConfig` options of the `callTracer`.
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct CallTreeOptions {
@@ -23,13 +24,13 @@ pub(super) struct CallTreeOptions {
     pub(super) with_log: bool,
 }
 
-/// One call without the calls that it makes.
+/// One call frame of the trace, without its subcalls.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct CallObject {
     r#type: &'static str,
     from: Address,
-    /// A creation that failed has none.
+    /// The called address, or `None` for a failed contract creation.
     #[serde(skip_serializing_if = "Option::is_none")]
     to: Option<Address>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -47,7 +48,7 @@ struct CallObject {
     logs: Vec<CallLog>,
 }
 
-/// An event as geth writes it, with its address in lower case.
+/// An event log in geth's format, with its address in lower case.
 #[derive(Debug, Serialize)]
 struct LogObject {
     address: Address,
@@ -59,21 +60,21 @@ struct LogObject {
 struct CallLog {
     #[serde(flatten)]
     log: LogObject,
-    /// Its `logIndex` in the block.
+    /// The log's index within the block (`logIndex`).
     index: U64,
-    /// How many calls its own call made before it.
+    /// The number of subcalls that the emitting call had made before this log.
     position: U64,
 }
 
-/// Records what a tree of this form needs.
+/// Creates a tracer that records the calls that these options ask for.
 pub(super) fn tracer(options: CallTreeOptions) -> CallTracer {
     CallTracer::new(if options.only_top_call { 1 } else { CALLS }, BYTES)
 }
 
-/// Writes the tree. `first_log` is the number of events that earlier transactions of the block have.
+/// Serialises the call tree. `first_log` is the number of logs emitted by earlier transactions in the block.
 ///
 /// # Errors
-/// The tracer left out calls or data, because there was too much.
+/// Fails if the trace exceeded the tracer's limit on calls or data.
 pub(super) fn write(
     execution: &Execution,
     calls: &CallTracer,
@@ -82,7 +83,7 @@ pub(super) fn write(
 ) -> Result<Box<RawValue>, Refusal> {
     let lacks_calls = calls.omitted() > 0 && !options.only_top_call;
     if lacks_calls || calls.lacks_data() {
-        let sentence = "the trace has more calls, or more data, than one answer holds";
+        let sentence = "the trace has more calls, or more data, than fit in one response";
         return Err(Refusal::new(ErrorCode::LimitExceeded, sentence).hint("set onlyTopCall in tracerConfig"));
     }
     let mut tree = Tree::default();
@@ -92,7 +93,7 @@ pub(super) fn write(
             record.status != Some(Status::Success) || tree.open.last().is_some_and(|call| call.failed);
         let mut object = CallObject::from(record);
         if record.depth == 0 {
-            // The transaction's own gas includes its cost before any code ran.
+            // The top-level call also reports the transaction's intrinsic gas.
             object.gas = U64::from(execution.gas_limit);
             object.gas_used = U64::from(execution.gas_used);
         }
@@ -112,7 +113,7 @@ pub(super) fn write(
     Ok(RawValue::from_string(tree.text).expect("the tree is JSON"))
 }
 
-/// The text so far, and the calls whose objects are not closed yet.
+/// The JSON written so far, and the stack of calls whose objects are still open.
 #[derive(Default)]
 struct Tree {
     text: String,
@@ -120,16 +121,16 @@ struct Tree {
 }
 
 struct Open {
-    /// Whether its list of calls has begun.
+    /// True once the call's `calls` array has been opened in the JSON.
     has_calls: bool,
-    /// Whether it or a call above it failed: its events are undone.
+    /// True if this call or one of its ancestors failed, so that its logs were reverted.
     failed: bool,
-    /// If it destroyed itself, the transfer of its balance. That is the last of its calls.
+    /// The balance transfer of a `SELFDESTRUCT` in this call, which is written as its last subcall.
     heir: Option<CallObject>,
 }
 
 impl Tree {
-    /// Writes a call's members, and leaves its object open.
+    /// Writes a call's fields, and leaves its JSON object open for subcalls.
     fn begin(&mut self, object: &CallObject, call: Open) {
         if let Some(caller) = self.open.last_mut() {
             self.text.push_str(if caller.has_calls { "," } else { ",\"calls\":[" });
@@ -140,7 +141,7 @@ impl Tree {
         self.open.push(call);
     }
 
-    /// Closes the calls from this depth on.
+    /// Closes the JSON objects of all open calls at `depth` or deeper.
     fn close_to(&mut self, depth: usize) {
         while self.open.len() > depth {
             if let Some(heir) = self.open.last_mut().and_then(|call| call.heir.take()) {
@@ -221,7 +222,7 @@ mod tests {
 
     const GAS: u64 = 100_000_000;
 
-    /// The tree of a call of code at 0xc0, which may call the code at 0xb0.
+    /// Traces a call to `code`, deployed at 0xc0, which may call `callee` at 0xb0.
     fn tree(code: &[u8], callee: &[u8], options: CallTreeOptions) -> Result<Box<RawValue>, Refusal> {
         let mut world = World::default();
         for (last, code) in [(0xc0, code), (0xb0, callee)] {
@@ -286,7 +287,7 @@ mod tests {
         assert_eq!(tree(&wide, &[], CallTreeOptions::default()).unwrap_err().code, ErrorCode::LimitExceeded);
     }
 
-    /// An empty output in place of one that was too long would be a wrong answer.
+    /// An oversized trace must fail, because omitting an output would give a wrong result.
     #[test]
     fn too_much_data_is_refused() {
         // Five calls, each of which returns a megabyte.

@@ -1,4 +1,4 @@
-//! Trial runs of calls: `eth_call`, `eth_estimateGas`, `eth_createAccessList`.
+//! The Ethereum methods that simulate a call: `eth_call`, `eth_estimateGas` and `eth_createAccessList`.
 
 use alloy_primitives::{B256, Bytes, U64, U256, hex};
 use serde::Serialize;
@@ -14,7 +14,8 @@ use crate::rpc::backend::{Backend, Traced, Trial};
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{AccessView, BlockReference, ErrorCode, Refusal};
 
-/// How often `eth_createAccessList` runs a call. A list changes the gas that is left, and so perhaps what the call does.
+/// The maximum number of times that `eth_createAccessList` runs a call. An access list changes the remaining
+/// gas, and may thereby change what the call accesses.
 const MOST_RUNS: usize = 4;
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
@@ -26,13 +27,14 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-/// Without a block, the sender's pending transactions run first, because scripts send the next one without waiting.
+/// Handles `eth_estimateGas`. If no block is given, the sender's pending transactions run first, because
+/// scripts send transactions without waiting for earlier ones.
 pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let trial = trial(&mut call, None, true)?;
     call.execute(move |backend| estimate(backend, &trial).map(U64::from)).await
 }
 
-/// The gas that a call needs.
+/// Estimates the gas limit of a call, and reports failures in geth's wording.
 pub(super) fn estimate<B: Backend>(backend: &B, trial: &Trial) -> Result<u64, Refusal> {
     let tried = backend.estimate_gas(trial).map_err(at_block);
     let gas = tried.and_then(|tried| tried.gas.ok_or_else(|| failed(&tried.output, tried.reason)));
@@ -48,8 +50,9 @@ struct Listed {
     error: Option<String>,
 }
 
-/// The accounts and slots that a call accesses, and the gas that it uses with this list. A call that fails has a list
-/// too. Without a block it runs as an estimate does.
+/// Handles `eth_createAccessList`, which returns the accounts and slots that a call accesses, and the gas
+/// used with that list. A failing call also gets a list. If no block is given, the sender's pending
+/// transactions run first.
 pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let mut trial = trial(&mut call, None, false)?;
     call.execute(move |backend| {
@@ -78,7 +81,7 @@ pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-/// geth's words for a run that failed.
+/// Returns geth's error text for a failed execution, or `None` on success.
 pub(super) fn error_of(status: Status) -> Option<String> {
     match status {
         Status::Success => None,
@@ -87,7 +90,8 @@ pub(super) fn error_of(status: Status) -> Option<String> {
     }
 }
 
-/// Adds geth's words if an estimate failed because even the most gas that it may try is too little.
+/// Prefixes the error with geth's "gas required exceeds allowance" if the estimate failed for lack of gas at
+/// the highest allowed limit.
 fn beyond_allowance(refusal: Refusal, gas: Option<u64>) -> Refusal {
     let ran_out = refusal.code == ErrorCode::Failed && refusal.message == Halt::OutOfGas.to_string();
     if !ran_out && refusal.code != ErrorCode::GasTooLow {
@@ -97,7 +101,8 @@ fn beyond_allowance(refusal: Refusal, gas: Option<u64>) -> Refusal {
     beginning_with(&format!("gas required exceeds allowance{allowance}"), refusal)
 }
 
-/// The call, its block, and its overrides of accounts and perhaps of the block.
+/// Parses the parameters of a simulated call: the call, the block, the state overrides and, if
+/// `overrides_block` is set, the block overrides.
 fn trial<B: Backend>(
     call: &mut Call<'_, B>,
     default: Option<BlockReference>,
@@ -116,8 +121,8 @@ fn trial<B: Backend>(
     }
 }
 
-/// The refusal for a call that failed. Tools decode a contract's revert data by its ABI. Other failures have only a
-/// reason.
+/// Builds the error for a failed call. A revert includes its data, which tools decode with the contract's
+/// ABI. Other failures have only a reason.
 fn failed(output: &Bytes, reason: Option<String>) -> Refusal {
     match reason {
         Some(reason) if output.is_empty() => Refusal::new(ErrorCode::Failed, reason),

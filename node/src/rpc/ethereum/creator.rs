@@ -1,4 +1,4 @@
-//! Otterscan's methods that find a contract's creator. Ape uses them.
+//! The Otterscan methods that find a contract's creator, which the Ape framework uses.
 
 use alloy_primitives::Address;
 use serde::Serialize;
@@ -14,11 +14,12 @@ use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 #[derive(Serialize)]
 struct Creation {
     hash: TransactionId,
-    /// The sender, or the contract that made it.
+    /// The account or factory contract that created the contract.
     creator: Address,
 }
 
-/// Ape takes any level. Otterscan itself demands a higher one, and so says at once that it cannot use this node.
+/// Reports Otterscan API level 0. Ape accepts any level, while Otterscan itself requires a higher level and
+/// therefore reports immediately that it cannot use this node.
 pub(super) async fn api_level<B: Backend>(call: Call<'_, B>) -> Answer {
     call.context().map(|_| json(&0))
 }
@@ -28,11 +29,12 @@ pub(super) async fn creator<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.execute(move |backend| find(backend, contract).map_err(at_block)).await
 }
 
-/// Code never goes away after its transaction (EIP-6780), so a binary search finds its first block.
+/// Finds the transaction that created a contract. Code cannot be removed after its creating transaction
+/// (EIP-6780), so a binary search finds the block.
 fn find<B: Backend>(backend: &B, contract: Address) -> Result<Option<Creation>, Refusal> {
     let at = |height| BlockReference::Height(Height(height));
     let has_code = |height| match backend.code(contract, Some(at(height))) {
-        // If the search ends at such a height, it is refused below.
+        // Treat pruned state as having no code. If the search ends at a pruned height, it fails below.
         Err(refusal) if refusal.code == ErrorCode::Pruned => Ok(false),
         code => code.map(|code| code.code_hash.is_some()),
     };
@@ -55,11 +57,11 @@ fn find<B: Backend>(backend: &B, contract: Address) -> Result<Option<Creation>, 
     Ok(found)
 }
 
-/// Finds the account that creates a contract, unless that is undone.
+/// A tracer that finds the creator of a contract, ignoring creations that are reverted.
 struct Creator {
     contract: Address,
     found: Option<Address>,
-    /// The value of `found` before each running call.
+    /// The value of `found` at the start of each active call, which is restored if that call reverts.
     before_calls: Vec<Option<Address>>,
 }
 

@@ -1,4 +1,5 @@
-//! `debug_trace*`: the calls, the instructions or the accessed state of a transaction, a call or a whole block.
+//! The `debug_trace*` methods, which trace the calls, instructions or accessed state of a transaction, a
+//! simulated call or a whole block.
 
 use std::cell::Cell;
 
@@ -20,13 +21,14 @@ use crate::rpc::backend::{Backend, Traced};
 use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
-/// The most steps of one trace, and the most bytes of their records.
+/// The maximum number of instructions in a trace. `STEPS_BYTES` limits the size of their records.
 pub(super) const STEPS: usize = 100_000;
 const STEPS_BYTES: usize = 64 * 1024 * 1024;
-/// The most bytes of a block's traces. An answer may have 16 MiB.
+/// The maximum total size of a block's traces, which must fit in a 16 MiB response.
 const BLOCK_BYTES: usize = 15 * 1024 * 1024;
 
-/// The form of the trace. Options that do not change it, such as `timeout`, are ignored.
+/// The options of the `debug_trace*` methods. Options that do not affect the output, such as `timeout`, are
+/// ignored.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct TraceOptions {
@@ -36,14 +38,14 @@ pub(super) struct TraceOptions {
     disable_storage: bool,
     enable_memory: bool,
     enable_return_data: bool,
-    /// The most steps; 0 means all.
+    /// The maximum number of instructions to record, or 0 for all.
     limit: usize,
     state_overrides: Option<StateObject>,
     block_overrides: Option<BlockObject>,
     tx_index: Option<serde::de::IgnoredAny>,
 }
 
-/// The options of all tracers. Each ignores the others'.
+/// The combined `tracerConfig` options of all tracers. Each tracer reads only its own options.
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
 struct TracerConfig {
     #[serde(flatten)]
@@ -58,7 +60,7 @@ enum Subject {
     Block(Reference),
 }
 
-/// A transaction's trace among those of its block.
+/// One transaction's entry in the trace of a block.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct BlockItem {
@@ -82,7 +84,7 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     if options.tx_index.is_some() {
         let sentence = "txIndex is not supported: a call runs on the state after a whole block";
         return Err(Refusal::new(ErrorCode::Unavailable, sentence)
-            .hint("for the state before a block, name the one below"));
+            .hint("for the state before a block, name its parent"));
     }
     let overrides = overrides(options.state_overrides.take(), options.block_overrides.take())?;
     let trial = request.trial_at(at, overrides, call.backend())?;
@@ -145,7 +147,7 @@ fn steps<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> 
 }
 
 impl Subject {
-    /// How many events its block has before it.
+    /// Returns the number of logs that earlier transactions emitted in the traced transaction's block.
     fn logs_before<B: Backend>(&self, backend: &B) -> Result<usize, Refusal> {
         let Self::One(Traced::Transaction(id)) = self else { return Ok(0) };
         let Some(height) = backend.transaction(*id)?.height else { return Ok(0) };
@@ -154,7 +156,7 @@ impl Subject {
         Ok(receipts.take_while(|receipt| receipt.transaction != *id).map(|receipt| receipt.logs.len()).sum())
     }
 
-    /// Runs the transactions, and writes each one's trace.
+    /// Executes the transactions, and serialises the trace of each with `write`.
     fn run<B: Backend, T: Tracer>(
         &self,
         backend: &B,
@@ -187,6 +189,6 @@ impl Subject {
 }
 
 fn too_long() -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, "the block's traces are longer than one answer")
+    Refusal::new(ErrorCode::LimitExceeded, "the block's traces do not fit in one response")
         .hint("trace its transactions one by one with debug_traceTransaction")
 }

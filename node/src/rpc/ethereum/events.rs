@@ -1,7 +1,7 @@
-//! A cache of the newest blocks' events, for subscriptions and filters.
+//! A cache of the event logs of recent blocks, for subscriptions and filters.
 //!
-//! Thanks to it, each block's receipts are read once for all of them. When a block leaves the chain, its receipts are
-//! lost, but its events must be sent again as removed. They come from here.
+//! With the cache, each block's receipts are read only once for all subscribers. The cache also supplies the
+//! logs of a reverted block, which must be sent again as `removed` although the block's receipts are gone.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,11 +14,12 @@ use super::receipt::LogAnswer;
 use crate::rpc::backend::Backend;
 use crate::rpc::types::{BlockReference, Event, EventKind, LogsFilter, Refusal};
 
-/// The most blocks in the cache, and the most bytes of their events. The newest one stays, however large it is.
+/// The maximum number of blocks in the log cache. `BYTES` limits the size of their logs, but the newest block
+/// is always kept.
 const BLOCKS: usize = 256;
 const BYTES: usize = 32 * 1024 * 1024;
 
-/// The events of some blocks, oldest first.
+/// A cache of the event logs of recent blocks, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct RecentEvents(Mutex<Kept>);
 
@@ -29,8 +30,8 @@ struct Kept {
 }
 
 impl RecentEvents {
-    /// The events for a follower when a block joins or leaves the chain. `step` must be from a query with the same
-    /// filter. The follower has the first `skipped` of them.
+    /// Returns the matching logs to send when a block joins or leaves the chain, omitting the first `skipped`
+    /// logs. `step` must come from a query with the same filter.
     pub(super) fn told<B: Backend>(
         &self,
         backend: &B,

@@ -1,4 +1,4 @@
-//! Gas prices: `eth_gasPrice`, `eth_maxPriorityFeePerGas`, `eth_feeHistory`.
+//! The Ethereum methods for gas prices: `eth_gasPrice`, `eth_maxPriorityFeePerGas` and `eth_feeHistory`.
 
 use alloy_primitives::{U64, U128};
 use serde::Serialize;
@@ -11,12 +11,13 @@ use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
-/// The most blocks of one request, because each is read whole.
+/// The maximum number of blocks in an `eth_feeHistory` response. The limit is low because each block is read
+/// in full.
 pub(super) const MOST_BLOCKS: u64 = 128;
-/// The most percentiles.
+/// The maximum number of reward percentiles in an `eth_feeHistory` request.
 pub(super) const MOST_PERCENTILES: usize = 100;
 
-/// The next block's base fee with a tip.
+/// Handles `eth_gasPrice`, which returns the next block's base fee plus the suggested tip.
 pub(super) async fn gas_price<B: Backend>(call: Call<'_, B>) -> Answer {
     let fees = call.context()?.backend.fees();
     Ok(json(&U128::from(fees.next_base_fee.saturating_add(fees.suggested_tip))))
@@ -30,7 +31,7 @@ pub(super) async fn tip<B: Backend>(call: Call<'_, B>) -> Answer {
 #[serde(rename_all = "camelCase")]
 struct History {
     oldest_block: U64,
-    /// One more than there are blocks: the last is the next block's.
+    /// The base fee of each block in the range, followed by that of the next block.
     base_fee_per_gas: Vec<U128>,
     gas_used_ratio: Vec<f64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -43,7 +44,7 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let percentiles: Option<Vec<f64>> = call.arguments.optional()?;
     let is_sorted = |list: &Vec<f64>| list.is_sorted() && list.iter().all(|one| (0.0..=100.0).contains(one));
     if percentiles.as_ref().is_some_and(|list| list.len() > MOST_PERCENTILES || !is_sorted(list)) {
-        let sentence = "percentiles are at most 100 numbers from 0 to 100 that rise";
+        let sentence = "percentiles must be at most 100 numbers from 0 to 100, in ascending order";
         return Err(Refusal::new(ErrorCode::Malformed, sentence));
     }
     call.read(move |backend| read(backend, count.to(), newest.made(backend), percentiles.as_deref())).await
@@ -95,7 +96,7 @@ fn read<B: Backend>(
     Ok(history)
 }
 
-/// The tips that were paid for each share of the block's gas, the lowest first.
+/// Returns the tip paid at each percentile of a block's transactions, weighted by gas used.
 fn tips(block: &Block, receipts: &[Receipt], percentiles: &[f64]) -> Vec<U128> {
     let base_fee = block.commitment.base_fee;
     let tip = |one: &Receipt| (one.effective_fee.saturating_sub(base_fee), one.gas_used.0);

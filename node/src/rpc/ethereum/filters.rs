@@ -1,7 +1,7 @@
-//! Filters, for clients that cannot subscribe. Each request returns what happened since the last one.
+//! Polling filters, for clients that cannot subscribe. Each poll returns the changes since the previous poll.
 //!
-//! Like a subscription, a filter remembers the block up to which its client has seen the chain. After 5 minutes without
-//! a request it is removed.
+//! Like a subscription, a filter remembers the block up to which its client has seen the chain. A filter
+//! expires after 5 minutes without a poll.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -27,16 +27,17 @@ use crate::serving::client::Client;
 
 /// How long a filter is kept without a request.
 pub(super) const KEPT: Duration = Duration::from_secs(300);
-/// How many blocks are requested of the backend at a time.
+/// The number of blocks that a filter reads from the backend per query.
 const STEPS: usize = 64;
 /// The bytes of a hash in a JSON list, rounded up.
 const HASH_JSON_BYTES: usize = 70;
 
-/// All filters by their names.
+/// The installed polling filters, keyed by filter id.
 #[derive(Debug)]
 pub(super) struct Filters {
     table: Mutex<BTreeMap<String, Filter>>,
-    /// The most filters, and the most bytes of their values. A client that is not local gets a quarter of each.
+    /// The maximum number of filters; `most_bytes` limits the size of their criteria. A remote client may use
+    /// a quarter of each limit.
     most: usize,
     most_bytes: usize,
 }
@@ -55,11 +56,11 @@ enum Follows {
     Arrivals(broadcast::Receiver<TransactionId>),
 }
 
-/// How far a client has seen the chain.
+/// The position in the chain up to which a filter has delivered its results.
 #[derive(Debug, Clone, PartialEq)]
 struct Seen {
     cursor: Cursor,
-    /// The step to that cursor if its events did not fit into one answer, and how many of them were sent.
+    /// The block whose logs did not all fit in the last response, and the number of its logs that were sent.
     unfinished: Option<(Box<Event>, usize)>,
 }
 
@@ -69,7 +70,7 @@ impl From<Cursor> for Seen {
     }
 }
 
-/// The place from which a request continues.
+/// A copy of a filter's kind and position, from which a poll continues.
 enum Place {
     Blocks(Seen),
     Events(Search, Seen),
@@ -112,16 +113,17 @@ pub(super) async fn remove<B: Backend>(mut call: Call<'_, B>) -> Answer {
     Ok(json(&followers.filters.table().remove(&name).is_some()))
 }
 
-/// All events that match a filter, also those that were returned before.
+/// Handles `eth_getFilterLogs`, which returns all logs that match a filter, including those returned by
+/// earlier polls.
 pub(super) async fn all_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let name: String = call.arguments.required()?;
     let Place::Events(filter, _) = call.followers().filters.place(&name)? else {
-        return Err(Refusal::new(ErrorCode::Malformed, "this filter is not one of events"));
+        return Err(Refusal::new(ErrorCode::Malformed, "this filter is not a log filter"));
     };
     call.read(move |backend| logs::find(backend, &filter)).await
 }
 
-/// The news since the last request.
+/// Handles `eth_getFilterChanges`, which returns the changes since the previous poll.
 pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let name: String = call.arguments.required()?;
     let followers = call.followers();
@@ -140,8 +142,8 @@ pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 impl Followers {
-    /// Reads from a place to the present end of the chain. If that is too much for an answer of `answer_bytes`, the next
-    /// request continues from there, also within a block.
+    /// Collects a filter's changes from `from` up to the chain tip, and advances the filter. If they do not
+    /// fit in `answer_bytes`, the next poll continues where this one stopped, even within a block.
     fn news<B: Backend>(
         &self,
         backend: &B,
@@ -201,7 +203,7 @@ fn steps_after<B: Backend>(
     after: Cursor,
     search: Option<&Search>,
 ) -> Result<Vec<Event>, Refusal> {
-    // Each step of a search carries events of its block.
+    // Read fewer blocks at a time for a log filter, because each step carries its block's logs.
     let (logs, limit) = search.map_or((None, STEPS), |search| (Some(search.events.clone()), STEPS / 8));
     let query = ChangesQuery { boundary: Boundary::Head, after, limit, transactions: false, logs };
     backend.changes(query).map_err(|refusal| match refusal.code {
@@ -243,7 +245,7 @@ impl Filters {
         Ok(name)
     }
 
-    /// The place from which a filter's next answer begins.
+    /// Returns the position from which a filter's next poll continues, and resets the filter's expiry timer.
     fn place(&self, name: &str) -> Result<Place, Refusal> {
         let mut table = self.table();
         let filter =
@@ -256,7 +258,8 @@ impl Filters {
         })
     }
 
-    /// Takes up to `most` of the transactions that have arrived. If too many were waiting, the oldest are missing.
+    /// Takes up to `most` new pending transaction ids from a filter. If the filter's buffer overflowed, the
+    /// oldest ids are lost.
     fn take_arrivals(&self, name: &str, most: usize) -> Vec<TransactionId> {
         let mut ids = Vec::new();
         if let Some(Filter { follows: Follows::Arrivals(arrivals), .. }) = self.table().get_mut(name) {
@@ -271,7 +274,7 @@ impl Filters {
         ids
     }
 
-    /// Moves a filter to the place up to which its client has seen the chain, unless a second request moved it before.
+    /// Advances a filter from `from` to `to`, unless a concurrent poll has already moved it.
     fn go_on(&self, name: &str, from: &Seen, to: Seen) {
         if let Some(Filter { follows: Follows::Blocks(cursor) | Follows::Events(_, cursor), .. }) =
             self.table().get_mut(name)
@@ -283,7 +286,7 @@ impl Filters {
 }
 
 fn not_found() -> Refusal {
-    Refusal::new(ErrorCode::FilterNotFound, "filter not found").hint("make a new one")
+    Refusal::new(ErrorCode::FilterNotFound, "filter not found").hint("create a new filter")
 }
 
 #[cfg(test)]

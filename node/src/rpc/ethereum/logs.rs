@@ -1,9 +1,10 @@
-//! `eth_getLogs`: searches any number of blocks. Only the number of events is limited.
+//! Implements `eth_getLogs`. The block range is unlimited; only the results and the search time are limited.
 //!
-//! A range that this node does not have in full is refused. An indexer would take a shorter answer for a complete one,
-//! and never ask for those blocks again.
+//! A range that this node does not have in full is rejected. An indexer would mistake a partial response for
+//! a complete one, and never query those blocks again.
 //!
-//! The ledger's index has a bloom filter for each block with events, so blocks without matching ones cost little.
+//! The ledger's index has a Bloom filter for each block with logs, so blocks without matches are cheap to
+//! skip.
 
 use std::time::{Duration, Instant};
 
@@ -17,12 +18,12 @@ use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{BlockReference, ErrorCode, LogsRequest, Refusal};
 
-/// The most events of one answer, and roughly the most bytes. In hex they are twice as long.
+/// The maximum number of logs in a response. `MOST_BYTES` roughly limits their size, which doubles in hex.
 pub(super) const MOST: usize = 10_000;
 pub(super) const MOST_BYTES: usize = 6 * 1024 * 1024;
-/// How long one request may read.
+/// The time limit of one log query.
 pub(super) const TIME: Duration = Duration::from_secs(10);
-/// geth's words for a range that ends above its tip.
+/// geth's error text for a block range that ends above the chain tip.
 const BEYOND: &str = "block range extends beyond current head block";
 
 pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
@@ -31,7 +32,7 @@ pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.read(move |backend| find(backend, &search)).await
 }
 
-/// All events that match a filter. Those of the next block have zeros for its hash.
+/// Returns all logs that match a filter. Logs of the pending block have a zero block hash.
 pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
     if search.to != Reference::Pending {
         return in_chain(backend, search);
@@ -51,7 +52,7 @@ pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAn
 }
 
 fn in_chain<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
-    // In this order, a block that comes meanwhile cannot reverse the range.
+    // Resolve `from` before `to`, so that a block that arrives in between cannot invert the range.
     let from = height_of(backend, search.from.at_most_latest(backend))?;
     let to = height_of(backend, search.to.at_most_latest(backend))?;
     let head = backend.heights().1;
@@ -93,10 +94,10 @@ fn in_chain<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, 
     Ok(found)
 }
 
-/// The refusal for a block that this node does not have yet.
+/// Returns the error for a block that this node does not have yet.
 pub(super) fn beyond_head(words: &str, asked: Height, head: Height) -> Refusal {
     Refusal::new(ErrorCode::Malformed, format!("{words}: requested {asked}, head {head}"))
-        .hint("ask again when this node has the block; eth_blockNumber tells")
+        .hint("try again when this node has the block; eth_blockNumber returns its current height")
 }
 
 fn check_size(events: usize, bytes: usize) -> Result<(), Refusal> {

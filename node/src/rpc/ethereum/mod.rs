@@ -1,17 +1,21 @@
-//! The namespaces `eth`, `net`, `web3`, `txpool` and `debug`, for MetaMask, cast, ethers, viem and other Ethereum tools.
+//! The `eth`, `net`, `web3`, `txpool` and `debug` namespaces, for MetaMask, cast, ethers, viem and other
+//! Ethereum tools.
 //!
-//! - [`table`]: all methods and their functions.
-//! - [`mod@reference`]: references to blocks. [`request`], [`overrides`]: calls and event filters.
-//! - [`block`], [`transaction`], [`receipt`]: the answers, in the form of the public execution-apis schemas.
-//! - [`accounts`], [`blocks`], [`calls`], [`fees`], [`logs`], [`network`], [`pool`], [`simulate`], [`submit`]: the methods.
-//! - [`signing`], [`typed_data`]: the well-known accounts of test networks. [`simulators`]: what only anvil and Hardhat
-//!   Network have.
-//! - [`debug`]: traces, written by [`call_tree`], [`prestate`] and [`struct_logs`]. [`creator`]: who made a contract.
-//! - [`subscribe`]: new heads, events and pending transactions over WebSocket. [`filters`]: the same for clients that
-//!   poll. Both read events through [`events`].
+//! - [`table`] lists all methods and their handlers.
+//! - [`mod@reference`], [`request`] and [`overrides`] parse block references, calls, log filters and
+//!   overrides.
+//! - [`block`], [`transaction`] and [`receipt`] define the results, following the execution-apis schemas.
+//! - [`accounts`], [`blocks`], [`calls`], [`fees`], [`logs`], [`network`], [`pool`], [`simulate`] and
+//!   [`submit`] contain the handlers.
+//! - [`signing`] and [`typed_data`] sign with the well-known accounts of test networks. [`simulators`] covers
+//!   the methods specific to anvil and Hardhat Network.
+//! - [`debug`] produces traces, in the formats of [`call_tree`], [`prestate`] and [`struct_logs`].
+//!   [`creator`] finds a contract's creator.
+//! - [`subscribe`] sends new heads, logs and pending transactions over WebSocket, and [`filters`] offers them
+//!   to clients that poll. Both read logs through [`events`].
 //!
-//! Quantities are hex without leading zeros. Block hashes are in the byte order that contracts see from `BLOCKHASH`,
-//! the reverse of `synod_*`.
+//! Quantities are hex without leading zeros. Block hashes use the byte order that contracts see from
+//! `BLOCKHASH`, which is the reverse of the order in `synod_*` methods.
 
 mod accounts;
 mod block;
@@ -68,7 +72,7 @@ impl Followers {
     }
 }
 
-/// The bounds of single methods, in words.
+/// Returns descriptions of the limits of individual methods, for the manual.
 pub(super) fn limits() -> Vec<(&'static str, String)> {
     let mib = |bytes: usize| bytes >> 20;
     let events = logs::MOST;
@@ -77,23 +81,24 @@ pub(super) fn limits() -> Vec<(&'static str, String)> {
         (
             "`eth_getLogs`, `eth_getFilterChanges`",
             format!(
-                "{events} events, {} MiB of them, {time} s; a filter gives the rest at its next poll",
+                "{events} events, {} MiB of event data, {time} s; a filter returns the rest at its \
+                 next poll",
                 mib(logs::MOST_BYTES)
             ),
         ),
-        ("a filter that nobody polls", format!("{} s", filters::KEPT.as_secs())),
+        ("lifetime of a filter that is not polled", format!("{} s", filters::KEPT.as_secs())),
         ("`eth_feeHistory`", format!("{} blocks, {} percentiles", fees::MOST_BLOCKS, fees::MOST_PERCENTILES)),
-        ("`txpool_content`", format!("{} transactions, {} MiB of them", pool::MOST, mib(pool::MOST_BYTES))),
+        ("`txpool_content`", format!("{} transactions, {} MiB in total", pool::MOST, mib(pool::MOST_BYTES))),
         ("`eth_simulateV1`", format!("{} blocks", synod_ledger::simulation::MOST_BLOCKS)),
         (
             "`eth_signTypedData_v4`",
             format!("{} KiB, {} types", typed_data::MOST_BYTES >> 10, typed_data::MOST_TYPES),
         ),
-        ("the wait of `eth_sendTransaction`", format!("{} s", signing::WAIT.as_secs())),
+        ("timeout of `eth_sendTransaction`", format!("{} s", signing::WAIT.as_secs())),
         (
-            "the wait of `eth_sendRawTransactionSync`",
+            "timeout of `eth_sendRawTransactionSync`",
             format!(
-                "{} s, or as asked up to {} s",
+                "{} s by default, or up to {} s on request",
                 submit::USUAL_WAIT.as_secs(),
                 submit::LONGEST_WAIT.as_secs()
             ),
@@ -110,7 +115,7 @@ pub(super) fn limits() -> Vec<(&'static str, String)> {
     ]
 }
 
-/// All methods, in the order of the manual.
+/// Returns all Ethereum methods, in the order in which the manual lists them.
 pub fn methods() -> impl Iterator<Item = &'static Method> {
     table::CALLS.iter().chain([&table::SUBSCRIBE, &table::UNSUBSCRIBE])
 }
@@ -120,7 +125,7 @@ pub(super) fn register<B: Backend>(module: &mut RpcModule<Context<B>>) -> Result
     subscribe::register(module)
 }
 
-/// Turns the refusal `not_found` into `None`, because Ethereum's methods answer `null` then.
+/// Converts a `not_found` error into `None`, because Ethereum methods return `null` in that case.
 fn if_found<T>(found: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
     match found {
         Err(refusal) if refusal.code == ErrorCode::NotFound => Ok(None),
@@ -128,7 +133,7 @@ fn if_found<T>(found: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
     }
 }
 
-/// Puts geth's words in front of a refusal's message. Tools recognise refusals by these words.
+/// Prefixes an error's message with geth's wording, by which Ethereum tools recognise the error.
 fn as_tools_know_it(refusal: Refusal) -> Refusal {
     let has = |detail: &str| refusal.details.as_ref().is_some_and(|details| details.get(detail).is_some());
     let words = match refusal.code {
@@ -153,7 +158,7 @@ fn as_tools_know_it(refusal: Refusal) -> Refusal {
     beginning_with(words, refusal)
 }
 
-/// The same for a request about the state at a block.
+/// Prefixes an error from a state query with geth's wording, including that for an unknown or pruned block.
 fn at_block(refusal: Refusal) -> Refusal {
     match refusal.code {
         ErrorCode::NotFound => beginning_with("header not found", refusal),
@@ -162,8 +167,8 @@ fn at_block(refusal: Refusal) -> Refusal {
     }
 }
 
-/// The error for a method's refusal. In Ethereum's methods, geth's number for a pruned block tells a tool to ask another node.
-/// Pruned state does not have it.
+/// Converts a method's error into a JSON-RPC error. Ethereum methods report a pruned block, but not pruned
+/// state, with geth's code 4444, which tells tools to try another node.
 pub(super) fn numbered(method: &Method, refusal: Refusal) -> ErrorObjectOwned {
     let is_block = refusal.code == ErrorCode::Pruned
         && refusal.details.as_ref().is_some_and(|details| details.get("first_height").is_some());

@@ -1,4 +1,5 @@
-//! The node and its network: `eth_chainId`, `eth_syncing`, `net_*`, `web3_*`.
+//! The Ethereum methods that describe the node and its network: `eth_chainId`, `eth_syncing`, `net_*` and
+//! `web3_*`.
 
 use alloy_primitives::{U64, hex, keccak256};
 use serde::Serialize;
@@ -23,7 +24,7 @@ struct Progress {
     highest_block: U64,
 }
 
-/// `false`, or how far the node is.
+/// Handles `eth_syncing`, which returns the sync progress, or `false` if the node is up to date.
 pub(super) async fn syncing<B: Backend>(call: Call<'_, B>) -> Answer {
     let backend = &call.context()?.backend;
     let Some(highest) = backend.lags_behind() else { return Ok(json(&false)) };
@@ -48,7 +49,8 @@ pub(super) async fn client_version<B: Backend>(call: Call<'_, B>) -> Answer {
     Ok(json(&client_name(&call.context()?.backend.status())))
 }
 
-/// Tools choose their ways by this name, so it is never another client's.
+/// Returns the client's name and version. Tools adapt their behaviour to this name, so it never imitates
+/// another client.
 pub(super) fn client_name(status: &StatusView) -> String {
     format!("synod/{}", status.full_version())
 }

@@ -1,5 +1,5 @@
-//! Overrides of the state and the block, as `eth_call` takes them. Other members are refused by name, because a call that
-//! ignored them would give a wrong answer.
+//! Parses the state and block overrides of `eth_call`. An unsupported field is rejected with an error that
+//! names it, because ignoring it would give a wrong result.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use synod_ledger::overrides::{AccountOverride, BlockOverride, Overrides};
 
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// Other contents of accounts.
+/// The state overrides of a simulated call, keyed by account address.
 pub(super) type StateObject = BTreeMap<Address, AccountObject>;
 
 #[derive(Debug, Default, Deserialize)]
@@ -19,15 +19,15 @@ pub(super) struct AccountObject {
     balance: Option<U256>,
     nonce: Option<U64>,
     code: Option<Bytes>,
-    /// The whole storage.
+    /// Replaces the account's entire storage.
     state: Option<BTreeMap<B256, B256>>,
-    /// Some slots of it.
+    /// Replaces individual storage slots of the account.
     state_diff: Option<BTreeMap<B256, B256>>,
     #[serde(flatten)]
     others: Others,
 }
 
-/// Another block.
+/// The block overrides of a simulated call.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct BlockObject {
@@ -45,12 +45,13 @@ pub(super) struct BlockObject {
     others: Others,
 }
 
-/// The members that this node cannot obey, such as `withdrawals` and `movePrecompileToAddress`.
+/// The override fields that this node does not support, such as `withdrawals` and `movePrecompileToAddress`.
 #[derive(Debug, Default, Deserialize)]
 struct Others(BTreeMap<String, Value>);
 
 impl Others {
-    /// `null` and an empty list change nothing. A text that is no member's name is not repeated (RPC-6).
+    /// Fails if an unsupported field has a value other than `null` or an empty list. The error echoes the key
+    /// only if it looks like a field name, since other text might be a secret (rule RPC-6).
     fn refuse(&self) -> Result<(), Refusal> {
         let is_empty = |value: &Value| value.is_null() || value.as_array().is_some_and(Vec::is_empty);
         let Some((name, _)) = self.0.iter().find(|(_, value)| !is_empty(value)) else { return Ok(()) };
@@ -61,10 +62,10 @@ impl Others {
     }
 }
 
-/// Both together; nothing if neither is given.
+/// Combines state and block overrides. Returns `None` if neither is given.
 ///
 /// # Errors
-/// An account has both forms of storage, or a member is not supported.
+/// Fails if an account has both `state` and `stateDiff`, or if a field is unsupported.
 pub(super) fn overrides(
     state: Option<StateObject>,
     block: Option<BlockObject>,

@@ -1,4 +1,5 @@
-//! `txpool_*`: the transactions in this node's pool. "Queued" ones wait for an earlier nonce.
+//! The `txpool_*` methods, which list the transactions in this node's mempool. A transaction is "queued" if
+//! it waits for an earlier nonce.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,8 @@ use crate::rpc::backend::{Backend, Pending};
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// The most transactions of one answer, and the most bytes of them. In hex they are twice as long.
+/// The maximum number of transactions in a response. `MOST_BYTES` limits their total size, which doubles in
+/// hex.
 pub(super) const MOST: usize = 4_000;
 pub(super) const MOST_BYTES: usize = 4 * 1024 * 1024;
 
@@ -22,7 +24,7 @@ struct Sorted<T> {
     queued: T,
 }
 
-/// By sender, or by nonce in decimal digits.
+/// A JSON object keyed by sender address or by decimal nonce.
 type Table<T> = BTreeMap<String, T>;
 
 pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
@@ -58,7 +60,7 @@ fn whole<B: Backend>(backend: &B, one: &VerifiedTransaction) -> TransactionAnswe
     TransactionAnswer::new(one.transaction(), one.id(), None, Style::of(backend))
 }
 
-/// One line, in geth's words.
+/// Returns a one-line summary of a transaction, in the format of geth's `txpool_inspect`.
 fn summary(one: &VerifiedTransaction) -> String {
     let body = one.body();
     let to = body.to.map_or_else(|| "contract creation".to_owned(), |to| format_address(&to));
@@ -80,7 +82,7 @@ fn by_sender_of<B: Backend, T>(
     let found = backend.pending(sender, MOST)?;
     let bytes: usize = found.listed.iter().map(|(one, _)| one.transaction().encoded_length()).sum();
     if found.all > MOST || bytes > MOST_BYTES {
-        let sentence = format!("{} transactions wait, too many for one answer", found.all);
+        let sentence = format!("{} transactions are pending, too many for one response", found.all);
         return Err(Refusal::new(ErrorCode::LimitExceeded, sentence)
             .hint("txpool_status counts them, txpool_contentFrom gives those of one account"));
     }

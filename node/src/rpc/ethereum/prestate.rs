@@ -1,4 +1,4 @@
-//! The state that a transaction accessed, in the form of geth's `prestateTracer`.
+//! Serialises the state that a transaction accessed, in the format of geth's `prestateTracer`.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +10,10 @@ use synod_vm::{AccountDiff, Execution};
 use crate::rpc::context::{Answer, json};
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// The most code in one trace, in bytes. In hex it must fit into an answer.
+/// The maximum total size of the bytecode in one trace, so that its hex form fits in a response.
 const CODE_BYTES: usize = 4 * 1024 * 1024;
 
-/// `tracerConfig`.
+/// The `tracerConfig` options of the `prestateTracer`.
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct PrestateOptions {
@@ -34,24 +34,25 @@ struct AccountObject {
     storage: BTreeMap<B256, B256>,
 }
 
-/// `pre` has the changed accounts that existed. `post` has what changed in those that exist afterwards. Both have only
-/// the changed slots, and of those only the filled ones.
+/// The result of diff mode. `pre` has the earlier state of the changed accounts that already existed, and
+/// `post` has the changed fields of the accounts that still exist. Both list only changed, non-zero storage
+/// slots.
 #[derive(Debug, Default, Serialize)]
 struct Difference {
     pre: BTreeMap<Address, AccountObject>,
     post: BTreeMap<Address, AccountObject>,
 }
 
-/// Writes the accounts as they were, or in diff mode what changed.
+/// Serialises the accessed accounts as they were before the transaction or, in diff mode, their changes.
 ///
 /// # Errors
-/// They have too much code.
+/// Fails if the accounts' code exceeds `CODE_BYTES`.
 pub(super) fn write(execution: &Execution, accessed: &Accessed, options: PrestateOptions) -> Answer {
     let changes = &execution.diff.accounts;
     let is_shown = |address: &Address| !options.diff_mode || changes.contains_key(address);
     let shown = || accessed.accounts.iter().filter(|(address, _)| is_shown(address));
     if !options.disable_code && shown().map(|(_, before)| before.code.len()).sum::<usize>() > CODE_BYTES {
-        let refusal = Refusal::new(ErrorCode::LimitExceeded, "the trace has more code than one answer holds");
+        let refusal = Refusal::new(ErrorCode::LimitExceeded, "the trace has more code than fits in one response");
         return Err(refusal.hint("set disableCode in tracerConfig"));
     }
     if !options.diff_mode {

@@ -1,4 +1,4 @@
-//! Receipts and events, as Ethereum's tools read them.
+//! The JSON representation of receipts and logs in the Ethereum RPC.
 
 use alloy_primitives::{Address, B256, Bloom, Bytes, U64, U128};
 use serde::{Serialize, Serializer};
@@ -25,17 +25,17 @@ pub(super) struct LogAnswer {
 }
 
 impl LogAnswer {
-    /// The same event after its block left the chain.
+    /// Marks the log as removed, because its block has left the chain.
     pub(super) fn removed(self) -> Self {
         Self { removed: true, ..self }
     }
 
-    /// Whether it is of the block with this hash.
+    /// Returns true if the log belongs to the block with this hash.
     pub(super) fn is_of(&self, block: B256) -> bool {
         self.block_hash == block
     }
 
-    /// Roughly how many bytes it takes.
+    /// Returns the approximate size of the log in memory, in bytes.
     pub(super) fn size(&self) -> usize {
         size_of::<Self>() + self.data.len()
     }
@@ -75,10 +75,11 @@ impl From<&FoundLog> for LogAnswer {
     }
 }
 
-/// A receipt's events. Each gets its long form only as it is written, since they may be too many for an answer.
+/// A receipt's logs. Each log is expanded to its RPC form only during serialisation, because there may be too
+/// many for one response.
 #[derive(Debug, PartialEq, Eq)]
 struct Logs {
-    /// An empty event in the place of the first.
+    /// A template that holds the block fields, the transaction fields and the index of the first log.
     first: LogAnswer,
     logs: Vec<Log>,
 }
@@ -121,13 +122,14 @@ pub(super) struct ReceiptAnswer {
 }
 
 impl ReceiptAnswer {
-    /// The height of its block.
+    /// Returns the height of the receipt's block.
     pub(super) fn height(&self) -> Height {
         Height(self.block_number.to())
     }
 }
 
-/// The receipts of a block, in order. `hash` is the block's; the next block has zeros in its place.
+/// Converts all receipts of a block, in order. `hash` is `None` for the pending block, whose receipts get a
+/// zero block hash.
 pub(super) fn of_block(
     block: &Block,
     hash: Option<BlockHash>,
@@ -137,7 +139,7 @@ pub(super) fn of_block(
     places(receipts).filter_map(|place| answer(block, hash.unwrap_or_default(), place, style)).collect()
 }
 
-/// The receipt of one transaction of a block.
+/// Converts the receipt of the transaction at `index` in a block.
 pub(super) fn of_transaction(
     block: &Block,
     receipts: Vec<Receipt>,
@@ -147,7 +149,7 @@ pub(super) fn of_transaction(
     answer(block, block.hash(), places(receipts).nth(index as usize)?, style)
 }
 
-/// A receipt, and how much gas and how many events come before it in its block.
+/// A receipt with its index, and the gas used and logs emitted before it in its block.
 struct Place {
     receipt: Receipt,
     index: u32,

@@ -1,4 +1,5 @@
-//! References to a block, as Ethereum's tools write them: a tag, a number, a hash, or an object with one of the last two.
+//! Parses block references in the Ethereum RPC: a tag, a number, a hash, or an object that contains a number
+//! or a hash.
 
 use alloy_primitives::{B256, U64};
 use serde::de::Error;
@@ -8,19 +9,20 @@ use synod_types::{BlockHash, Height};
 use crate::rpc::backend::Backend;
 use crate::rpc::types::BlockReference;
 
-/// A block of the chain, or the next one.
+/// A reference to a block of the chain or to the pending block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reference {
-    /// A block of the chain. `safe` and `finalized` follow the ordering.
+    /// A block of the chain. The meaning of the tags `safe` and `finalized` depends on the consensus
+    /// protocol.
     Block(BlockReference),
     /// The lowest block that the node has.
     Earliest,
-    /// The next block, as this node would fill it from its pool now.
+    /// The pending block, which this node would build from its mempool now.
     Pending,
 }
 
 impl Reference {
-    /// The block, unless it is the next one.
+    /// Resolves the reference to a block of the chain. Returns `None` for the pending block.
     pub(super) fn made(self, backend: &impl Backend) -> Option<BlockReference> {
         match self {
             Self::Block(block) => Some(block),
@@ -29,7 +31,7 @@ impl Reference {
         }
     }
 
-    /// The block, or the latest one in place of the next.
+    /// Resolves the reference to a block of the chain, treating `pending` as `latest`.
     pub(super) fn at_most_latest(self, backend: &impl Backend) -> BlockReference {
         self.made(backend).unwrap_or(BlockReference::Latest)
     }
@@ -66,7 +68,7 @@ impl<'de> Deserialize<'de> for Reference {
                 "earliest" => return Ok(Self::Earliest),
                 "safe" => BlockReference::Safe,
                 "finalized" => BlockReference::Settled,
-                text => of_hex(text).ok_or_else(|| D::Error::custom("no block is named so"))?,
+                text => of_hex(text).ok_or_else(|| D::Error::custom("not a block tag, number or hash"))?,
             },
         };
         Ok(Self::Block(block))

@@ -1,4 +1,4 @@
-//! Calls and event filters, as Ethereum's tools write them. Unknown members are ignored.
+//! Parses the call objects and log filters that Ethereum tools send. Unknown fields are ignored.
 
 use alloy_primitives::{Address, B256, Bytes, U64, U128, U256};
 use serde::Deserialize;
@@ -16,7 +16,8 @@ use crate::rpc::backend::{Backend, Trial};
 use crate::rpc::contracts::check_filter;
 use crate::rpc::types::{AccessView, BlockReference, CallRequest, ErrorCode, FeesView, LogsFilter, Refusal};
 
-/// A call, or a transaction that is not signed.
+/// The call object of `eth_call` or `eth_sendTransaction`: an unsigned transaction whose fields are all
+/// optional.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Unsigned {
@@ -29,18 +30,18 @@ pub(super) struct Unsigned {
     max_fee_per_gas: Option<U128>,
     max_priority_fee_per_gas: Option<U128>,
     value: Option<U256>,
-    /// Newer tools call it `input`, older ones `data`; some send both.
+    /// The call data. Newer tools name the field `input`, older tools name it `data`, and some send both.
     input: Option<Bytes>,
     data: Option<Bytes>,
     nonce: Option<U64>,
     access_list: Option<Vec<Access>>,
-    /// Of a blob transaction (EIP-4844).
+    /// A field of blob transactions (EIP-4844), which is parsed only in order to reject them.
     blob_versioned_hashes: Option<Vec<IgnoredAny>>,
     blobs: Option<Vec<IgnoredAny>>,
     commitments: Option<Vec<IgnoredAny>>,
     proofs: Option<Vec<IgnoredAny>>,
     max_fee_per_blob_gas: Option<U256>,
-    /// Of a transaction that sets accounts' code (EIP-7702).
+    /// The authorizations of a set-code transaction (EIP-7702).
     authorization_list: Option<Vec<Authorization>>,
 }
 
@@ -52,16 +53,16 @@ struct Access {
 }
 
 impl Unsigned {
-    /// The account that shall sign it.
+    /// Returns the `from` account, which must sign the transaction.
     pub(super) fn sender(&self) -> Option<Address> {
         self.from
     }
 
-    /// The transaction to sign. Its type follows from its members unless it is named, and missing prices are enough for
-    /// the next blocks. A missing gas limit is 0.
+    /// Builds the transaction to sign. A missing type is inferred from the fields, missing fees are set high
+    /// enough for the next blocks, and a missing gas limit becomes 0.
     ///
     /// # Errors
-    /// It names another chain, or a type that its members do not fit.
+    /// Fails if the request names another chain, or a type that does not match its fields.
     pub(super) fn transaction(
         mut self,
         chain_id: u64,
@@ -101,13 +102,15 @@ impl Unsigned {
         })
     }
 
-    /// Refuses a call for another chain. Libraries that fill every member send `0x0` for none.
+    /// Rejects a call whose `chainId` names another chain. `0x0` counts as unset, because some libraries fill
+    /// in every field.
     pub(super) fn check_chain(&self, ours: u64) -> Result<(), Refusal> {
         let theirs = number_in(self.chain_id.as_ref(), "chainId").ok().flatten();
         theirs.filter(|theirs| *theirs > 0).map_or(Ok(()), |theirs| same_chain(theirs, ours))
     }
 
-    /// Refuses to sign what is unclear, or would lose its value. The sentences begin with geth's.
+    /// Rejects a transaction whose `data` and `input` conflict, or that has neither a recipient nor data and
+    /// would lose its value. The messages begin with geth's wording.
     fn check_data(&self) -> Result<(), Refusal> {
         let sentence = match [&self.input, &self.data]
             .map(|bytes| bytes.as_ref().filter(|bytes| !bytes.is_empty()))
@@ -141,10 +144,11 @@ impl Unsigned {
         }
     }
 
-    /// The trial of this call. As in geth, a call without a price sees a base fee of 0, unless it overrides that.
+    /// Converts the request into a simulated call. As in geth, a call without a gas price sees a base fee of
+    /// 0, unless it overrides the base fee.
     ///
     /// # Errors
-    /// As [`Self::read`].
+    /// Fails in the same cases as [`Self::read`].
     pub(super) fn trial(
         mut self,
         at: Option<BlockReference>,
@@ -158,10 +162,10 @@ impl Unsigned {
         Ok(Trial { call, at, overrides, authorizations, is_behind_others: false })
     }
 
-    /// The same at a block that a tool names.
+    /// Converts the request into a simulated call at the block `at`.
     ///
     /// # Errors
-    /// As [`Self::read`].
+    /// Fails if the chain id is wrong, or in the same cases as [`Self::read`].
     pub(super) fn trial_at(
         self,
         at: Reference,
@@ -172,10 +176,11 @@ impl Unsigned {
         Ok(Trial { is_behind_others: true, ..self.trial(at.made(backend), overrides)? })
     }
 
-    /// The call. Libraries that fill every member send `0x0` and `0x` for those that are not set.
+    /// Converts the request into a `CallRequest`. `0x0` and `0x` count as unset, because some libraries fill
+    /// in every field.
     ///
     /// # Errors
-    /// It has blobs, which the ledger does not accept, or prices that contradict each other.
+    /// Fails if the request has blobs, which the ledger does not support, or conflicting fee fields.
     fn read(self) -> Result<CallRequest, Refusal> {
         let of_blobs = [
             ("blobVersionedHashes", &self.blob_versioned_hashes),
@@ -221,13 +226,14 @@ fn same_chain(theirs: u64, ours: u64) -> Result<(), Refusal> {
     }
 }
 
-/// A member that a call ignores if it is no number.
+/// Parses an optional hex quantity. Such fields are parsed on demand, so that a simulated call can ignore
+/// invalid values.
 fn number_in(member: Option<&Value>, name: &str) -> Result<Option<u64>, Refusal> {
     let number = member.map(|value| U64::deserialize(value).map(|number| number.to())).transpose();
     number.map_err(|_| Refusal::new(ErrorCode::Malformed, format!("{name} must be a number in hex")))
 }
 
-/// Events of some contracts in some blocks.
+/// The filter object of `eth_getLogs`, which selects logs by block range, contract and topics.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Filter {
@@ -235,7 +241,7 @@ pub(super) struct Filter {
     to_block: Option<Reference>,
     block_hash: Option<B256>,
     address: Option<OneOrMany<Address>>,
-    /// `null` means any value, also within a list of values.
+    /// The allowed values of each topic. `null` matches any value, even within a list of values.
     topics: Option<Vec<OneOrMany<Option<B256>>>>,
 }
 
@@ -255,21 +261,21 @@ impl<T> OneOrMany<T> {
     }
 }
 
-/// A filter that was checked.
+/// A validated log filter with its block range.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Search {
-    /// The contracts and topics of the events.
+    /// The contract addresses and topics that logs must match.
     pub(super) events: LogsFilter,
-    /// The ends of the range. `blockHash` is both.
+    /// The first block of the range. For a `blockHash` filter, `from` and `to` are the same block.
     pub(super) from: Reference,
     pub(super) to: Reference,
 }
 
 impl Filter {
-    /// Checks the filter. It may name `most` contracts, and as many values of each topic.
+    /// Validates the filter.
     ///
     /// # Errors
-    /// It names more, or its range is none.
+    /// Fails if the filter has more than `most` addresses or values for one topic, or an invalid block range.
     pub(super) fn read(self, most: usize) -> Result<Search, Refusal> {
         let values = |topic: OneOrMany<Option<B256>>| {
             topic.into_list().into_iter().collect::<Option<_>>().unwrap_or_default()
@@ -288,7 +294,7 @@ impl Filter {
             _ => {
                 return Err(Refusal::new(
                     ErrorCode::Malformed,
-                    "blockHash goes without fromBlock and toBlock",
+                    "blockHash cannot be combined with fromBlock or toBlock",
                 ));
             }
         };
@@ -300,7 +306,7 @@ impl Filter {
 }
 
 impl Search {
-    /// The one block that is searched, if a hash names it.
+    /// Returns the block's hash if the filter selects a single block by hash.
     pub(super) fn block(&self) -> Option<BlockHash> {
         match self.from {
             Reference::Block(BlockReference::Hash(hash)) if self.to == self.from => Some(hash),
@@ -308,7 +314,8 @@ impl Search {
         }
     }
 
-    /// Whether a new block is in the range. Tags do not bound it, because they move.
+    /// Returns true if a new block is within the filter's range. Tags such as `latest` do not bound the
+    /// range, because they move with the chain.
     pub(super) fn covers(&self, height: Height, hash: BlockHash) -> bool {
         number(self.from).is_none_or(|from| from <= height)
             && number(self.to).is_none_or(|to| height <= to)
@@ -321,13 +328,13 @@ fn number(end: Reference) -> Option<Height> {
     if let Reference::Block(BlockReference::Height(height)) = end { Some(height) } else { None }
 }
 
-/// The refusal for a range that ends before it begins.
+/// Returns the error for a block range whose start is above its end.
 pub(super) fn reversed(from: Height, to: Height) -> Refusal {
     Refusal::new(
         ErrorCode::Malformed,
         format!("invalid block range params: fromBlock {from} is above toBlock {to}"),
     )
-    .hint("swap them; an end that is left out is the latest block")
+    .hint("swap fromBlock and toBlock; either one defaults to the latest block")
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
-//! The ten well-known accounts of Hardhat and anvil, for which a test network's node signs when it listens on loopback.
+//! Signs with the ten well-known development accounts of Hardhat and anvil. A node does so only on a test
+//! network, and by default only if it listens on loopback.
 //!
-//! Their keys are public, and only test networks fund them. Any other node has no [`TestAccounts`], and so no keys.
+//! The keys are public, and only test networks fund these accounts. Any other node has no [`TestAccounts`],
+//! and therefore holds no account keys.
 
 use std::time::Duration;
 
@@ -21,10 +23,11 @@ use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Context, Steps, json};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
-/// How long `eth_sendTransaction` waits for a committee's block.
+/// How long `eth_sendTransaction` waits for inclusion in a network with a committee.
 pub(super) const WAIT: Duration = Duration::from_secs(4);
 
-/// The first ten keys of the words "test test test test test test test test test test test junk".
+/// The first ten keys derived from the recovery phrase "test test test test test test test test test test
+/// test junk".
 const KEYS: [[u8; 32]; 10] = [
     hex!("ac0974bec39a17e36ba4a6b4d238ff944bacb478cbed5efcae784d7bf4f2ff80"),
     hex!("59c6995e998f97a5a0044966f0945389dc9e86dae88c7a8412f4603b6b78690d"),
@@ -38,14 +41,15 @@ const KEYS: [[u8; 32]; 10] = [
     hex!("2a871d0798f97d79848a013d4936a73bf4cc922c825d33c1cf7073dff6d409c6"),
 ];
 
-/// The accounts, in the order of `eth_accounts`.
+/// The well-known development accounts, in the order in which `eth_accounts` returns them.
 #[derive(Debug)]
 pub(in crate::rpc) struct TestAccounts([TestAccount; 10]);
 
 #[derive(Debug)]
 struct TestAccount {
     key: EthereumKey,
-    /// Held from the choice of a nonce until the pool has the transaction, so concurrent calls get consecutive nonces.
+    /// A lock held from choosing a nonce until the transaction is in the mempool, so that concurrent calls
+    /// get consecutive nonces.
     sending: Mutex<()>,
 }
 
@@ -61,13 +65,14 @@ pub(super) async fn accounts<B: Backend>(call: Call<'_, B>) -> Answer {
     Ok(json(&accounts.map(|account| account.key.address()).collect::<Vec<_>>()))
 }
 
-/// Under a committee it answers when a block holds the transaction, because scripts read right after it.
+/// Handles `eth_sendTransaction`. In a network with a committee it waits for inclusion, because scripts read
+/// the state immediately afterwards.
 pub(super) async fn send_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let request: Unsigned = call.arguments.required()?;
     let steps = call.steps()?;
     let id = send(&steps, request).await?;
     if steps.context.backend.validators().is_ok() {
-        // The transaction was taken. Its hash is the answer, even if the node is too busy to look for it.
+        // The transaction was accepted, so return its hash even if the wait for the receipt fails.
         let _late = receipt_within(&steps, id, WAIT).await;
     }
     Ok(json(&id))
@@ -79,7 +84,7 @@ async fn send<B: Backend>(steps: &Steps<'_, B>, request: Unsigned) -> Result<Tra
     submit(&*steps.context.backend, signed(steps, request, &account.key).await?).await
 }
 
-/// The answer is the transaction's bytes.
+/// Handles `eth_signTransaction`, which returns the encoded signed transaction.
 pub(super) async fn sign_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let request: Unsigned = call.arguments.required()?;
     let steps = call.steps()?;
@@ -107,7 +112,8 @@ async fn signed<B: Backend>(
     Ok(transaction.sign(key))
 }
 
-/// The estimate, and a fifth more unless it is a plain payment: others may change the state before the transaction runs.
+/// Returns the gas estimate plus 20 %, because the state may change before the transaction runs. A plain
+/// transfer gets no margin.
 fn gas_for<B: Backend>(backend: &B, trial: &Trial) -> Result<Gas, Refusal> {
     let needed = estimate(backend, trial)?;
     if needed == synod_vm::gas::TRANSACTION {
@@ -124,7 +130,8 @@ pub(super) async fn sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
     Ok(json(&signature(&account(call.context()?, Some(address))?.key, &eip191_hash_message(message))))
 }
 
-/// The same with the parameters swapped. Wallets take a message that is no hex as text.
+/// Handles `personal_sign`, which is `eth_sign` with the parameters swapped. As in wallets, a message that is
+/// not hex is signed as text.
 pub(super) async fn personal_sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let message: String = call.arguments.required()?;
     let address = call.arguments.required()?;
@@ -142,7 +149,7 @@ pub(super) async fn sign_typed_data<B: Backend>(mut call: Call<'_, B>) -> Answer
     steps.on(Lane::Executions, move |_| Ok(json(&signature(&key, &typed_data::signing_hash(&data)?)))).await
 }
 
-/// r, s, and v as 27 or 28.
+/// Signs a hash, and returns the 65 bytes `r`, `s` and `v`, where `v` is 27 or 28.
 fn signature(key: &EthereumKey, hash: &B256) -> Bytes {
     let EthereumSignature { r, s, is_odd } = key.sign(hash);
     [&r[..], &s[..], &[27 + u8::from(is_odd)]].concat().into()

@@ -1,4 +1,5 @@
-//! `eth_simulateV1`: blocks of calls that build on each other. [`synod_ledger::simulation`] runs them.
+//! Implements `eth_simulateV1`, which simulates a sequence of blocks whose calls build on each other.
+//! [`synod_ledger::simulation`] executes the calls.
 
 use alloy_primitives::{Bytes, U64};
 use serde::{Deserialize, Serialize};
@@ -19,7 +20,7 @@ use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
 
-/// The number of the error of a call that halted, as the method's definition has it.
+/// The error code that the `eth_simulateV1` specification assigns to a call that halted.
 const HALTED: i32 = -32015;
 
 #[derive(Debug, Deserialize)]

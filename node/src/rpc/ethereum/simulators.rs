@@ -1,4 +1,5 @@
-//! The methods of anvil and Hardhat Network. Synod is a real network, so it sets no balance and turns back no time.
+//! Handles requests for the methods of anvil and Hardhat Network. Synod is a real network and cannot set
+//! balances or rewind time, so most of these requests get an error that suggests an alternative.
 
 use alloy_primitives::B256;
 use serde::Serialize;
@@ -8,8 +9,9 @@ use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// The refusal for a method that the node lacks. Tools recognise it by geth's sentence, and most show no more than the
-/// message. A text that is no method's name is not repeated (RPC-6).
+/// Returns the error for an unknown method. It uses geth's wording, which tools recognise, and puts any
+/// advice in the message because most tools show nothing else. Text that does not look like a method name is
+/// not echoed (rule RPC-6).
 pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
     let is_plain = method.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.".contains(&byte));
     let name = if is_plain && method.len() <= 48 { method } else { "of this name" };
@@ -19,7 +21,7 @@ pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
     };
     let fork = "`anvil --fork-url` with this node's address has all such methods";
     let command = match action {
-        "snapshot" | "revert" => "; `synod testnet snapshot` and `restore` take a whole test network back",
+        "snapshot" | "revert" => "; `synod testnet snapshot` and `restore` roll a whole test network back",
         "mine" => "; `synod testnet mine` makes blocks on a test network",
         "setBalance" => "; `synod testnet faucet` pays an account on a test network",
         "increaseTime" | "setTime" | "setNextBlockTimestamp" | "setBlockTimestampInterval" => {
@@ -29,7 +31,7 @@ pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
     };
     Refusal::new(
         ErrorCode::MethodNotFound,
-        format!("{sentence}: Synod is a real network and no simulator; {fork}{command}"),
+        format!("{sentence}: Synod is a real network, not a simulator; {fork}{command}"),
     )
     .hint(format!("{fork}{command}"))
 }
@@ -44,7 +46,8 @@ struct Metadata {
     latest_block_hash: B256,
 }
 
-/// On chain 31337, Hardhat Ignition asks whether the chain is still the one that it deployed to.
+/// Handles `hardhat_metadata`, which Hardhat Ignition calls on chain 31337 to check that the chain is still
+/// the one that it deployed to.
 pub(super) async fn metadata<B: Backend>(call: Call<'_, B>) -> Answer {
     let status = call.context()?.backend.status();
     if !status.testnet {

@@ -1,4 +1,5 @@
-//! The steps of a transaction in the form of geth's struct logger, as execution-apis defines it.
+//! Serialises a transaction's executed instructions in the format of geth's struct logger, as defined by
+//! execution-apis.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +11,9 @@ use synod_vm::{Execution, Status};
 
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// The longest text. An answer may have 16 MiB.
+/// The maximum size of a trace's JSON, which must fit in a 16 MiB response.
 const BYTES: usize = 15 * 1024 * 1024;
-/// The most memory and returned data that it holds, at two digits for a byte.
+/// The maximum amount of EVM memory and return data in a trace. Each byte takes two hex digits in the JSON.
 pub(super) const DATA_BYTES: usize = BYTES / 2;
 
 #[derive(Serialize)]
@@ -32,12 +33,13 @@ struct StructLog<'a> {
     memory: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     return_data: Option<String>,
-    /// All slots of the contract that were read or written so far, at an instruction that does either.
+    /// All of the contract's storage slots accessed so far. Present only at instructions that read or write
+    /// storage.
     #[serde(skip_serializing_if = "Option::is_none")]
     storage: Option<&'a BTreeMap<B256, B256>>,
 }
 
-/// The optional members of each step. The memory is written if it was recorded.
+/// Selects the optional fields of each trace step. EVM memory is included whenever the tracer recorded it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Parts {
     pub(super) stack: bool,
@@ -45,16 +47,16 @@ pub(super) struct Parts {
     pub(super) return_data: bool,
 }
 
-/// The refusal for a trace that does not fit into an answer.
+/// Returns the error for a trace that does not fit in a response.
 pub(super) fn too_long() -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, "the trace has more steps than one answer holds")
-        .hint("set limit, disableStack or disableStorage, or take the callTracer")
+    Refusal::new(ErrorCode::LimitExceeded, "the trace has more steps than fit in one response")
+        .hint("set limit, disableStack or disableStorage, or use the callTracer")
 }
 
-/// Writes the steps.
+/// Serialises the recorded steps as JSON.
 ///
 /// # Errors
-/// The text is too long.
+/// Fails if the JSON would exceed `BYTES`.
 pub(super) fn write(
     execution: &Execution,
     steps: &[StepRecord],
@@ -68,7 +70,7 @@ pub(super) fn write(
         hex::encode_prefixed(&execution.output)
     );
     for (index, step) in steps.iter().enumerate() {
-        // One step's memory alone can be longer than the answer.
+        // Check before encoding, because the memory of a single step can exceed the response limit.
         if text.len() + 2 * (step.memory.len() + step.return_data.len()) > BYTES {
             return Err(too_long());
         }

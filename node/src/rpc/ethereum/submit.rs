@@ -1,4 +1,5 @@
-//! `eth_sendRawTransaction`, its variant that waits for the receipt, and the methods that this node refuses.
+//! Implements `eth_sendRawTransaction` and `eth_sendRawTransactionSync`, and the errors for unsupported
+//! Ethereum methods.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Steps, json, json_within};
 use crate::rpc::types::{ErrorCode, Refusal, SubmitOutcome};
 
-/// How long `eth_sendRawTransactionSync` waits by default, and at most.
+/// The default timeout of `eth_sendRawTransactionSync`. Callers may request up to `LONGEST_WAIT`.
 pub(super) const USUAL_WAIT: Duration = Duration::from_secs(20);
 pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
@@ -26,7 +27,7 @@ pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer
     Ok(json(&submit(backend, read(raw)?).await?))
 }
 
-/// Answers with the receipt (EIP-7966).
+/// Handles `eth_sendRawTransactionSync` (EIP-7966), which submits a transaction and waits for its receipt.
 pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let raw = call.arguments.bytes()?;
     let millis = call.arguments.optional::<U64>()?.filter(|millis| !millis.is_zero());
@@ -35,12 +36,13 @@ pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> A
     let id = submit(&*steps.context.backend, read(raw)?).await?;
     let receipt = receipt_within(&steps, id, wait).await.ok_or_else(|| {
         let sentence = format!(
-            "the transaction was added to the pool but was in no block within {} ms",
+            "the transaction was added to the mempool but was not included in a block within {} ms",
             wait.as_millis()
         );
         Refusal::new(ErrorCode::NotIncluded, sentence).details(id.to_string().into())
     })?;
-    // The transaction was made, so a busy pool of threads must not refuse this answer.
+    // The transaction has been executed, so bypass the bounded thread pools, which could reject this response
+    // as busy.
     let available_bytes = steps.available_bytes();
     let written = tokio::task::spawn_blocking(move || json_within(&receipt, available_bytes())).await;
     written.map_err(|_| Refusal::internal())?.map_err(|too_long| {
@@ -58,7 +60,7 @@ fn read(raw: Vec<u8>) -> Result<EthereumTransaction, Refusal> {
     EthereumTransaction::from_raw(raw.into()).map_err(unreadable)
 }
 
-/// Puts a transaction that no block holds into the pool.
+/// Submits a transaction to the mempool. Fails with "nonce too low" if the transaction is already in a block.
 pub(super) async fn submit<B: Backend>(
     backend: &B,
     signed: EthereumTransaction,
@@ -74,7 +76,8 @@ pub(super) async fn submit<B: Backend>(
         return Err(beginning_with("max priority fee per gas higher than max fee per gas", refusal));
     }
     let submitted = backend.submit(Transaction::Ethereum(signed)).await.map_err(as_tools_know_it)?;
-    // A tool that reuses a nonce signs the same bytes again. The hash would tell it that it has paid once more.
+    // A tool that reuses a nonce signs the same bytes again. Returning the hash would suggest that it has
+    // paid a second time.
     if submitted.outcome == SubmitOutcome::Included {
         let refusal = Refusal::new(ErrorCode::NonceTooLow, "a block holds this transaction already")
             .hint("to pay once more, sign with the account's next nonce");
@@ -83,8 +86,8 @@ pub(super) async fn submit<B: Backend>(
     Ok(submitted.id)
 }
 
-/// Waits until a block holds the transaction and `eth_blockNumber` has reached that block. `None` when the time is up
-/// or the node stops. A look that fails is repeated at the next block.
+/// Waits until the transaction is in a block that `eth_blockNumber` has reached, and returns its receipt.
+/// Returns `None` on timeout or shutdown. A failed lookup is retried at the next block.
 pub(super) async fn receipt_within<B: Backend>(
     steps: &Steps<'_, B>,
     id: TransactionId,
@@ -107,7 +110,7 @@ pub(super) async fn receipt_within<B: Backend>(
     }
 }
 
-/// The refusal for a transaction that this ledger cannot read.
+/// Returns the error for an Ethereum transaction that is malformed or has an unsupported type.
 pub(super) fn unreadable(error: EthereumError) -> Refusal {
     let is_of_other_type =
         matches!(error, EthereumError::Blobs | EthereumError::SetCode | EthereumError::UnknownType(_));
@@ -115,12 +118,12 @@ pub(super) fn unreadable(error: EthereumError) -> Refusal {
     if is_of_other_type { beginning_with("transaction type not supported", refusal) } else { refusal }
 }
 
-/// Blob transactions are refused, so blobs have no price.
+/// Rejects `eth_blobBaseFee`, because the chain does not support blob transactions.
 pub(super) async fn without_blobs<B: Backend>(_: Call<'_, B>) -> Answer {
     Err(Refusal::new(ErrorCode::Unavailable, "this chain keeps no blobs (EIP-4844), so they have no price"))
 }
 
-/// The state is no Merkle-Patricia trie.
+/// Rejects `eth_getProof`, because the state is not stored in a Merkle-Patricia trie.
 pub(super) async fn without_proofs<B: Backend>(_: Call<'_, B>) -> Answer {
     let sentence = "this ledger's state tree has another form than Ethereum's, so there is no eth_getProof";
     Err(Refusal::new(ErrorCode::Unavailable, sentence).hint("synod_proof proves a balance"))

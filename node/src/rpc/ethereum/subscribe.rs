@@ -1,6 +1,7 @@
-//! `eth_subscribe`: new heads, events of contracts and pending transactions over WebSocket.
+//! Implements `eth_subscribe` for new heads, contract logs and pending transactions over WebSocket.
 //!
-//! After a reorganisation, subscribers get the heads of the new branch, and once more the events of the old branch, with `removed`.
+//! After a reorganisation, subscribers receive the heads of the new branch, and receive the logs of the old
+//! branch again with `removed` set.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -25,10 +26,10 @@ use crate::rpc::contracts::filter_bytes;
 use crate::rpc::subscriber::{Steps, Subscriber};
 use crate::rpc::types::{BlockReference, Cursor, ErrorCode, Event, EventKind, LogsFilter, Refusal};
 
-/// How many events of a block wait in memory for one subscriber.
+/// The maximum number of one block's logs that are buffered for a subscriber at a time.
 const PART: usize = 4_000;
 
-/// A block whose events are being sent, and how many of them were.
+/// The block whose logs are being sent, and the number of logs sent so far.
 type Unfinished = Option<(Event, usize)>;
 
 /// The topic of a subscription.
@@ -40,7 +41,7 @@ enum Topic {
     NewPendingTransactions,
 }
 
-/// The second parameter: a filter for events, or whether to send whole pending transactions.
+/// The second parameter of `eth_subscribe`: a log filter, or a flag that requests full pending transactions.
 #[derive(Debug, Deserialize)]
 #[serde(untagged)]
 enum Detail {
@@ -58,9 +59,10 @@ enum News {
 }
 
 enum Subscription {
-    /// New heads, or events that match the filter, after this block.
+    /// Follows the chain from a cursor, sending the matching logs if there is a filter, and otherwise new
+    /// heads.
     Chain(Cursor, Option<LogsFilter>),
-    /// Transactions as they enter the pool, by their ids or whole.
+    /// Follows the transactions that enter the mempool. The flag selects full transactions instead of ids.
     Arrivals(broadcast::Receiver<TransactionId>, bool),
 }
 
@@ -96,12 +98,13 @@ async fn serve<B: Backend>(
         Subscription::Arrivals(arrivals, whole) => follow_pool(&subscriber, arrivals, whole).await,
     };
     if let Err(refusal) = ended {
-        // Ethereum's subscriptions have no message for an end.
+        // Ethereum subscriptions have no notification that reports their end, so only log the reason.
         tracing::debug!(%refusal, "an eth_subscribe ended");
     }
 }
 
-/// Reads the parameters, and drops their text: it may be long, and a subscription lasts.
+/// Parses the subscription's parameters and frees their text, which may be large and would otherwise live as
+/// long as the subscription.
 fn open<B: Backend>(params: Params<'static>, context: &Context<B>) -> Result<Subscription, Refusal> {
     let mut arguments = Arguments::of(&params, SUBSCRIBE.parameters)?;
     let topic: Topic = arguments.required()?;
@@ -124,7 +127,7 @@ fn open<B: Backend>(params: Params<'static>, context: &Context<B>) -> Result<Sub
     }
 }
 
-/// The next block that joins or leaves the chain, and the messages about it.
+/// Returns the notifications for the next block that joins or leaves the chain, together with the new cursor.
 fn step<B: Backend>(
     backend: &B,
     followers: &Followers,
@@ -158,7 +161,7 @@ fn step<B: Backend>(
     Ok(Some((finished.map_or(after, |(step, _)| step.cursor), news)))
 }
 
-/// Sends transactions as they enter the pool, until the subscriber leaves. An error ends the subscription.
+/// Sends transactions as they enter the mempool, until the subscriber disconnects or an error occurs.
 async fn follow_pool<B: Backend>(
     subscriber: &Subscriber<B>,
     mut arrivals: broadcast::Receiver<TransactionId>,
@@ -177,7 +180,7 @@ async fn follow_pool<B: Backend>(
             subscriber.send(&News::Id(id)).await;
             continue;
         }
-        // A transaction is skipped if it has left the pool already, or if the node is too busy to look it up.
+        // Skip a transaction that has already left the mempool, or that the node is too busy to look up.
         let news = |transaction| ((), vec![News::Transaction(Box::new(transaction))]);
         match subscriber.pass_on(move |backend| Ok(known_transaction(backend, id)?.map(news))).await {
             Err(refusal) if refusal.code != ErrorCode::Busy => return Err(refusal),

@@ -1,8 +1,10 @@
-//! A transaction, as Ethereum's tools read it.
+//! The JSON representation of a transaction in the Ethereum RPC.
 //!
-//! A native transaction has no form that is both true and known to all tools. Its own type, 0x53, makes go-ethereum and
-//! alloy refuse its whole block. A node can show it with type 2 instead: its fields mean the same there. `v`, `r` and `s`
-//! stay 0, which both take as unsigned, so nobody recovers a wrong sender. `native` then marks it.
+//! A native (ed25519) transaction has no representation that is both accurate and understood by all tools.
+//! Its real type, 0x53, makes go-ethereum and alloy reject the whole block. A node can therefore be
+//! configured to present it as type 2, whose fields have the same meaning, with an extra `native` field as a
+//! marker. `v`, `r` and `s` stay 0, which both libraries treat as unsigned, so no tool recovers a wrong
+//! sender.
 
 use alloy_primitives::{Address, B256, Bytes, U64, U128, U256};
 use serde::Serialize;
@@ -15,20 +17,20 @@ use crate::rpc::backend::Backend;
 /// The type of native transactions. Ethereum does not use this number.
 const NATIVE_TYPE: u8 = 0x53;
 
-/// A transaction's place in its block, and the price that it paid.
+/// A transaction's position in its block, and the gas price that it paid.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Place {
-    /// The next block has no hash yet.
+    /// The block's hash, or `None` for the pending block.
     pub(super) block: Option<BlockHash>,
     pub(super) height: Height,
     /// The block's time, in seconds since 1970.
     pub(super) seconds: u64,
     pub(super) index: u32,
-    /// For a unit of gas, in wei.
+    /// The effective price per unit of gas, in wei.
     pub(super) price: u128,
 }
 
-/// How a node shows its chain's transactions.
+/// The chain parameters and settings that determine how transactions are presented to Ethereum tools.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Style {
     pub(super) chain: Chain,
@@ -40,7 +42,7 @@ impl Style {
         Self { chain: backend.chain(), native_as_type_2: backend.shows_native_as_type_2() }
     }
 
-    /// The number of a transaction's type.
+    /// Returns the EIP-2718 type number to report for a transaction.
     pub(super) fn type_of(self, transaction: &Transaction) -> U64 {
         U64::from(match transaction {
             Transaction::Ethereum(signed) => signed.request().kind.number(),
@@ -50,7 +52,8 @@ impl Style {
     }
 }
 
-/// A transaction's bytes. A native one has no others than its own, so they follow its own type (EIP-2718).
+/// Returns a transaction's raw bytes. A native transaction is returned in its own encoding, prefixed with its
+/// type byte (EIP-2718).
 pub(super) fn raw(transaction: &Transaction) -> Bytes {
     match transaction {
         Transaction::Ethereum(signed) => signed.raw().clone(),
@@ -101,7 +104,8 @@ pub(super) struct AccessAnswer {
 }
 
 impl TransactionAnswer {
-    /// A transaction of a block. `hash` is the block's, unless it is the next one.
+    /// Converts the transaction at `index` in a block. `hash` is the block's hash, or `None` for the pending
+    /// block.
     pub(super) fn in_block(block: &Block, hash: Option<BlockHash>, index: u32, style: Style) -> Option<Self> {
         let transaction = block.transactions.get(index as usize)?;
         let price = synod_vm::gas::price_of(&transaction.body(), block.commitment.base_fee);
@@ -110,7 +114,7 @@ impl TransactionAnswer {
         Some(Self::new(transaction, transaction.id(style.chain.genesis), Some(place), style))
     }
 
-    /// A transaction of a block, or without a place one of the pool.
+    /// Converts a transaction to its RPC form. `place` is `None` for a transaction in the mempool.
     pub(super) fn new(
         transaction: &Transaction,
         hash: TransactionId,
@@ -160,7 +164,7 @@ impl TransactionAnswer {
         }
     }
 
-    /// A call of a simulated block. Nobody signed it.
+    /// Converts a call in a simulated block into an unsigned transaction object.
     pub(super) fn simulated(call: &synod_vm::Transaction, hash: B256, place: Place, chain_id: u64) -> Self {
         let kind =
             if call.authorizations.is_some() { EthereumKind::SetCode } else { EthereumKind::DynamicFee };
@@ -187,7 +191,7 @@ impl TransactionAnswer {
         }
     }
 
-    /// Only the hash and the place.
+    /// Creates a transaction object with only the hash and the block position filled in.
     fn at(hash: TransactionId, place: Option<Place>) -> Self {
         Self {
             hash,

@@ -1,7 +1,7 @@
-//! The hash of typed data (EIP-712), for `eth_signTypedData_v4`.
+//! Computes the signing hash of typed data (EIP-712), for `eth_signTypedData_v4`.
 //!
-//! Structs are hashed here, because the library knows neither recursive types nor a domain's own type. It reads the
-//! atomic values.
+//! This module hashes structs itself, because `alloy_dyn_abi` supports neither recursive types nor a custom
+//! domain type. The library is used only to parse atomic values.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,12 +13,13 @@ use serde_json::value::RawValue;
 
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// The longest JSON, in bytes.
+/// The maximum size of the typed data's JSON, in bytes.
 pub(super) const MOST_BYTES: usize = 128 * 1024;
-/// The most types. The hash of each may cover all others.
+/// The maximum number of type definitions. The work grows quadratically, because each type's hash may include
+/// all other types.
 pub(super) const MOST_TYPES: usize = 256;
 const DOMAIN: &str = "EIP712Domain";
-/// The members of a domain whose type is not given.
+/// The standard fields of `EIP712Domain`, used if the request does not define that type.
 const USUAL_DOMAIN: [(&str, &str); 5] = [
     ("name", "string"),
     ("version", "string"),
@@ -46,7 +47,7 @@ struct Member {
     r#type: String,
 }
 
-/// The hash to sign. Tools send the data as an object, or as a string of JSON.
+/// Computes the EIP-712 signing hash. The data may be a JSON object or a string that contains JSON.
 pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
     let text = serde_json::from_str(data.get()).unwrap_or_else(|_| data.get().to_owned());
     if text.len() > MOST_BYTES {
@@ -76,17 +77,18 @@ pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
     Ok(keccak256(signed))
 }
 
-/// It visits each value at most once, and the JSON parser has bounded their depth.
+/// Hashes EIP-712 values. The work is bounded, because each value is visited at most once and the JSON parser
+/// limits the nesting depth.
 struct Hasher<'a> {
     types: &'a Types,
-    /// The hashes of the types so far.
+    /// The cached type hashes, keyed by type name.
     hashes: BTreeMap<&'a str, B256>,
-    /// The types of the structs around the current value.
+    /// The types of the structs that enclose the current value.
     within: Vec<&'a str>,
 }
 
 impl<'a> Hasher<'a> {
-    /// `hashStruct`.
+    /// Computes EIP-712's `hashStruct`.
     fn of_struct(&mut self, name: &'a str, value: &Value) -> Option<B256> {
         let object = value.as_object()?;
         let mut words = vec![self.of_type(name)?];
@@ -98,7 +100,7 @@ impl<'a> Hasher<'a> {
         Some(hash_of(&words))
     }
 
-    /// A member's word in `encodeData`.
+    /// Encodes one struct member as a 32-byte word, as in EIP-712's `encodeData`.
     fn word(&mut self, of: &'a str, value: &Value) -> Option<B256> {
         if let Some((item, length)) = of.strip_suffix(']').and_then(|of| of.rsplit_once('[')) {
             let items =
@@ -117,7 +119,8 @@ impl<'a> Hasher<'a> {
         value.as_word().or_else(|| value.as_packed_seq().map(keccak256))
     }
 
-    /// The hash of `encodeType`. `None` if a type in it is unknown or too long, or has a member twice.
+    /// Computes the hash of EIP-712's `encodeType`. Returns `None` if a referenced type is unknown, has too
+    /// long a name, or has duplicate members.
     fn of_type(&mut self, name: &'a str) -> Option<B256> {
         if let Some(hash) = self.hashes.get(name) {
             return Some(*hash);
@@ -153,7 +156,8 @@ fn hash_of(words: &[B256]) -> B256 {
     keccak256(Vec::from_iter(words.iter().flat_map(|word| word.0)))
 }
 
-/// The library's own sentences repeat the values (RPC-6).
+/// Returns a generic error for invalid typed data. The parser's own messages are not used, because they echo
+/// the values (rule RPC-6).
 fn malformed() -> Refusal {
     let sentence =
         "typed data must have types, primaryType, domain and a message that fits its type (EIP-712)";
@@ -175,7 +179,7 @@ mod tests {
         signing_hash(&json!({ "types": types, "primaryType": "T0", "domain": {}, "message": { "a": [1] } }))
     }
 
-    /// The example of EIP-712.
+    /// Checks the hash against the example in EIP-712.
     #[test]
     fn the_hash_is_the_eips_for_an_object_and_for_its_text() {
         let member = |name: &str, of: &str| json!({ "name": name, "type": of });

@@ -1,7 +1,7 @@
-//! JSON-RPC for the node's own page, over WebSockets that the web port accepted.
+//! Serves JSON-RPC to the block explorer, over WebSockets accepted on the web port.
 //!
-//! The web port may be open to more readers than the RPC port. So the page gets the methods that it calls, and nothing
-//! else. All limits are those of the RPC.
+//! The web port may be exposed to more users than the RPC port, so the explorer can call only the methods
+//! that it needs. The RPC's limits apply.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
@@ -18,7 +18,7 @@ use crate::rpc::types::{ErrorCode, Refusal};
 use crate::serving::budget::Budget;
 use crate::serving::slots::Slot;
 
-/// The page's methods. None of them changes anything.
+/// The read-only RPC methods that the explorer may call.
 const READING: [&str; 19] = [
     "synod_status",
     "synod_fees",
@@ -40,28 +40,29 @@ const READING: [&str; 19] = [
     "synod_subscribe",
     "synod_unsubscribe",
 ];
-/// The method that a page needs to send, too.
+/// The additional RPC method that the explorer may call if it is allowed to send transactions.
 const SUBMIT: &str = "synod_submit";
 
-/// A connection of the web port.
+/// A client connection on the web port.
 #[derive(Debug)]
 pub(crate) struct Visitor {
     /// The visitor's address.
     pub(crate) address: IpAddr,
-    /// Its slot among the web port's connections.
+    /// The connection's slot in the web port's connection limit.
     pub(crate) slot: Arc<Slot>,
-    /// Counts the answers that it has not read yet.
+    /// Counts the response bytes that the client has not read yet.
     pub(crate) outbox: Arc<Outbox>,
 }
 
-/// Answers the page while the RPC server runs.
+/// Serves the explorer's RPC calls while the RPC server is running.
 #[derive(Debug, Clone)]
 pub(crate) struct PageCalls {
-    /// Weak, since a server that stops waits until all others have let go of this.
+    /// The RPC server's state. The reference is weak, because a stopping server waits until all strong
+    /// references are dropped.
     shared: Weak<Shared>,
     reading: Arc<Calls>,
     sending: Arc<Calls>,
-    /// Each open tab has one WebSocket.
+    /// The limit on the explorer's WebSockets, of which each open tab has one.
     websockets: Budget,
 }
 
@@ -76,7 +77,7 @@ impl PageCalls {
         }
     }
 
-    /// Opens a WebSocket for a request from the page itself; `None` when the server has stopped.
+    /// Upgrades a request from the explorer to a WebSocket. Returns `None` if the RPC server has stopped.
     pub(crate) async fn open(
         &self,
         request: HttpRequest,
@@ -99,7 +100,8 @@ impl PageCalls {
         Some(socket::open(request, pass, connection, Arc::clone(calls), permit))
     }
 
-    /// The error that another tab of this visitor would get now, if any.
+    /// Returns the error that this visitor would get for opening another explorer tab, if the limit is
+    /// reached.
     pub(crate) fn tab_limit_error(&self, pass: &Pass) -> Option<HttpResponse> {
         self.websockets.take_one(&pass.client).is_none().then(|| self.too_many_tabs())
     }

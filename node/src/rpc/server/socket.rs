@@ -1,10 +1,10 @@
-//! A WebSocket: its task reads messages, starts their calls, and writes the answers.
+//! The task of a WebSocket connection, which reads messages, starts their calls, and writes the responses.
 //!
-//! The next message is read when the client's rate allows it, and when the calls in progress leave room for it. So a
-//! client that sends faster than the node answers is slowed by TCP, and nothing is refused. jsonrpsee's own loop reads
-//! without a limit.
+//! The next message is read only when the client's rate limit and the limit on concurrent calls allow it. A
+//! client that sends faster than the node responds is therefore slowed by TCP back-pressure instead of being
+//! rejected. jsonrpsee's own loop is not used, because it reads without a limit.
 //!
-//! The socket ends when its token is withdrawn.
+//! The connection closes when its access token is revoked.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,14 +31,15 @@ use crate::rpc::types::{ErrorCode, Refusal};
 use crate::rpc::{message, shape};
 use crate::serving::budget::Claim;
 
-/// How many answers, and how many messages of subscriptions, may wait for the writer.
+/// The capacity of each of the writer's two queues, for responses and for subscription notifications.
 const QUEUE: usize = 8;
-/// How long the calls in progress may go on when the server stops, and how long the last answers may take.
+/// The grace period for running calls when the server stops, and for sending the last responses.
 pub(super) const LAST_CALLS: Duration = Duration::from_secs(5);
 
 type Stream = Compat<BufStream<TokioIo<Upgraded>>>;
 
-/// Answers a request for a WebSocket, and serves the socket until it closes. It holds `permit` that long.
+/// Accepts a WebSocket upgrade, and spawns the task that serves the connection. The task holds `permit` until
+/// the connection closes.
 pub(super) fn open(
     request: HttpRequest,
     pass: Pass,
@@ -48,7 +49,8 @@ pub(super) fn open(
 ) -> HttpResponse {
     let mut handshake = soketto::handshake::http::Server::new();
     let Ok(response) = handshake.receive_request(&request) else {
-        let refusal = Refusal::new(ErrorCode::Malformed, "this is no request for a WebSocket of version 13");
+        let refusal =
+            Refusal::new(ErrorCode::Malformed, "the request is not a valid upgrade to WebSocket version 13");
         return refuse(StatusCode::BAD_REQUEST, &refusal);
     };
     connection.slot.keep();
@@ -78,7 +80,7 @@ async fn serve(
         Socket::new(MethodSink::new_with_limit(events, calls.limits.message_response_bytes), &calls.limits);
     let caller = Arc::new(Caller { socket: Some(Arc::new(socket)), ..connection.caller(pass) });
     let reading = async {
-        // Dropping it ends the calls of a client that has left.
+        // Dropping this set cancels the calls of a client that has disconnected.
         let mut running = JoinSet::new();
         let is_stopping = tokio::select! {
             () = read(receiver, calls, &caller, answers, &mut running) => false,
@@ -100,7 +102,7 @@ async fn serve(
     }
 }
 
-/// Starts the calls of each message, until the client leaves, falls silent or loses its token.
+/// Reads messages and spawns their calls, until the client disconnects, times out, or has its token revoked.
 async fn read(
     mut receiver: Receiver<Stream>,
     calls: &Arc<Calls>,
@@ -109,7 +111,8 @@ async fn read(
     running: &mut JoinSet<()>,
 ) {
     let limits = &calls.limits;
-    // A message counts with its bytes as text or as parsed, but at least with its share. So this bounds both their bytes and their number.
+    // Each message weighs the larger of its text size and its parsed size, but at least `share`. One
+    // semaphore thus limits both the memory and the number of messages in progress.
     let share = (2 * limits.message_bytes as usize).div_ceil(limits.calls.max(1));
     let room = Arc::new(Semaphore::new(share * limits.calls.max(1)));
     loop {
@@ -151,7 +154,7 @@ fn too_large(limit: u32) -> String {
     message::error(Id::Null, refusal.hint("split the batch, or send it over HTTP"))
 }
 
-/// Sends answers, the messages of subscriptions and pings, until no further answer can come.
+/// Writes responses, subscription notifications and pings, until the response channel closes.
 async fn write(
     mut sender: Sender<Stream>,
     mut answers: mpsc::Receiver<String>,

@@ -1,5 +1,5 @@
-//! Hostile callers: large and deeply nested requests, slow clients, floods, foreign web pages. Sizes come from
-//! `SYNOD_ABUSE_SCALE` (1 by default, about 10 for a release).
+//! Tests with hostile callers: large and deeply nested requests, slow clients, floods, and foreign web pages.
+//! `SYNOD_ABUSE_SCALE` scales the sizes (1 by default, about 10 before a release).
 
 use std::time::Duration;
 

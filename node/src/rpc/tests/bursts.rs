@@ -1,4 +1,5 @@
-//! What ordinary clients send by default: large batches, hundreds of calls at once, many subscriptions, any id.
+//! Tests the traffic that ordinary clients send by default: large batches, hundreds of concurrent calls, many
+//! subscriptions, and arbitrary ids.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Clients that speak bytes, so that they can also speak nonsense: HTTP and WebSocket by hand.
+//! Raw HTTP and WebSocket test clients, which can also send malformed data.
 
 use std::net::{IpAddr, SocketAddr};
 

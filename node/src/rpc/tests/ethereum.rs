@@ -1,4 +1,5 @@
-//! The methods of Ethereum's tools: their parameters, their events during a reorganisation, and their refusals.
+//! Tests the Ethereum methods: their parameters, their notifications during a reorganisation, and their
+//! errors.
 
 use serde_json::{Value, json};
 use synod_types::TransactionId;

@@ -1,4 +1,4 @@
-//! Subscribers, reorgs and cursors.
+//! Tests subscriptions, including reorganisations and resuming from a cursor.
 
 use serde_json::{Value, json};
 use synod_types::address::format_address;

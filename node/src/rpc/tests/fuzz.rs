@@ -1,7 +1,8 @@
-//! Hostile inputs by the hundred thousand, over real sockets, against a server in a process of its own: mutated
-//! calls and batches over HTTP and WebSocket, mutated heads, mutated WebSocket frames (R17, S-N4). Each gets an
-//! answer or a closed connection, an honest client is answered all the time, and the server's process stays
-//! within 64 MiB of where it was. `SYNOD_HOSTILE_INPUTS` says how many.
+//! Fuzzes a server in its own process with hundreds of thousands of hostile inputs over real sockets: mutated
+//! calls and batches over HTTP and WebSocket, mutated headers, and mutated WebSocket frames (R17, S-N4).
+//!
+//! Each input must get a response or a closed connection, an honest client must be served throughout, and the
+//! server's memory may grow by at most 64 MiB. `SYNOD_HOSTILE_INPUTS` sets the number of inputs.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Every method over the wire, and its refusals.
+//! Calls every method over a real connection, and checks its results and errors.
 
 use serde_json::{Value, json};
 use synod_types::address::format_address;

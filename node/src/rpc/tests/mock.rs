@@ -1,4 +1,4 @@
-//! A backend with a small chain of its own: a tree of empty blocks, the real pool, a miner that always wins.
+//! A mock backend with a tree of empty blocks, the real mempool, and a miner whose solutions always succeed.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::Receiver;

@@ -1,4 +1,4 @@
-//! The server's tests: each starts a real server on a port of its own and speaks to it over sockets.
+//! Tests of the RPC server. Each test starts a real server on its own port and connects to it over sockets.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,5 @@
-//! A caller that exhausts a shared limit does not block the other callers, and errors name the limit.
+//! Tests that a caller that exhausts a shared limit does not block other callers, and that errors name the
+//! limit.
 
 use serde_json::json;
 use synod_types::Address;

@@ -1,4 +1,4 @@
-//! Long questions do not keep short ones waiting.
+//! Tests that slow calls do not delay fast calls.
 
 use serde_json::json;
 use synod_types::B256;

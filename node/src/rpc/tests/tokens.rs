@@ -1,4 +1,4 @@
-//! A server that admits only the callers in its file.
+//! Tests a server that requires access tokens.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

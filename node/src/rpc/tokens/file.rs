@@ -1,7 +1,8 @@
-//! The file that `rpc.tokens_file` names: one line for each token, `NAME sha256:HASH`.
+//! Parses and edits the file named by `rpc.tokens_file`, which has one line `NAME sha256:HASH` per access
+//! token.
 //!
-//! Tokens are random, so a plain hash keeps them from whoever reads the file. No message quotes a line: by mistake,
-//! it may hold a token itself.
+//! Tokens are random, so an unsalted hash is enough to protect them from anyone who reads the file. Messages
+//! never quote a line, because a line may contain a token by mistake.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -16,7 +17,7 @@ use zeroize::Zeroizing;
 use crate::files::{self, FileError};
 use crate::serving::authorization::same;
 
-/// The most bytes of the file: about 3,000 tokens.
+/// The maximum size of the tokens file, which is enough for about 3,000 tokens.
 pub const LIMIT: usize = 256 * 1024;
 
 /// The content of a tokens file.
@@ -24,15 +25,15 @@ pub const LIMIT: usize = 256 * 1024;
 pub struct TokensFile {
     text: String,
     callers: Vec<(Arc<str>, B256)>,
-    /// The numbers of the lines that name no caller.
+    /// The line numbers of the malformed lines.
     faults: Vec<usize>,
 }
 
 impl TokensFile {
-    /// Reads the file.
+    /// Reads and parses a tokens file. A malformed line is not an error, but grants no access.
     ///
     /// # Errors
-    /// When it is missing, too large or no text. A faulty line is no error: it admits nobody.
+    /// Fails if the file is missing, too large, or not text.
     pub fn read(path: &Path) -> Result<Self, FileError> {
         // Reading a pipe could take forever.
         if path.metadata().is_ok_and(|found| !found.is_file()) {
@@ -53,17 +54,17 @@ impl TokensFile {
         Self { text, callers, faults }
     }
 
-    /// The file's text.
+    /// Returns the text of the tokens file.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// The caller of each token.
+    /// Returns the caller name of each token.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.callers.iter().map(|(name, _)| &**name)
     }
 
-    /// What an operator should know about the file at `path`, which has this content.
+    /// Returns a warning if the file has malformed lines or no tokens. `path` is used only in the message.
     pub fn warning(&self, path: &Path) -> Option<String> {
         let path = path.display();
         match (&self.faults[..], self.callers.is_empty()) {
@@ -77,10 +78,10 @@ impl TokensFile {
         }
     }
 
-    /// Makes a token for a caller, and adds its line.
+    /// Generates an access token for the caller `name`, adds its hash to the text, and returns the token.
     ///
     /// # Errors
-    /// When the system gives no randomness.
+    /// Fails if the system's random number generator fails.
     pub fn add(&mut self, name: &str) -> Result<Zeroizing<String>, getrandom::Error> {
         let mut secret = Zeroizing::new([0; 24]);
         getrandom::fill(&mut *secret)?;
@@ -92,13 +93,14 @@ impl TokensFile {
         Ok(token)
     }
 
-    /// Removes the lines of a caller. Comments and all other lines stay.
+    /// Revokes all tokens of the caller `name`. Comments and all other lines are kept.
     pub fn withdraw(&mut self, name: &str) {
         let is_other = |line: &&str| files::plain(line).split_whitespace().next() != Some(name);
         *self = Self::parse(self.text.lines().filter(is_other).flat_map(|line| [line, "\n"]).collect());
     }
 
-    /// The caller whose token has this hash. Every line is compared, each in constant time.
+    /// Returns the caller whose token has this hash. Every entry is compared in constant time, to avoid
+    /// timing leaks.
     pub(super) fn caller_of(&self, given: &B256) -> Option<Arc<str>> {
         let found = self.callers.iter().fold(None, |found, (name, own)| match same(own, given) {
             true => Some(name),
@@ -108,10 +110,10 @@ impl TokensFile {
     }
 }
 
-/// The hint for a node without tokens.
+/// The hint that explains how to create the first access token.
 pub(super) const MAKE_ONE: &str = "`synod node token NAME --config FILE` makes one";
 
-/// Whether a text can be a caller's name. A token cannot.
+/// Returns true if `text` is a valid caller name. An access token is too long to be mistaken for a name.
 pub fn is_name(text: &str) -> bool {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     (1..=32).contains(&text.len()) && text.bytes().all(fits)
@@ -133,7 +135,7 @@ fn caller(line: &str) -> Option<(Arc<str>, B256)> {
 mod tests {
     use super::*;
 
-    /// What `printf abc | sha256sum` prints.
+    /// The SHA-256 hash of `abc`, as printed by `printf abc | sha256sum`.
     const ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
 
     #[test]

@@ -1,10 +1,11 @@
-//! Who may call a node that has `rpc.tokens_file`: only the callers in that [file](TokensFile), from any address.
+//! Access control with tokens. If `rpc.tokens_file` is set, only the callers in that [file](TokensFile) may
+//! use the node, regardless of their address.
 //!
-//! Each request looks whether the file has changed, so a new token works at once, and a withdrawn one no longer does.
-//! A file that is missing or cannot be read admits nobody.
+//! Each request checks whether the file has changed, so adding or revoking a token takes effect immediately.
+//! If the file is missing or unreadable, all callers are rejected.
 //!
-//! Wrong tokens are not counted against anybody. Tokens cannot be guessed, and behind a proxy a stranger could
-//! otherwise lock everybody out.
+//! Failed attempts are not rate-limited. Tokens cannot be guessed, and behind a proxy such a limit would let
+//! one attacker lock out all callers.
 
 mod file;
 
@@ -21,19 +22,20 @@ pub use self::file::{LIMIT, TokensFile, is_name};
 use crate::serving::authorization;
 use crate::serving::client::Client;
 
-/// The file is read again after this time even if it looks unchanged, because a file's times may be coarse.
+/// The interval after which the tokens file is reread even if it appears unchanged, because file timestamps
+/// may be coarse.
 const REREAD: Duration = Duration::from_secs(1);
-/// How often an idle WebSocket looks whether its token was withdrawn.
+/// How often an idle WebSocket checks whether its access token has been revoked.
 const RECHECK: Duration = Duration::from_millis(250);
 
-/// The callers of a node, as their file names them at the moment.
+/// The authorised callers of a node, reloaded whenever the tokens file changes.
 #[derive(Debug)]
 pub struct Tokens {
     path: PathBuf,
     last: Mutex<Reading>,
 }
 
-/// One reading of the file.
+/// A cached copy of the tokens file, with the time and the file metadata at which it was read.
 #[derive(Debug)]
 struct Reading {
     at: Instant,
@@ -45,22 +47,22 @@ struct Reading {
 /// A file's inode, length, and time of the last change.
 type Stamp = (u64, u64, i64, i64);
 
-/// An admitted request.
+/// The identity of a caller that has passed access control.
 #[derive(Debug, Clone)]
 pub(crate) struct Pass {
-    /// Whom it counts for.
+    /// The client whose limits the request counts against.
     pub(crate) client: Client,
-    /// The hash of its token, where the node demands one.
+    /// The token list and the hash of the caller's token, if the node requires tokens.
     token: Option<(Arc<Tokens>, B256)>,
 }
 
 impl Tokens {
-    /// The callers in the file at `path`, which need not exist yet.
+    /// Loads the authorised callers from the file at `path`, which need not exist yet.
     pub fn new(path: PathBuf) -> Self {
         Self { last: Mutex::new(Reading::of(&path)), path }
     }
 
-    /// What an operator should know about the file at `path`.
+    /// Returns a warning if the tokens file at `path` is unreadable, malformed or empty.
     pub(crate) fn warning(path: &Path) -> Option<String> {
         Reading::of(path).warning
     }
@@ -104,19 +106,20 @@ fn stamp(path: &Path) -> Option<Stamp> {
 }
 
 impl Pass {
-    /// Admits a request, or not. Without `tokens` everybody is admitted, and counts for its address.
+    /// Authenticates a request, and returns `None` if its token is missing or unknown. Without `tokens`,
+    /// every request is accepted and identified by its IP address.
     pub(crate) fn of(tokens: Option<&Arc<Tokens>>, headers: &HeaderMap, address: IpAddr) -> Option<Self> {
         let Some(tokens) = tokens else { return Some(Self { client: address.into(), token: None }) };
         let hash = file::hash(&authorization::token(headers.get(header::AUTHORIZATION)?.as_bytes())?);
         Some(Self { client: tokens.caller_of(&hash)?, token: Some((Arc::clone(tokens), hash)) })
     }
 
-    /// Whether its token is still in the file.
+    /// Returns false if the caller's token has been revoked.
     pub(crate) fn holds(&self) -> bool {
         self.token.as_ref().is_none_or(|(tokens, hash)| tokens.caller_of(hash).is_some())
     }
 
-    /// Returns when its token is withdrawn; never on a node without tokens.
+    /// Resolves when the caller's token is revoked. Never resolves if the node requires no tokens.
     pub(crate) async fn withdrawn(&self) {
         if self.token.is_none() {
             return std::future::pending().await;
@@ -127,7 +130,8 @@ impl Pass {
     }
 }
 
-/// Adds the headers of a 401. For `Basic`, a browser asks its user.
+/// Adds the `WWW-Authenticate` headers of a 401 response. The `Basic` challenge makes browsers prompt for
+/// credentials.
 pub(crate) fn challenge(headers: &mut HeaderMap) {
     for scheme in [r#"Basic realm="synod""#, r#"Bearer realm="synod""#] {
         headers.append(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));

@@ -1,6 +1,7 @@
-//! Networks of 3 to 30 peer selectors under seeded faults, and one scenario for each rule.
+//! Simulates networks of 3 to 30 peer selectors under seeded faults, and runs one scenario for each selection
+//! rule.
 //!
-//! `SYNOD_PEER_SEEDS` sets the number of random networks, and `SYNOD_PEER_SEED` replays one.
+//! `SYNOD_PEER_SEEDS` sets the number of random networks, and `SYNOD_PEER_SEED` replays a single seed.
 
 #![allow(clippy::unwrap_used)]
 
@@ -123,7 +124,7 @@ fn holds_except_under(mutants: &[&str], scenario: impl Fn() -> bool) {
     }
 }
 
-/// A network whose first host has invited all others.
+/// Builds a simulated network in which the first host is the configured peer of all other hosts.
 fn network_of(uplinks: impl IntoIterator<Item = Uplink>) -> World {
     let mut world = World::new(0);
     for uplink in uplinks {

@@ -1,7 +1,7 @@
 //! A simulated internet of hosts that each run a [`Selector`].
 //!
-//! The timings are the slowest of a real node: a failed dial takes its whole timeout, and a broken connection stays
-//! until it has been silent for long enough.
+//! The timings are a real node's worst case: a failed dial takes its whole timeout, and a broken connection
+//! lingers until its idle timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -20,30 +20,31 @@ const CLOCKS: Clocks = Clocks::of(false);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Uplink {
     pub(super) group: u8,
-    /// Changing this number gives the host new addresses.
+    /// The number of the host's address lease. Changing it gives the host new IP addresses.
     pub(super) lease: u8,
     pub(super) has_ipv4: bool,
     pub(super) has_ipv6: bool,
-    /// Behind NAT, a host accepts no connections.
+    /// True if the host is behind NAT, and therefore accepts no inbound connections.
     pub(super) is_behind_nat: bool,
     pub(super) is_online: bool,
-    /// Only hosts on the same side of a partition reach each other.
+    /// The host's side of a network partition. Only hosts on the same side reach each other.
     pub(super) side: u8,
 }
 
 pub(super) struct Host {
     pub(super) uplink: Uplink,
-    /// A sleeping host does not run, and its clock stands still.
+    /// True if the host is suspended. It then does not run, and its clock is stopped.
     pub(super) is_asleep: bool,
-    /// An attacker dials only its inviter, tells only of other attackers, and is on both sides of a partition.
+    /// True for an attacker, which dials only its configured peer, advertises only other attackers, and is on
+    /// both sides of a partition.
     pub(super) is_attacker: bool,
     pub(super) selector: Selector,
     clock: Duration,
     inviter: Vec<Address>,
     redial_at: Duration,
-    /// Every address that the host has heard, recorded apart from its address book.
+    /// Every address that the host has received, recorded independently of its address book.
     heard: BTreeSet<Address>,
-    /// Events, with the time on the host's clock at which they happen.
+    /// The scheduled events, each with its due time on the host's clock.
     pending: Vec<(Duration, Event)>,
 }
 
@@ -57,7 +58,7 @@ struct Link {
 
 pub(super) struct World {
     pub(super) hosts: Vec<Host>,
-    /// The links, by the dialling and the listening host.
+    /// The open connections, keyed by the indexes of the dialling host and the listening host.
     links: BTreeMap<(usize, usize), Link>,
     seed: u64,
 }
@@ -86,7 +87,8 @@ impl World {
         Self { hosts: Vec::new(), links: BTreeMap::new(), seed }
     }
 
-    /// Starts a host, with the present addresses of its inviter as its configured peer.
+    /// Adds a host whose configured peer is the host `inviter`, at that host's current addresses. Returns the
+    /// new host's index.
     pub(super) fn join(&mut self, uplink: Uplink, inviter: Option<usize>) -> usize {
         let index = self.hosts.len();
         let inviter = inviter.map(|inviter| self.addresses(inviter)).unwrap_or_default();
@@ -132,7 +134,8 @@ impl World {
         }
     }
 
-    /// The invariant: after a minute, any two hosts that could connect by an address heard so far are in one network.
+    /// Runs for a minute, and then checks that any two hosts that could connect through an already known
+    /// address are in the same connected component.
     pub(super) fn reconnects(&mut self) -> Result<(), String> {
         let mut possible = Vec::new();
         for (index, host) in self.hosts.iter().enumerate().filter(|(_, host)| !host.is_attacker) {
@@ -150,7 +153,7 @@ impl World {
         }
     }
 
-    /// A label for each host, equal for hosts that working links connect. Attackers relay nothing.
+    /// Returns the label of each host's connected component. Links through attackers do not count.
     pub(super) fn networks(&self) -> Vec<usize> {
         let mut labels: Vec<_> = (0..self.hosts.len()).collect();
         for (&(from, to), link) in &self.links {
@@ -165,7 +168,7 @@ impl World {
         labels
     }
 
-    /// The attackers that a host has dialled and is connected to.
+    /// Returns the addresses of the attackers that hold outbound slots of the host `index`.
     pub(super) fn captured_slots(&self, index: usize) -> Vec<Address> {
         let captured =
             self.links.iter().filter(|((from, to), _)| *from == index && self.hosts[*to].is_attacker);
@@ -195,7 +198,7 @@ impl World {
         [true, false].into_iter().filter_map(|is_ipv4| self.address(index, is_ipv4)).collect()
     }
 
-    /// The address from which a host reaches `to`, if it does.
+    /// Returns the source address from which host `from` reaches `to`, or `None` if there is no route.
     fn route(&self, from: usize, to: Address) -> Option<Address> {
         let dialler = &self.hosts[from];
         let listener = &self.hosts[index_of(to)];
