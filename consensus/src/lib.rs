@@ -1,7 +1,8 @@
-//! All ordering protocols, as pure state machines, and the simulator that runs them.
+//! Provides all of Synod's orderings (consensus protocols) as pure state machines, and the simulator that
+//! runs them.
 //!
-//! This crate only gathers two others. `synod-consensus-core` has the protocols, and is all that a node needs.
-//! `synod-sim` has the simulator ([`sim`]), and the algorithms that exist for teaching: [`register`],
+//! This crate only re-exports two other crates. `synod-consensus-core` has the protocols, and is all that a
+//! node needs. `synod-sim` has the simulator ([`sim`]) and the teaching algorithms: [`register`],
 //! [`generals`] and [`synchronous`].
 
 pub use synod_consensus_core::*;

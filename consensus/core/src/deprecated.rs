@@ -1,5 +1,5 @@
-//! Names of earlier releases. In the first one, each protocol had its own settings, faults and bookkeeping. They are
-//! shared now, in [`crate::committee`].
+//! Deprecated aliases for names from earlier releases. The settings, faults and bookkeeping that they refer
+//! to are in [`crate::committee`].
 
 #![allow(missing_docs, reason = "each note names the replacement, which has the documentation")]
 
@@ -37,7 +37,7 @@ pub(crate) mod committee {
     }
 }
 
-/// For `paxos`, `pbft` and `zab`.
+/// The deprecated names that `paxos`, `pbft` and `zab` re-export.
 pub(crate) mod protocol {
     #[deprecated(since = "0.3.0", note = "use `committee::config`")]
     pub mod config {
@@ -107,14 +107,14 @@ impl Zxid {
 // These two are methods of traits now. They carry no warning, because it would also hit callers of the traits.
 
 impl CarriedOver {
-    /// The slot of the certificate.
+    /// Returns the slot of the stable checkpoint's certificate.
     pub fn stable_slot(&self) -> Slot {
         views::Carried::stable_slot(self)
     }
 }
 
 impl Phase {
-    /// The domain tag of this phase's votes.
+    /// Returns the signature domain tag of this phase's votes.
     pub fn tag(self) -> &'static [u8] {
         views::Phase::tag(self)
     }

@@ -1,7 +1,8 @@
-//! The effects that a step requests from its driver, and the step's context.
+//! Defines the effects that a protocol step requests from its driver, and the context in which a step runs.
 //!
-//! A step writes its effects into its [`Context`]. The [`Replica`](crate::replica::Replica) passes them on to
-//! the driver, but holds back all that depend on the step's records until these are durable (GEN-1).
+//! A step writes its effects into its [`Context`]. The [`Replica`](crate::replica::Replica) passes them to
+//! the driver, but holds back effects that depend on the step's journal records until those records are
+//! durable (GEN-1).
 
 use alloy_primitives::{B256, Bytes};
 use synod_types::{BlockHash, Position, UnixMillis};
@@ -10,59 +11,62 @@ use crate::protocol::{Peer, Protocol};
 use crate::random::Random;
 use crate::time::Time;
 
-/// A request to the driver.
+/// An action that the protocol's state machine asks its driver to perform.
 #[derive(Debug, Clone)]
 pub enum Effect<P: Protocol> {
-    /// Send a message to one peer. It may be lost.
+    /// Send a message to one peer. Delivery is not guaranteed.
     Send {
-        /// The receiver.
+        /// The peer to send the message to.
         to: Peer,
-        /// The message.
+        /// The message to send.
         message: P::Message,
     },
-    /// Send a message to all: by gossip, or to every member. It may be lost.
+    /// Send a message to all peers, by gossip or directly to every member. Delivery is not guaranteed.
     Broadcast(P::Message),
-    /// Execute the block, append it to the block log, and answer `Executed` once it is durable, or `Refused`.
-    /// Appends and rewinds are carried out and answered in order; only a refusal may come early. Appends
-    /// behind a refused one have the wrong parent, so they are dropped without an answer.
+    /// Execute a block and append it to the block log. The driver responds with `Executed` once the block is
+    /// durable, or with `Refused` if the block is invalid.
+    ///
+    /// Appends and rewinds are processed and acknowledged in order, except that a rejection may arrive early.
+    /// Appends that follow a rejected block have the wrong parent, so they are dropped without a response.
     Append {
         /// The block's position. Its parent is the block that was applied before it.
         position: Position,
-        /// The block's hash, under proof of work. A committee decides payloads, and the ledger then builds
-        /// the blocks.
+        /// The block's hash under proof of work. It is `None` under a committee, which decides payloads from
+        /// which the ledger then builds blocks.
         block_hash: Option<BlockHash>,
-        /// The block's canonical bytes under proof of work, else the payload's. They are empty if the
-        /// committee decided nothing; the result is an empty block with its parent's time.
+        /// The encoded block under proof of work, or the encoded payload under a committee. The bytes are
+        /// empty if the committee decided a no-op, which produces an empty block with its parent's timestamp.
         body: Bytes,
         /// The digest of the payload that a committee decided; `None` for an empty block, and under proof of work.
         digest: Option<B256>,
-        /// The highest position that is settled once this block is applied.
+        /// The highest position that can no longer be reverted once this block is applied.
         settled: Position,
     },
-    /// Undo applied blocks until this one is the tip. The block log records it. There is no answer.
+    /// Revert applied blocks until the given block is the tip, and record the rewind in the block log. The
+    /// driver does not respond.
     Rewind {
         /// The position of the new tip.
         to: Position,
-        /// The new tip.
+        /// The hash of the new tip.
         block_hash: BlockHash,
     },
-    /// Read a block from the block log. The answer is `Loaded`.
+    /// Read a block from the block log. The driver responds with `Loaded`.
     Load {
-        /// The block.
+        /// The hash of the block to read.
         block_hash: BlockHash,
     },
-    /// Begin a job. Its end is reported as `Done`.
+    /// Start an asynchronous job. The driver reports the result with `Done`.
     Start(P::Job),
-    /// Give up all jobs that were begun. Their results no longer matter.
+    /// Cancel all running jobs, whose results are no longer needed.
     Cancel,
     /// A peer misbehaved: lower its score, disconnect it, keep evidence.
     Accuse {
-        /// The peer.
+        /// The misbehaving peer.
         peer: Peer,
-        /// The fault.
+        /// The protocol violation that the peer committed.
         fault: P::Fault,
     },
-    /// An event for operators and subscribers.
+    /// Report an event to operators and subscribers.
     Tell(P::Event),
 }
 
@@ -77,7 +81,7 @@ pub struct Context<'a, P: Protocol> {
 }
 
 impl<'a, P: Protocol> Context<'a, P> {
-    /// Only for the replica, which owns the lists.
+    /// Creates a context that writes into the given buffers, which the replica owns.
     pub(crate) fn new(
         now: Time,
         wall: UnixMillis,
@@ -89,34 +93,36 @@ impl<'a, P: Protocol> Context<'a, P> {
         Self { now, wall, random, records, restates, effects }
     }
 
-    /// Monotonic time, for timers.
+    /// Returns the current monotonic time, for timers.
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// The wall clock, for block times. It may jump.
+    /// Returns the wall-clock time, for block timestamps. The wall clock may jump.
     pub fn wall(&self) -> UnixMillis {
         self.wall
     }
 
-    /// The seeded random generator.
+    /// Returns the seeded random number generator.
     pub fn random(&mut self) -> &mut Random {
         self.random
     }
 
-    /// Writes `record` to the journal. It is durable before any promise of this step leaves.
+    /// Writes `record` to the journal. The record is durable before any message of this step that depends on
+    /// voting state is sent.
     pub fn persist(&mut self, record: P::Record) {
         self.records.push(record);
     }
 
-    /// Compacts the journal to `records`. They must hold everything that this step and all earlier ones
-    /// have to remember: once they are durable, all earlier frames are dropped (GEN-13).
+    /// Compacts the journal by replacing its content with `records`. They must contain the entire durable
+    /// state, including this step's changes, because all earlier frames are dropped once they are durable
+    /// (GEN-13).
     pub fn restate(&mut self, records: Vec<P::Record>) {
         *self.records = records;
         *self.restates = true;
     }
 
-    /// Asks the driver for `effect`.
+    /// Requests `effect` from the driver.
     pub fn effect(&mut self, effect: Effect<P>) {
         self.effects.push(effect);
     }
@@ -126,7 +132,7 @@ impl<'a, P: Protocol> Context<'a, P> {
         self.effect(Effect::Send { to, message });
     }
 
-    /// Sends `message` to all.
+    /// Sends `message` to all peers.
     pub fn broadcast(&mut self, message: P::Message) {
         self.effect(Effect::Broadcast(message));
     }

@@ -1,8 +1,8 @@
-//! One sample of each message and record of a committee, as bytes. Old and new binaries must work in one
-//! committee, and a new binary must read an old one's journal.
+//! Golden tests for the encoding of every committee message and journal record. Old and new releases must
+//! work together in one committee, and a new release must be able to read an old release's journal.
 //!
-//! `golden.txt` holds the samples. If a line changes, one of these promises is broken. A new variant belongs
-//! at the end of its enum, because the encoding numbers the variants.
+//! `golden.txt` holds the encoded samples. A changed line means that compatibility is broken. Add new
+//! variants at the end of their enum, because the encoding uses the variant index.
 #![allow(clippy::unwrap_used)]
 
 use alloy_primitives::{B256, hex};
@@ -16,10 +16,10 @@ use crate::agreement::{self, MESSAGE_LIMIT};
 use crate::committee::{Attestation, Attested, Certificate, MemberIndex, Payload, Signatures, Standing};
 use crate::{bpcon, epaxos, fast_paxos, paxos, pbft, zab};
 
-/// Longer encodings are shown by their hash.
+/// The maximum length of an encoding that is printed in full. Longer encodings are printed as a hash.
 const SHOWN: usize = 100;
 
-/// A sample of each variant. A missing sample does not compile.
+/// Builds one sample of each enum variant. A missing variant causes a compile error.
 macro_rules! samples {
     (@ $kind:ident $variant:ident ($value:expr)) => { $kind::$variant($value) };
     (@ $kind:ident $variant:ident $fields:tt) => { $kind::$variant $fields };
@@ -60,7 +60,7 @@ fn certificate() -> Certificate {
     Certificate { statement: statement(), signatures: signatures() }
 }
 
-/// One line for each sample, encoded in its wrapper.
+/// Wraps and encodes each sample, and returns one line of the golden file per sample.
 fn lines<T, W>(
     title: &str,
     samples: impl IntoIterator<Item = (&'static str, T)>,

@@ -1,9 +1,10 @@
-//! The journal's part in "persist before send" (GEN-1): frames, and the proof that a frame is durable.
+//! Defines the journal's part in "persist before send" (GEN-1): frames, and the proof that a frame is
+//! durable.
 //!
-//! The replica numbers the frames. A journal writes and syncs one frame at a time, and all records of a step
-//! are in one frame (STO-1). A [`Durable`] releases the effects that wait for a frame, and only a [`Journal`]
-//! can prove one. So only storage that really survives a power cut may implement that trait: the node's log
-//! on disk, and the simulator's model of it.
+//! A frame is a batch of records, numbered by the replica. A journal writes and syncs one frame at a time,
+//! and all records of a step are in the same frame (STO-1). A [`Durable`] releases the effects that wait for
+//! a frame, and can be obtained only from a [`Journal`]. That trait must therefore be implemented only by
+//! storage that survives a power failure: the node's log on disk, and the simulator's model of that log.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub struct FrameNumber(pub u64);
 
 impl FrameNumber {
-    /// The number after this one.
+    /// Returns the next frame number.
     pub fn next(self) -> Self {
         Self(self.0.checked_add(1).expect("a journal never reaches 2^64 frames"))
     }
@@ -22,7 +23,7 @@ impl FrameNumber {
 /// The records of one or more whole steps, to be written and synced together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Frame<R> {
-    /// Its number.
+    /// The frame's sequence number.
     pub number: FrameNumber,
     /// The steps' records, in order.
     pub records: Vec<R>,
@@ -31,11 +32,11 @@ pub struct Frame<R> {
     pub restates: bool,
 }
 
-/// Storage that keeps frames over a power cut.
+/// Storage that preserves journal frames across a power failure.
 pub trait Journal {
-    /// The last frame that would be read back after a power cut now, together with all frames before it. It
-    /// was written, and a sync that covers it has succeeded. After a failed sync, neither that frame nor a
-    /// later one may count, because the page cache may have dropped it (GEN-4).
+    /// Returns the last frame that, with all earlier frames, has been written and successfully synced. After
+    /// a failed sync, neither the affected frame nor any later frame may be reported, because the page cache
+    /// may have dropped the data (GEN-4).
     fn durable_through(&self) -> FrameNumber;
 }
 
@@ -46,12 +47,12 @@ pub struct Durable {
 }
 
 impl Durable {
-    /// The proof that `journal` can give now.
+    /// Returns a proof for the frames that `journal` has synced so far.
     pub fn proven_by<J: Journal + ?Sized>(journal: &J) -> Self {
         Self { through: journal.durable_through() }
     }
 
-    /// The last frame that it covers.
+    /// Returns the last frame that is proven to be durable.
     pub fn through(&self) -> FrameNumber {
         self.through
     }

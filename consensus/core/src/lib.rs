@@ -1,17 +1,22 @@
-//! All ordering protocols, as pure state machines.
+//! Implements all of Synod's orderings (consensus protocols) as pure state machines.
 //!
-//! Nothing here does I/O, reads a clock or starts a thread, and neither the order of a hash map nor a float
-//! influences a result: equal inputs give equal effects.
+//! This crate performs no I/O, reads no clock and starts no thread. No result depends on hash map order or
+//! floating-point arithmetic, so equal inputs always give equal effects.
 //!
-//! - [`protocol`]: the interface of every protocol. [`effects`]: a step's requests to its driver.
-//! - [`journal`], [`replica`]: no message leaves before the records that justify it are durable.
-//! - [`time`], [`random`]: time and randomness are inputs.
-//! - [`pow`]: proof of work. [`committee`]: the parts that all committee protocols share.
-//! - [`views`]: views with rotating primaries. [`pbft`], [`bpcon`]: Byzantine fault tolerance.
-//! - [`agreement`]: runs the protocol that a committee's record names. [`statement`]: describes signed statements.
-//! - [`ballots`]: leaders with ballots. [`paxos`]: Multi-Paxos, for members that crash but do not lie.
-//! - [`fast_paxos`]: Fast Paxos. [`zab`]: Zab. [`epaxos`]: EPaxos, without a leader. All for the same faults.
-//! - `drills`: short tests that catch mutants. The simulator's table of mutants names them.
+//! - [`protocol`]: the interface that every protocol implements.
+//! - [`effects`]: the actions that a step requests from its driver.
+//! - [`journal`], [`replica`]: ensure that no message is sent before the records that it depends on are
+//!   durable.
+//! - [`time`], [`random`]: time and randomness as explicit inputs.
+//! - [`pow`]: proof of work.
+//! - [`committee`]: the parts that all committee protocols share.
+//! - [`pbft`], [`bpcon`]: the Byzantine-fault-tolerant protocols, which share [`views`] with rotating
+//!   primaries.
+//! - [`paxos`], [`fast_paxos`], [`zab`], [`epaxos`]: the crash-fault-tolerant protocols. [`ballots`] has
+//!   their shared leader election code.
+//! - [`agreement`]: dispatches to the protocol that a committee's record names.
+//! - [`statement`]: describes signed statements.
+//! - `drills`: short scenarios that detect mutants (deliberate bugs), used by the simulator's mutation tests.
 
 pub mod agreement;
 pub mod ballots;

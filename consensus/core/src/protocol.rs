@@ -1,16 +1,17 @@
-//! The interface of every ordering protocol: a deterministic state machine. Equal configuration, seed, stored
-//! records and inputs give equal effects, on every machine and in every build.
+//! Defines the interface of every ordering (consensus protocol): a deterministic state machine. The same
+//! configuration, seed, stored records and inputs give the same effects, on every machine and in every build.
 //!
-//! A protocol does no I/O itself. The driver passes each event to it ([`Input`]). Through its
-//! [`Context`](crate::effects::Context), it asks the driver to write, send, execute or compute something
-//! ([`Effect`](crate::effects::Effect)). It keeps its own timers: the driver asks [`Protocol::wake_at`] for
-//! the next deadline, and then gives [`Input::Wake`].
+//! A protocol performs no I/O. The *driver* passes each event to it as an [`Input`]. Through its
+//! [`Context`](crate::effects::Context), the protocol asks the driver to write, send, execute or compute
+//! something ([`Effect`](crate::effects::Effect)). The protocol keeps its own timers: the driver reads the
+//! next deadline from [`Protocol::wake_at`], and delivers [`Input::Wake`] at that time.
 //!
-//! There are three kinds of failure. A peer's fault is data (`Accuse`). A fault of this node's disk stops the
-//! replica ([`crate::replica`]). A bug panics. So [`Protocol::step`] returns no `Result`.
+//! [`Protocol::step`] returns no `Result`, because each kind of failure has its own handling. A peer's fault
+//! is reported as data (`Accuse`), a local disk failure stops the replica ([`crate::replica`]), and a bug
+//! panics.
 //!
-//! A protocol's folder has `mod.rs` (its rules and its state), `messages.rs` (messages and records), and one
-//! file for each role or phase.
+//! Each protocol's directory has `mod.rs` (its rules and state), `messages.rs` (messages and records), and
+//! one file for each role or phase.
 
 use std::fmt::{Debug, Display};
 
@@ -22,8 +23,8 @@ use synod_types::{BlockHash, Height, Position};
 use crate::effects::Context;
 use crate::time::Time;
 
-/// Another node, by a number that the driver gave it: a connection under proof of work, a member's index
-/// under a committee. Only the driver knows which node it is.
+/// The ID that the driver assigns to another node: a connection number under proof of work, or a member index
+/// under a committee. Only the driver can map the ID to a network identity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
 #[serde(transparent)]
 pub struct Peer(pub u64);
@@ -34,50 +35,51 @@ impl Display for Peer {
     }
 }
 
-/// An ordering protocol.
+/// A consensus protocol, implemented as a deterministic state machine without I/O.
 pub trait Protocol: Sized + Debug {
     /// The name in `--ordering NAME` and `synod sim --protocol NAME`.
     const NAME: &'static str;
 
-    /// Parameters and limits. Those that the protocol depends on are equal at all nodes.
+    /// The protocol's parameters and limits. Consensus-critical parameters must be identical on all nodes.
     type Config: Clone;
-    /// Messages between nodes.
+    /// The type of the messages that nodes exchange.
     type Message: Clone + Debug + PartialEq + Serialize + DeserializeOwned;
-    /// Records of the journal.
+    /// The type of the records that the protocol writes to its journal.
     type Record: Clone + Debug + PartialEq + Serialize + DeserializeOwned;
-    /// The durable chain, as the block log describes it at a start.
+    /// The durable chain, as read from the block log at startup.
     type History;
-    /// Work that takes too long for a step, or needs the ledger.
+    /// An asynchronous task for the driver, for work that needs the ledger or takes too long for a step.
     type Job: Clone + Debug;
-    /// The result of a job.
+    /// The result of an asynchronous job.
     type Outcome: Debug;
-    /// Events for operators and subscribers.
+    /// An event that the protocol reports to operators and subscribers.
     type Event: Clone + Debug;
     /// Misbehaviour of a peer.
     type Fault: Clone + Debug + Display;
 
-    /// Checks everything about a message that needs no state: bounds, signatures, work. It runs outside the
-    /// ordering thread. Each sender's messages keep their order.
+    /// Performs all stateless checks of a message: bounds, signatures and proof of work. The checks run
+    /// outside the ordering thread, and each sender's messages stay in order.
     ///
     /// # Errors
-    /// The sender's fault; the message must be dropped.
+    /// Returns the sender's fault if the message is invalid. The caller must then drop the message.
     fn check(
         config: &Self::Config,
         from: Peer,
         message: Self::Message,
     ) -> Result<Verified<Self::Message>, Self::Fault>;
 
-    /// Whether the message may be useful to this node. The driver calls this before [`Protocol::check`], so
-    /// that useless messages cost nothing (PBFT-17). Sending one is no fault.
+    /// True if the message may be useful to this node. The driver calls this filter before
+    /// [`Protocol::check`], so that useless messages are never verified (PBFT-17). Sending a useless message
+    /// is not a fault.
     fn awaits(_config: &Self::Config, _message: &Self::Message) -> bool {
         true
     }
 
-    /// Whether sending `message` promises nothing that a crash could break. Such a message may leave before
-    /// the records of its step are durable.
+    /// True if `message` does not depend on state that a crash could lose. Such a message may be sent before
+    /// the journal records of its step are durable.
     fn is_promise_free(message: &Self::Message) -> bool;
 
-    /// The state after a start: a new one, or the one that the journal and the block log describe.
+    /// Creates the state at startup from the journal records and the block log, both of which may be empty.
     fn recover(
         config: Self::Config,
         records: Vec<Self::Record>,
@@ -85,13 +87,13 @@ pub trait Protocol: Sized + Debug {
         context: &mut Context<'_, Self>,
     ) -> Self;
 
-    /// Takes one input. Its effects go to `context`.
+    /// Processes one input, and writes the resulting effects to `context`.
     fn step(&mut self, input: Input<Self>, context: &mut Context<'_, Self>);
 
-    /// The next deadline, at which the driver gives [`Input::Wake`].
+    /// Returns the next deadline, at which the driver must deliver [`Input::Wake`].
     fn wake_at(&self) -> Option<Time>;
 
-    /// The replica's status.
+    /// Returns the replica's status report.
     fn status(&self) -> Status;
 }
 
@@ -100,12 +102,12 @@ pub trait Protocol: Sized + Debug {
 pub struct Verified<M>(M);
 
 impl<M> Verified<M> {
-    /// Only for implementations of [`Protocol::check`].
+    /// Marks a message as verified. Only implementations of [`Protocol::check`] may call this function.
     pub(crate) fn new(message: M) -> Self {
         Self(message)
     }
 
-    /// The message.
+    /// Unwraps the verified message.
     pub fn into_inner(self) -> M {
         self.0
     }
@@ -116,47 +118,48 @@ impl<M> Verified<M> {
 pub enum Input<P: Protocol> {
     /// A message from a peer.
     Message {
-        /// The sender.
+        /// The peer that sent the message.
         from: Peer,
-        /// The message, checked.
+        /// The message, which has passed the stateless checks.
         message: Verified<P::Message>,
     },
     /// A peer is connected.
     Connected(Peer),
     /// A peer is no longer connected.
     Disconnected(Peer),
-    /// The transactions that wait in the pool have changed.
+    /// The pending transactions in the mempool have changed.
     Demand {
-        /// The time since which the oldest one waits; `None` if there is none.
+        /// The time since which the oldest transaction has been pending, or `None` if no transaction is
+        /// pending.
         oldest_since: Option<Time>,
-        /// The time since which the first sender in line waits for its turn. It moves on when a block executes a
-        /// transaction of that sender.
+        /// The time since which the next sender in the mempool's queue has been waiting to be served. The
+        /// queue advances when a block executes a transaction of that sender.
         turn_since: Option<Time>,
-        /// Their size in bytes.
+        /// The total size of the pending transactions, in bytes.
         bytes: u64,
     },
     /// The block was executed and is durable in the block log.
     Executed {
-        /// Its position.
+        /// The position of the executed block.
         position: Position,
-        /// Its hash.
+        /// The hash of the executed block.
         block_hash: BlockHash,
     },
-    /// The ledger refused the block. It is invalid at every node.
+    /// The ledger rejected a block. The block is invalid on every node.
     Refused {
-        /// Its hash.
+        /// The hash of the invalid block.
         block_hash: BlockHash,
-        /// The reason, for operators.
+        /// The human-readable reason why the ledger rejected the block.
         reason: String,
     },
-    /// The block log's answer to `Load`.
+    /// The block log's response to a `Load` effect.
     Loaded {
-        /// The block asked for.
+        /// The hash of the requested block.
         block_hash: BlockHash,
-        /// Its canonical bytes; `None` if the log does not have it.
+        /// The encoded block, or `None` if the log does not have it.
         body: Option<Bytes>,
     },
-    /// A job ended, or an outside worker brought its result.
+    /// A job has finished, or an external worker has submitted a result.
     Done(P::Outcome),
     /// The deadline of [`Protocol::wake_at`] has come.
     Wake,
@@ -167,16 +170,17 @@ pub enum Input<P: Protocol> {
 pub struct Status {
     /// The protocol's name.
     pub protocol: &'static str,
-    /// The last position executed and durable here.
+    /// The position of the last block that is executed and locally durable.
     pub position: Position,
-    /// Its block.
+    /// The hash of the last executed block.
     pub block_hash: BlockHash,
-    /// The highest settled position.
+    /// The highest position that is not expected to be reverted.
     pub settled: Position,
     /// The highest block that is known to exist. It is above the executed one while the replica catches up.
     pub best_height: Height,
-    /// The cause of its current wait, as the end of a sentence: `a leader`.
+    /// What the replica is waiting for, as a phrase that completes "waits for", such as `a leader`.
     pub waits_for: String,
-    /// The protocol's own figures (view, leader, quorum seen; work, branches, peers), in a fixed order.
+    /// Protocol-specific name-value pairs in a fixed order, such as the view and leader, or the work and peer
+    /// count.
     pub facts: Vec<(&'static str, String)>,
 }

@@ -1,5 +1,6 @@
-//! The seeded random generator of the protocols and the simulator: xoshiro256** (Blackman and Vigna 2018),
-//! whose state is filled by splitmix64. It is fast and repeatable. No secret may depend on it.
+//! Provides the seeded random number generator of the protocols and the simulator: xoshiro256** (Blackman and
+//! Vigna 2018), initialised with splitmix64. The generator is fast and reproducible, but must not be used for
+//! secrets.
 
 /// A random generator. Equal seeds give equal draws on every machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -8,7 +9,7 @@ pub struct Random {
 }
 
 impl Random {
-    /// The generator of `seed`.
+    /// Creates a generator from `seed`.
     pub fn new(seed: u64) -> Self {
         let mut mixer = seed;
         let mut draw = || {
@@ -21,12 +22,12 @@ impl Random {
         Self { state: [draw(), draw(), draw(), draw()] }
     }
 
-    /// An independent generator, so that one consumer's draws do not shift another's.
+    /// Creates an independent generator, so that one consumer's draws do not affect another's.
     pub fn fork(&mut self) -> Self {
         Self::new(self.next_u64())
     }
 
-    /// 64 random bits.
+    /// Returns 64 random bits.
     pub fn next_u64(&mut self) -> u64 {
         let [a, b, c, d] = &mut self.state;
         let result = b.wrapping_mul(5).rotate_left(7).wrapping_mul(9);
@@ -40,22 +41,22 @@ impl Random {
         result
     }
 
-    /// A number below `bound`; 0 when `bound` is 0. The bias is below `bound` / 2^64.
+    /// Returns a random number below `bound`, or 0 if `bound` is 0. The bias is below `bound` / 2^64.
     pub fn below(&mut self, bound: u64) -> u64 {
         ((u128::from(self.next_u64()) * u128::from(bound)) >> 64) as u64
     }
 
-    /// A number from `low` to `high`, both included; `low` when the range is empty.
+    /// Returns a random number from `low` to `high` inclusive, or `low` if the range is empty.
     pub fn between(&mut self, low: u64, high: u64) -> u64 {
         low.saturating_add(self.below(high.saturating_sub(low).saturating_add(1)))
     }
 
-    /// True in `parts` of a million draws.
+    /// Returns true with a probability of `parts_per_million` in a million.
     pub fn chance(&mut self, parts_per_million: u64) -> bool {
         parts_per_million > 0 && self.below(1_000_000) < parts_per_million
     }
 
-    /// One of `items`, or `None` when there are none.
+    /// Returns a random element of `items`, or `None` if the slice is empty.
     pub fn pick<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
         items.get(self.below(items.len() as u64) as usize)
     }

@@ -1,15 +1,17 @@
-//! Runs a protocol for a driver (the node or the simulator), and holds its effects back until they may leave.
+//! Runs a protocol for a driver (the node or the simulator), and holds back its effects until they are safe
+//! to perform.
 //!
-//! The rule is "persist before send" (GEN-1). A step's effects are sealed with the number of the journal
+//! The rule is "persist before send" (GEN-1). A step's effects are *sealed* with the number of the journal
 //! frame that holds the step's records. [`Replica::next_effect`] returns them only after a [`Durable`] has
-//! proved that frame. A step without records waits only for the steps before it. Messages that promise
-//! nothing leave at once.
+//! proved that the frame is on disk. A step without records waits only for earlier steps. Messages that do
+//! not depend on durable state are released immediately.
 //!
-//! The protocol keeps stepping while a frame is being written. The next frame then holds the records of all
-//! these steps. A failed write stops the replica for good (GEN-4).
+//! The protocol keeps processing inputs while a frame is being written, and the next frame holds the records
+//! of all those steps (group commit). A failed write stops the replica permanently (GEN-4).
 //!
-//! A driver calls `step` for each input. Whenever `take_frame` returns a frame, it writes the frame, and
-//! calls `durable` once the journal has synced it. Then it carries out every `next_effect`, in order.
+//! A driver calls `step` for each input. Whenever `take_frame` returns a frame, the driver writes it, and
+//! calls `durable` once the journal has synced it. The driver then performs every effect that `next_effect`
+//! returns, in order.
 
 use std::collections::VecDeque;
 
@@ -21,37 +23,37 @@ use crate::protocol::{Input, Protocol, Status};
 use crate::random::Random;
 use crate::time::Time;
 
-/// Effects that wait for their frame.
+/// Effects that are held back until their journal frame is durable.
 #[derive(Clone)]
 struct Sealed<P: Protocol> {
     frame: FrameNumber,
     effects: Vec<Effect<P>>,
 }
 
-/// A protocol, its random generator, and the effects that may not leave yet. Copies are independent of each
-/// other, so a test can explore several continuations.
+/// A protocol instance with its random number generator and its held-back effects. Clones are independent, so
+/// a test can explore several continuations.
 #[derive(Clone)]
 pub struct Replica<P: Protocol> {
     protocol: P,
     random: Random,
     /// The records of all steps since the last frame was handed out.
     records: Vec<P::Record>,
-    /// Whether those records replace all earlier frames.
+    /// True if the buffered records replace all earlier journal frames (a compaction).
     restates: bool,
-    /// The number of the frame that will hold those records.
+    /// The number of the journal frame that will hold the buffered records.
     next_frame: FrameNumber,
     in_flight: Option<FrameNumber>,
     durable: FrameNumber,
     sealed: VecDeque<Sealed<P>>,
     released: VecDeque<Effect<P>>,
-    /// Reused by every step, so that a step without records allocates nothing.
+    /// An effect buffer that every step reuses, so that a step without records allocates nothing.
     scratch: Vec<Effect<P>>,
     stopped: Option<String>,
 }
 
 impl<P: Protocol> Replica<P> {
-    /// The replica after a start. `records` are those of all frames in the journal, in order. `journal`
-    /// proves the last frame. `history` describes the block log.
+    /// Creates the replica at startup. `records` are the records of all journal frames in order, `journal`
+    /// identifies the last durable frame, and `history` describes the block log.
     pub fn recover(
         config: P::Config,
         records: Vec<P::Record>,
@@ -101,8 +103,8 @@ impl<P: Protocol> Replica<P> {
         self.seal();
     }
 
-    /// The next frame to write, if there are records and no other frame is being written (STO-1: at most one
-    /// frame is unsynced).
+    /// Returns the next journal frame to write, if there are buffered records and no other frame is being
+    /// written. At most one frame is unsynced at a time (STO-1).
     pub fn take_frame(&mut self) -> Option<Frame<P::Record>> {
         if self.in_flight.is_some() || self.records.is_empty() || self.stopped.is_some() {
             return None;
@@ -114,10 +116,12 @@ impl<P: Protocol> Replica<P> {
         Some(Frame { number, records: std::mem::take(&mut self.records), restates })
     }
 
-    /// Takes the journal's proof, and releases the effects that waited for it, in order.
+    /// Records that journal frames are durable, and releases the effects that were waiting for them, in
+    /// order.
     ///
     /// # Panics
-    /// If the proof covers a frame that was never handed out. Then the journal is another replica's.
+    /// Panics if the proof covers a frame that was never handed out, which means that the journal belongs to
+    /// another replica.
     pub fn durable(&mut self, proof: &Durable) {
         assert!(proof.through() < self.next_frame, "a journal cannot keep a frame that it never got");
         if proof.through() <= self.durable || self.stopped.is_some() {
@@ -133,8 +137,8 @@ impl<P: Protocol> Replica<P> {
         }
     }
 
-    /// Stops the replica, because a write or sync failed or the driver has another reason. Effects that are
-    /// still sealed never leave.
+    /// Stops the replica permanently, for example after a failed write or sync. All effects that have not
+    /// been performed yet are discarded.
     pub fn stop(&mut self, reason: String) {
         if mutant!("gen-4-retry-fsync") {
             return;
@@ -144,17 +148,17 @@ impl<P: Protocol> Replica<P> {
         self.stopped.get_or_insert(reason);
     }
 
-    /// The next effect that may be carried out.
+    /// Returns the next effect that the driver may perform.
     pub fn next_effect(&mut self) -> Option<Effect<P>> {
         self.released.pop_front()
     }
 
-    /// When [`Input::Wake`] is due.
+    /// Returns the time at which the driver must deliver [`Input::Wake`].
     pub fn wake_at(&self) -> Option<Time> {
         if self.stopped.is_some() { None } else { self.protocol.wake_at() }
     }
 
-    /// The protocol's status, or the reason why the replica stopped.
+    /// Returns the protocol's status, which includes the reason if the replica has stopped.
     pub fn status(&self) -> Status {
         let mut status = self.protocol.status();
         if let Some(reason) = &self.stopped {
@@ -163,22 +167,24 @@ impl<P: Protocol> Replica<P> {
         status
     }
 
-    /// Why the replica stopped, if it did.
+    /// Returns the reason why the replica stopped, if it has stopped.
     pub fn stopped(&self) -> Option<&str> {
         self.stopped.as_deref()
     }
 
-    /// The number of steps that wait for the journal. Above its own limit, the driver passes no more inputs.
+    /// Returns the number of steps that are waiting for the journal. The driver applies backpressure when
+    /// this number exceeds its limit.
     pub fn sealed_steps(&self) -> usize {
         self.sealed.len()
     }
 
-    /// The protocol, for reading.
+    /// Returns the protocol's state machine for inspection.
     pub fn protocol(&self) -> &P {
         &self.protocol
     }
 
-    /// Divides the last step's effects into those that may leave and those that wait for its frame.
+    /// Splits the last step's effects into those that can be released now and those that must wait for the
+    /// journal.
     fn seal(&mut self) {
         let frame =
             if self.records.is_empty() { self.in_flight.unwrap_or(self.durable) } else { self.next_frame };

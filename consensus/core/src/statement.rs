@@ -1,7 +1,7 @@
-//! Describes signed statements for people, so that evidence can be read.
+//! Decodes signed statements into a human-readable form, for displaying evidence.
 //!
-//! The orderings whose members may lie sign votes, view changes and beginnings of views
-//! ([`crate::views::messages`]). Members of every committee sign attestations of blocks.
+//! The Byzantine-fault-tolerant protocols sign votes, view changes and new views
+//! ([`crate::views::messages`]). Members of every committee sign block attestations.
 
 use std::fmt::Display;
 
@@ -16,16 +16,16 @@ use crate::views::evidence::STATEMENT_LIMIT;
 use crate::views::messages::{Carried, Choice, Phase};
 use crate::{bpcon, pbft};
 
-/// A statement in words.
+/// A human-readable description of a signed statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Described {
-    /// The name of its kind, such as PREPARE.
+    /// The name of the statement's kind, such as PREPARE.
     pub kind: String,
-    /// Its fields, each with a name and a value.
+    /// The statement's fields, as name-value pairs.
     pub fields: Vec<(String, String)>,
 }
 
-/// An ordering's names for a view and for the messages that change it.
+/// A protocol's names for a view and for the messages of a view change.
 struct Words {
     view: &'static str,
     change: &'static str,

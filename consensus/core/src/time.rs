@@ -1,5 +1,7 @@
-//! Monotonic time, as the driver gives it. Protocols never read a clock: they add to the time of the current
-//! step. Sums saturate, because durations may come from the configuration or from a peer (GEN-11).
+//! Defines the monotonic time that the driver supplies.
+//!
+//! Protocols never read a clock. They compute deadlines from the time of the current step. Additions
+//! saturate, because durations may come from the configuration or from a peer (GEN-11).
 
 use std::fmt;
 
@@ -11,17 +13,17 @@ use serde::{Deserialize, Serialize};
 pub struct Time(pub u64);
 
 impl Time {
-    /// The moment `ms` milliseconds later.
+    /// Returns the time `ms` milliseconds later.
     pub fn plus_ms(self, ms: u64) -> Self {
         Self(self.0.saturating_add(ms.saturating_mul(1000)))
     }
 
-    /// The moment `us` microseconds later.
+    /// Returns the time `us` microseconds later.
     pub fn plus_us(self, us: u64) -> Self {
         Self(self.0.saturating_add(us))
     }
 
-    /// Milliseconds from `earlier` to this moment; 0 if `earlier` is in the future.
+    /// Returns the milliseconds elapsed since `earlier`, or 0 if `earlier` is in the future.
     pub fn ms_since(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0) / 1000
     }

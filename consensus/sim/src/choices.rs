@@ -1,34 +1,36 @@
-//! Choices as an input. A run depends only on the choices that it asks for, so a test can try every run.
+//! Makes nondeterminism an explicit input. A run depends only on the choices that it requests, so a test can
+//! enumerate every run.
 //!
-//! Code that must tolerate every lie and every delay calls [`Choices::one_of`]. [`Choices::every`] repeats
-//! the run until all answers were tried. If there are too many, [`Choices::seeded`] draws them at random.
+//! Code that must tolerate any Byzantine behaviour or delay calls [`Choices::one_of`]. [`Choices::every`]
+//! repeats the run until all sequences of choices have been tried. If there are too many, [`Choices::seeded`]
+//! samples them at random.
 
 use synod_consensus_core::Random;
 
-/// The choices of one run.
+/// The source of all nondeterministic choices in one simulation run.
 #[derive(Debug, Clone)]
 pub struct Choices {
-    /// The answers of this run, each with the number of options that it had.
+    /// The choices made in this run, each with the number of options that were available.
     taken: Vec<(usize, usize)>,
     asked: usize,
     random: Option<Random>,
 }
 
 impl Choices {
-    /// Draws every answer from `seed`.
+    /// Creates a source that draws every choice at random from `seed`.
     pub fn seeded(seed: u64) -> Self {
         Self { taken: Vec::new(), asked: 0, random: Some(Random::new(seed)) }
     }
 
-    /// Gives these answers, each with its number of options.
+    /// Creates a source that replays the given choices, each paired with its number of options.
     pub(crate) fn given(taken: Vec<(usize, usize)>) -> Self {
         Self { taken, asked: 0, random: None }
     }
 
-    /// Calls `run` once for each sequence of answers, and returns the number of runs.
+    /// Calls `run` once for each possible sequence of choices, and returns the number of runs.
     ///
     /// # Panics
-    /// After `limit` runs, because an incomplete search proves nothing.
+    /// Panics if more than `limit` runs are needed, because an incomplete search proves nothing.
     pub fn every(limit: u64, mut run: impl FnMut(&mut Self)) -> u64 {
         let mut choices = Self { taken: Vec::new(), asked: 0, random: None };
         let mut runs = 0;
@@ -42,10 +44,10 @@ impl Choices {
         }
     }
 
-    /// One of `options`, from 0 on.
+    /// Returns the next choice, a number below `options`.
     ///
     /// # Panics
-    /// If there are no options, or if a repeated run asks for another number of options than before.
+    /// Panics if there are no options, or if a replayed run offers a different number of options than before.
     pub fn one_of(&mut self, options: usize) -> usize {
         assert!(options > 0, "a choice needs an option");
         if let Some(random) = &mut self.random {
@@ -60,8 +62,7 @@ impl Choices {
         answer
     }
 
-    /// Moves to the next sequence: the last answer with an option left takes it. Returns `false` after the
-    /// last sequence.
+    /// Moves to the next sequence of choices in depth-first order. Returns `false` after the last sequence.
     fn advance(&mut self) -> bool {
         self.asked = 0;
         while let Some((answer, of)) = self.taken.pop() {

@@ -1,23 +1,24 @@
-//! Makes a run the experiment that its options ask for, and names the options that cannot apply.
+//! Adjusts the simulator's options to what the chosen protocol supports, and explains each option that cannot
+//! be applied.
 
 use std::ops::RangeInclusive;
 
 use super::report::{Options, Subject, Timing};
 use super::swarm::{Fault, Swarm};
 
-/// The faults that a run adds at its end, whatever its seed drew, so that every run tests the recovery.
+/// The faults that are injected at the end of a run regardless of its seed, so that every run tests recovery.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Ending {
-    /// Cuts the leader off, or splits the miners: the run then has a view change or a reorganisation.
+    /// Whether to isolate the leader or partition the miners, which forces a view change or a reorganisation.
     pub(crate) cuts: bool,
-    /// Stops all members but a quorum.
+    /// Whether to stop all members except a quorum.
     pub(crate) crashes: bool,
-    /// Loses the announcement of the last mined block.
+    /// Whether to drop the announcement of the last mined block.
     pub(crate) loses: bool,
 }
 
 impl Subject {
-    /// The numbers of nodes that can be simulated.
+    /// Returns the range of node counts with which this protocol can be simulated.
     pub(crate) fn sizes(self) -> RangeInclusive<usize> {
         match self {
             Self::Pow => 1..=64,
@@ -29,7 +30,8 @@ impl Subject {
 }
 
 impl Options {
-    /// The options that a run can follow, and one sentence for each that it cannot.
+    /// Returns the options adjusted to what the simulator supports, and a warning for each option that was
+    /// changed or dropped.
     pub fn fitted(&self) -> (Self, Vec<String>) {
         let mut fitted = self.clone();
         let mut misfits = Vec::new();
@@ -87,7 +89,7 @@ impl Options {
             return misfits.push(sentence);
         }
         let sizes = self.subject.sizes();
-        // A seed may draw fewer members than there are liars.
+        // The seed could otherwise select fewer members than the requested number of Byzantine members.
         if self.nodes.is_none() && liars > *sizes.start() {
             self.nodes = Some((3 * liars.min(*sizes.end()) + 1).min(*sizes.end()));
         }
@@ -99,7 +101,7 @@ impl Options {
         }
     }
 
-    /// Why a class of faults cannot happen in this run.
+    /// Returns the reason why a kind of fault cannot occur with these options, or `None` if it can occur.
     fn why_never(&self, fault: Fault) -> Option<String> {
         let name = self.subject.name();
         let is_mined = self.subject == Subject::Pow;
@@ -130,17 +132,18 @@ impl Options {
         self.only.as_ref().is_none_or(|only| only.contains(&fault)) && !self.without.contains(&fault)
     }
 
-    /// Whether `only` demands a class of this kind.
+    /// True if the `only` option requests a fault for which `is_of_kind` holds.
     pub(crate) fn demands(&self, is_of_kind: fn(Fault) -> bool) -> bool {
         self.only.iter().flatten().any(|fault| is_of_kind(*fault) && self.allows(*fault))
     }
 
-    /// The faults of the run: those of `only`, or else the drawn ones.
+    /// Returns the faults to inject: those in the `only` option if it is set, and otherwise the randomly
+    /// `drawn` faults.
     pub(crate) fn swarm(&self, drawn: Swarm) -> Swarm {
         self.only.as_ref().map_or(drawn, |only| Swarm::only(only).without(&self.without))
     }
 
-    /// The faults that the run may add at its end.
+    /// Returns the faults that the options allow at the end of the run.
     pub(crate) fn ending(&self) -> Ending {
         Ending {
             cuts: self.allows(Fault::Partition) && self.timing != Some(Timing::Synchronous),
@@ -150,7 +153,7 @@ impl Options {
     }
 }
 
-/// A limit of an ordinary run's time or events, raised for a run of more `blocks`.
+/// Scales a time or event limit up for a run with more `blocks` than the default.
 pub(crate) fn stretched(limit: u64, blocks: u64) -> u64 {
     limit.max(limit.saturating_mul(blocks) / Options::BLOCKS)
 }

@@ -1,9 +1,9 @@
-//! A simulated journal: frames in memory. A power cut removes the unsynced one.
+//! Simulates a journal with frames in memory. A power failure may lose the unsynced frame.
 
 use synod_consensus_core::journal::{Durable, Frame, FrameNumber, Journal};
 use synod_consensus_core::random::Random;
 
-/// Frames of records.
+/// An in-memory journal that stores frames (batches) of records and can simulate power failures.
 #[derive(Debug, Clone)]
 pub struct ModelJournal<R> {
     frames: Vec<Frame<R>>,
@@ -25,7 +25,7 @@ impl<R: Clone> ModelJournal<R> {
 
     /// Makes all frames durable.
     ///
-    /// A frame that restates all records replaces the frames before it.
+    /// A compaction frame replaces all frames before it.
     pub fn sync(&mut self) -> Durable {
         let first = self.frames.iter().rposition(|frame| frame.restates).unwrap_or(0);
         self.frames.drain(..first);
@@ -47,23 +47,23 @@ impl<R: Clone> ModelJournal<R> {
         self.synced = self.frames.len();
     }
 
-    /// Keeps a copy of the durable frames.
+    /// Saves a backup image of the durable frames.
     pub fn keep_image(&mut self) {
         self.image = self.frames[..self.synced].to_vec();
     }
 
-    /// Restores the copy, or an empty journal if there is none.
+    /// Restores the backup image, or empties the journal if there is no image.
     pub fn restore_image(&mut self) {
         self.frames.clone_from(&self.image);
         self.synced = self.frames.len();
     }
 
-    /// Deletes the copy.
+    /// Deletes the backup image.
     pub fn drop_image(&mut self) {
         self.image.clear();
     }
 
-    /// All records, without those that a later frame restates.
+    /// Returns all records from the last compaction onwards.
     pub fn records(&self) -> Vec<R> {
         let first = self.frames.iter().rposition(|frame| frame.restates).unwrap_or(0);
         self.frames[first..].iter().flat_map(|frame| frame.records.iter().cloned()).collect()

@@ -1,9 +1,9 @@
-//! The interface between the simulator and the storage below a protocol: a ledger and its block log, which
-//! can lose power.
+//! Defines the interface between the proof-of-work simulator and a node's storage: a ledger and its block
+//! log, which can lose power.
 //!
-//! The model below is enough to check the ordering. Its blocks are real, its state root is a chain of hashes,
-//! and its log is a list whose unsynced end may be lost. The crate `testnet` implements the same trait with
-//! the real ledger and the real log on simulated disks.
+//! The model in this module is enough to check the consensus protocol. It uses real blocks, its state root is
+//! a hash chain, and its log is a list whose unsynced tail may be lost. The `testnet` crate implements the
+//! same trait with the real ledger and the real log on simulated disks.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -22,11 +22,11 @@ use synod_consensus_core::time::Time;
 /// The inputs of a new block.
 #[derive(Debug, Clone, Copy)]
 pub struct Template {
-    /// The executed tip.
+    /// The hash of the parent block, which must be the executed tip.
     pub parent: BlockHash,
     /// The new block's height.
     pub height: Height,
-    /// The header's bits.
+    /// The compact target for the new block's header.
     pub bits: u32,
     /// The block's time.
     pub time: UnixMillis,
@@ -55,10 +55,10 @@ pub enum SyncError {
     Failed,
 }
 
-/// A violation that a ledger's own oracles found.
+/// An invariant violation found by a ledger's own checks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Complaint {
-    /// The oracle's id.
+    /// The ID of the violated invariant, such as `A2`.
     pub oracle: &'static str,
     /// A description of the violation.
     pub message: String,
@@ -66,43 +66,45 @@ pub struct Complaint {
 
 /// A ledger and its block log, for one node.
 pub trait Ledger {
-    /// Whether it has clients. If so, [`Ledger::client`] is called now and then.
+    /// True if the ledger simulates clients. If so, [`Ledger::client`] is called periodically.
     const HAS_CLIENTS: bool = false;
-    /// Whether its disk can rot. If so, [`Ledger::rot`] is called now and then.
+    /// True if the ledger's disk can simulate bit rot. If so, [`Ledger::rot`] is called occasionally.
     const ROTS: bool = false;
 
-    /// The log's state, as a start reads it.
+    /// Returns the chain as the protocol reads it from the block log at startup.
     fn history(&self) -> History;
     /// Assembles a block on the executed tip; `None` if the template has another parent.
     fn assemble(&mut self, template: &Template) -> Option<Block>;
-    /// Executes a block on the tip and writes it; it is durable only after `sync`.
+    /// Executes a block on the tip and writes it. The block is durable only after `sync`.
     ///
     /// # Errors
-    /// The reason why the block is invalid.
+    /// Returns the reason why the block is invalid.
     fn execute(&mut self, block_hash: BlockHash, body: &Bytes) -> Result<(), String>;
-    /// Undoes all executed blocks above this one, and writes that to the log.
+    /// Reverts all executed blocks above the block `to`, and records the rewind in the log.
     ///
     /// # Errors
-    /// The reason, if the block is not below the tip.
+    /// Fails if `to` is not on the executed chain.
     fn rewind(&mut self, to: BlockHash) -> Result<(), String>;
     /// Makes all writes durable.
     ///
     /// # Errors
-    /// [`SyncError`]; after [`SyncError::Full`] it may be tried again.
+    /// Returns a [`SyncError`] if the disk is full or failing. The sync may be retried after
+    /// [`SyncError::Full`].
     fn sync(&mut self) -> Result<(), SyncError>;
     /// Reads a block that was once appended, even if it was undone since.
     fn load(&self, block_hash: BlockHash) -> Option<Bytes>;
     /// Cuts the power and restores it. Unsynced data is lost, completely or in part.
     fn power_cut(&mut self, random: &mut Random);
-    /// The executed tip.
+    /// Returns the hash of the last executed block.
     fn tip(&self) -> BlockHash;
     /// Sets the disk's state. A power cut makes the disk good again.
     fn set_disk(&mut self, disk: DiskState);
-    /// Keeps a copy of the durable data, in place of an earlier copy.
+    /// Saves a backup image of the durable data, replacing any earlier image.
     fn keep_image(&mut self);
-    /// Restores the copy (S-C5), or an empty disk if there is none (S-C4). Called after a power cut.
+    /// Restores the backup image (S-C5), or empties the disk if there is no image (S-C4). Called after a
+    /// power failure.
     fn restore_image(&mut self);
-    /// Deletes the copy.
+    /// Deletes the backup image.
     fn drop_image(&mut self);
 
     /// Flips a bit of the disk (S-D5), and starts the ledger again. Returns whether data was lost. The ledger
@@ -111,17 +113,17 @@ pub trait Ledger {
         false
     }
 
-    /// Plays a client that reads its account here, and submits its next transaction.
+    /// Simulates a client that reads its account from this ledger and submits its next transaction.
     fn client(&mut self, _now: Time, _wall: UnixMillis, _random: &mut Random) {}
-    /// When the oldest transaction that this ledger has not executed was submitted.
+    /// Returns the submission time of the oldest transaction that this ledger has not executed.
     fn waits_since(&self) -> Option<Time> {
         None
     }
-    /// A violation that the ledger's own oracles found since the last call.
+    /// Returns a violation that the ledger's own invariant checks have found since the last call.
     fn complaint(&mut self) -> Option<Complaint> {
         None
     }
-    /// The named events since the last call (A15).
+    /// Returns the names of the coverage events that have occurred since the last call (A15).
     fn happened(&mut self) -> Vec<&'static str> {
         Vec::new()
     }
@@ -136,11 +138,11 @@ pub struct Archive {
 struct Archived {
     block: Block,
     bytes: Bytes,
-    /// Whether it is a valid child of its parent.
+    /// True if the block is a valid child of its parent.
     is_valid: bool,
 }
 
-/// Shared by the model ledgers of one run.
+/// A handle to the cache of decoded blocks that all model ledgers of a run share.
 pub type SharedArchive = Rc<RefCell<Archive>>;
 
 #[derive(Debug, Clone, Copy)]
@@ -149,7 +151,7 @@ enum Entry {
     Rewind(BlockHash),
 }
 
-/// The model of a ledger.
+/// A simplified in-memory ledger and block log for proof-of-work simulations.
 pub struct ModelLedger {
     archive: SharedArchive,
     genesis: Header,
@@ -169,7 +171,7 @@ pub struct ModelLedger {
 const FIRST_ROOT: B256 = B256::repeat_byte(7);
 
 impl ModelLedger {
-    /// An empty log.
+    /// Creates a ledger with an empty block log.
     pub fn new(genesis: Header, archive: SharedArchive) -> Self {
         let no_transactions = transactions_root(&[]);
         Self {
@@ -304,8 +306,8 @@ impl Ledger for ModelLedger {
         is_logged.then(|| self.archive.borrow().blocks[&block_hash].bytes.clone())
     }
 
-    /// A prefix of the unsynced frames survives, in whatever order the disk wrote them, because frames are
-    /// chained.
+    /// Simulates a power failure. Only a prefix of the unsynced log entries survives, whatever order the disk
+    /// wrote them in, because the real log's frames are chained.
     fn power_cut(&mut self, random: &mut Random) {
         let safe = self.lost.take().map_or(self.synced, |lost| self.synced.min(lost));
         let unsafe_entries = (self.log.len() - safe) as u64;

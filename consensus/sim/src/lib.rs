@@ -1,25 +1,30 @@
-//! The simulator: runs whole networks of replicas in one thread and in virtual time, under many kinds of
-//! faults. TigerBeetle's VOPR and FoundationDB's simulation are its models.
+//! A deterministic simulator that runs whole networks of replicas in one thread and in virtual time, under
+//! many kinds of faults. It follows the design of TigerBeetle's VOPR and FoundationDB's simulation.
 //!
-//! A seed draws a subset of the faults and their rates, and determines everything else that is random. In the
-//! first phase of a run, any of them may happen. Then the faults end, and the network must make progress
-//! (A6). An observer checks the rules at every step. A run that breaks one comes with the command that
-//! repeats it, and can be shortened. `docs/rules.md` lists the rules and the faults.
+//! A seed selects a subset of the faults and their rates, and determines everything else that is random. In
+//! the first phase of a run, any of those faults may occur. Then the faults end, and the network must make
+//! progress (A6). An observer checks the invariants at every step. A failing run reports the command that
+//! reproduces it, and can be shrunk. `docs/rules.md` lists the invariants and the faults.
 //!
 //! - [`scheduler`], [`network`], [`journal`], [`ledger`]: simulated time, network and disk.
-//! - [`swarm`]: the faults of a run. [`trace`]: a run's events, as a hash. [`report`]: the results.
-//!   [`Options::fitted`]: the options that cannot apply.
-//! - [`committee`]: networks with a committee. [`pow`]: networks under proof of work.
-//! - [`scene`]: short schedules, told message by message. [`words`]: the description of each message.
-//! - [`range`]: runs many seeds. [`mod@shrink`]: shortens a run. `mutants`: the table of deliberate bugs.
+//! - [`swarm`]: the faults of a run.
+//! - [`trace`]: a run's events, and their hash.
+//! - [`report`]: options and results. [`Options::fitted`] adjusts options that cannot be applied.
+//! - [`committee`], [`pow`]: networks with a committee, and networks under proof of work.
+//! - [`scene`]: short scripted scenarios, shown message by message.
+//! - [`words`]: a readable description of each message.
+//! - [`range`]: runs many seeds.
+//! - [`mod@shrink`]: minimises a failing run.
+//! - `mutants`: the table of deliberate bugs.
 //!
-//! For teaching only. No node runs these:
-//! - [`register`]: consensus between processes that share memory, up to the step to Paxos.
-//! - [`generals`]: the Byzantine generals. [`synchronous`]: agreement with a bound on message delays.
-//! - [`choices`]: lets their tests try every lie and every delay.
+//! These modules are only for teaching, and no node runs them:
+//! - [`register`]: consensus between processes that share memory, leading up to Paxos.
+//! - [`generals`]: the Byzantine generals problem.
+//! - [`synchronous`]: agreement with a known bound on message delays.
+//! - [`choices`]: lets the tests of these modules enumerate every Byzantine behaviour and every delay.
 //!
-//! The simulator itself has no threads and no clock. The caller may run several ranges at once, and continue
-//! one from its report.
+//! The simulator itself uses no threads and no clock. The caller may run several seed ranges in parallel, and
+//! resume a range from its report.
 
 pub mod choices;
 pub mod committee;
@@ -51,7 +56,7 @@ pub use swarm::{Fault, Swarm};
 use std::cell::RefCell;
 use std::rc::Rc;
 
-/// Runs one seed on the model ledger.
+/// Runs the simulation for one seed, using the model ledger.
 pub fn run(options: &Options) -> Report {
     if options.subject != Subject::Pow {
         return committee::run(options);

@@ -1,8 +1,9 @@
-//! The table of mutants (deliberate bugs). Each is switched on, and seeds are run until one breaks a rule. If
-//! a mutant survives, the tests do not check its rule.
+//! Implements mutation testing, and lists the mutants (deliberate bugs) of proof of work.
 //!
-//! Ordinary runs catch most of them. One is found by running a seed twice (A11). Drills catch those that
-//! would need a larger network than a run can have: short tests that call the one function.
+//! Each mutant is enabled in turn, and seeds are run until one violates an invariant. If a mutant survives,
+//! the tests do not check its rule. Ordinary runs detect most mutants. One mutant is detected by running a
+//! seed twice (A11). Mutants that are out of a simulation's reach are detected by drills: short tests with a
+//! fixed scenario.
 
 use alloy_primitives::U256;
 use serde::{Deserialize, Serialize};
@@ -14,28 +15,28 @@ use synod_consensus_core::pow::Work;
 /// A deliberate bug, and how it is caught.
 #[derive(Debug, Clone, Copy)]
 pub struct Mutant {
-    /// Its name in the code.
+    /// The name that identifies the mutant in `mutant!` calls.
     pub id: &'static str,
     /// A description of the bug.
     pub meaning: &'static str,
-    /// How it is caught.
+    /// The kind of test that detects the mutant.
     pub caught: Caught,
 }
 
 /// How a mutant is caught.
 #[derive(Debug, Clone, Copy)]
 pub enum Caught {
-    /// A run breaks a rule.
+    /// A random simulation run violates an invariant.
     Running,
     /// A seed that is run twice gives two different runs (A11).
     RunTwice,
-    /// A drill, a short test of one function, finds that the rule does not hold.
+    /// A drill (a short test with a fixed scenario) finds that a rule does not hold.
     Drill {
-        /// The rule's number.
+        /// The ID of the rule that the mutant breaks, such as `POW-2`.
         rule: &'static str,
-        /// The path of the drill.
+        /// The Rust path of the test function that detects the mutant.
         place: &'static str,
-        /// Whether the rule holds.
+        /// The test function, which returns true if the rule holds.
         holds: fn() -> bool,
     },
 }
@@ -44,7 +45,7 @@ pub(super) const fn running(id: &'static str, meaning: &'static str) -> Mutant {
     Mutant { id, meaning, caught: Caught::Running }
 }
 
-/// A deliberate bug that this function catches.
+/// Declares a mutant (deliberate bug) that the given test function detects.
 macro_rules! caught_by {
     ($id:literal, $meaning:literal, $rule:literal, $holds:path) => {
         Mutant {
@@ -89,18 +90,18 @@ pub const MUTANTS: &[Mutant] = &[
     running("sto-1-ack-before-sync", "a block counts as executed before its sync"),
 ];
 
-/// The result for one mutant.
+/// The result of trying to detect one mutant (deliberate bug).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fate {
-    /// Its id.
+    /// The mutant's name.
     pub mutant: String,
     /// A description of the bug.
     pub meaning: String,
-    /// The rule that caught it; `None` if it survived.
+    /// The invariant that detected the mutant, or `None` if the mutant survived.
     pub oracle: Option<String>,
-    /// The number of seeds that it took; 0 for a drill.
+    /// The number of seeds that were run, which is 0 if a fixed test is used instead.
     pub seeds: u64,
-    /// How to reproduce it: a command, or the drill.
+    /// The command or test function that reproduces the detection.
     pub shown_by: Option<String>,
 }
 
@@ -143,7 +144,7 @@ pub fn hunt(
     fate
 }
 
-/// Work above 64 bits must still count as more.
+/// Checks that a sum of work does not wrap around at 64 bits.
 fn more_work_is_more() -> bool {
     let much = Work(U256::from(u64::MAX));
     much.plus(Work(U256::from(1))) > much

@@ -1,4 +1,4 @@
-//! The simulated network: delays, losses, duplicates, late repetitions, reordering, cut links, stalled links,
+//! Simulates the network, with delays, loss, duplication, late replays, reordering, cut or stalled links, and
 //! full queues.
 
 use super::swarm::{Fault, Swarm};
@@ -8,7 +8,7 @@ use synod_consensus_core::time::Time;
 /// The maximum delay of a replayed message, in milliseconds.
 const REPLAY_MS: u64 = 20_000;
 
-/// One direction between two nodes.
+/// A one-way link between two nodes.
 #[derive(Debug, Clone, Copy, Default)]
 struct Link {
     mean_us: u64,
@@ -16,11 +16,11 @@ struct Link {
     /// A clogged link delivers nothing before this time, and then everything at once.
     clogged_until: Time,
     in_flight: u32,
-    /// A narrow link carries nothing else before this time.
+    /// The time until which a bandwidth-limited link is busy transmitting earlier payloads.
     busy_until: Time,
 }
 
-/// All links, and the rates of this run.
+/// The simulated network: all links, and this run's fault rates.
 #[derive(Debug)]
 pub struct Network {
     nodes: usize,
@@ -44,7 +44,7 @@ pub struct Network {
 pub type Arrivals = [Option<Time>; 2];
 
 impl Network {
-    /// The network of a run.
+    /// Creates a network with random delays and fault rates for the faults that `swarm` enables.
     pub fn new(nodes: usize, swarm: &Swarm, random: &mut Random) -> Self {
         let slow = swarm.has(Fault::Delay);
         let links = (0..nodes * nodes)
@@ -123,23 +123,25 @@ impl Network {
         self.is_exact = true;
     }
 
-    /// Makes the links with exact delays narrow: each byte of a payload takes this many microseconds.
+    /// Limits the bandwidth of links with exact delays: each payload byte takes `us_per_byte` microseconds to
+    /// transmit.
     pub fn narrow(&mut self, us_per_byte: u64) {
         self.us_per_byte = us_per_byte;
     }
 
-    /// Puts a payload on a link. Its message, and those behind it, leave once it is through.
+    /// Occupies a link for a payload's transmission time, which delays the payload's message and all later
+    /// messages.
     pub fn load(&mut self, from: usize, to: usize, bytes: usize, now: Time) {
         let link = &mut self.links[from * self.nodes + to];
         link.busy_until = link.busy_until.max(now).plus_us(self.us_per_byte * bytes as u64);
     }
 
-    /// The usual time to a node and back, in microseconds.
+    /// Returns the mean round-trip time between two nodes, in microseconds.
     pub fn round_trip_us(&self, from: usize, to: usize) -> u64 {
         self.links[from * self.nodes + to].mean_us + self.links[to * self.nodes + from].mean_us
     }
 
-    /// Sends one message.
+    /// Sends one message, and returns its arrival times: none if it is lost, and two if it is duplicated.
     pub fn send(&mut self, from: usize, to: usize, now: Time, random: &mut Random) -> Arrivals {
         let loss = self.loss_ppm;
         let duplicate = self.duplicate_ppm;
@@ -174,18 +176,19 @@ impl Network {
         !link.cut && !is_parted
     }
 
-    /// Cuts or joins one direction.
+    /// Cuts or restores the one-way link between two nodes.
     pub fn cut(&mut self, from: usize, to: usize, cut: bool) {
         self.links[from * self.nodes + to].cut = cut;
     }
 
-    /// Stalls one direction until `until`.
+    /// Stalls the one-way link between two nodes until `until`.
     pub fn clog(&mut self, from: usize, to: usize, until: Time) {
         self.links[from * self.nodes + to].clogged_until = until;
     }
 }
 
-/// An exponential delay, in whole microseconds: sixteen times the mean at most.
+/// Returns a message's arrival time, after a roughly exponential delay of at most sixteen times the link's
+/// mean.
 fn arrival(link: &Link, now: Time, random: &mut Random) -> Time {
     // ⌊-log2 u⌋ of a uniform u is geometric; the fraction is drawn uniformly, which is close enough.
     let octaves = u64::from(random.next_u64().leading_zeros().min(15));
@@ -193,7 +196,7 @@ fn arrival(link: &Link, now: Time, random: &mut Random) -> Time {
     now.plus_us(delay).max(link.clogged_until)
 }
 
-/// A number whose logarithm is spread evenly from `low` to `high`.
+/// Returns a roughly log-uniform random number from `low` to `high`.
 pub fn log_uniform(random: &mut Random, low: u64, high: u64) -> u64 {
     let low_bits = low.max(1).ilog2();
     let high_bits = high.max(1).ilog2();

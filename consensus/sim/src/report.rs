@@ -1,4 +1,4 @@
-//! The options of a run, and its results.
+//! Defines the options and the results of simulation runs.
 
 use std::collections::BTreeMap;
 
@@ -26,12 +26,12 @@ pub enum Subject {
     Bpcon,
     /// A committee under EPaxos.
     EPaxos,
-    /// A committee of four that changes its ordering repeatedly.
+    /// A committee of three to five members that repeatedly switches its consensus protocol.
     Switching,
 }
 
 impl Subject {
-    /// All of them.
+    /// All protocols that the simulator can run.
     pub const ALL: &[Self] = &[
         Self::Pow,
         Self::Pbft,
@@ -43,12 +43,12 @@ impl Subject {
         Self::Switching,
     ];
 
-    /// Whether its members crash but never lie.
+    /// True if the protocol is simulated with crash faults only, and no Byzantine members.
     pub fn is_of_crashes(self) -> bool {
         !matches!(self, Self::Pow | Self::Pbft | Self::Bpcon)
     }
 
-    /// The name on the command line.
+    /// Returns the protocol's name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Pow => "pow",
@@ -63,26 +63,26 @@ impl Subject {
     }
 }
 
-/// The members' knowledge of the network's delays (S-N8).
+/// The timing model: what the members can assume about message delays (S-N8).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Timing {
     /// Every message arrives within a limit that the members know.
     Synchronous,
-    /// There is no limit. Only safety is checked.
+    /// Message delays are unbounded. Only safety is checked.
     Asynchronous,
-    /// The limit holds only from an unknown moment on.
+    /// Partial synchrony: a known delay bound holds only after an unknown global stabilisation time.
     UnknownMoment,
-    /// After some time a limit holds, which the members do not know.
+    /// Partial synchrony: a delay bound eventually holds, but the members do not know its value.
     UnknownBound,
 }
 
 impl Timing {
-    /// All of them.
+    /// All timing models.
     pub const ALL: &[Self] =
         &[Self::Synchronous, Self::Asynchronous, Self::UnknownMoment, Self::UnknownBound];
 
-    /// The name on the command line.
+    /// Returns the timing model's name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Synchronous => "synchronous",
@@ -93,34 +93,34 @@ impl Timing {
     }
 }
 
-/// One run.
+/// The options of one simulation run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Options {
-    /// The protocol.
+    /// The protocol to simulate.
     #[serde(default)]
     pub subject: Subject,
     /// The seed, which determines everything random.
     pub seed: u64,
     /// The number of honest nodes under proof of work, or of members; drawn from the seed if absent.
     pub nodes: Option<usize>,
-    /// How many members lie. If absent, the seed draws a number that the committee tolerates.
+    /// The number of Byzantine members. If `None`, the seed selects a number that the committee tolerates.
     #[serde(default)]
     pub byzantine: Option<usize>,
-    /// The members' knowledge of delays; drawn from the seed if absent.
+    /// The timing model. If `None`, the seed selects it.
     #[serde(default)]
     pub timing: Option<Timing>,
     /// The heaviest chain's height at which faults end and healing begins.
     pub blocks: u64,
-    /// Classes of faults that are left out.
+    /// The kinds of faults that must not be injected.
     pub without: Vec<Fault>,
-    /// Exactly these classes of faults, instead of a random subset.
+    /// If set, exactly these kinds of faults are enabled, instead of a random subset.
     pub only: Option<Vec<Fault>>,
     /// Whether to keep a readable trace.
     pub trace: bool,
     /// Whether to run whole nodes instead of the model ledger.
     #[serde(default)]
     pub real: bool,
-    /// The mutant that is switched on, in a build with the feature `mutants`.
+    /// The mutant (deliberate bug) to enable. Requires a build with the `mutants` feature.
     pub mutant: Option<String>,
 }
 
@@ -128,7 +128,7 @@ impl Options {
     /// The height at which the faults of an ordinary run end.
     pub const BLOCKS: u64 = 24;
 
-    /// An ordinary run of a seed under proof of work.
+    /// Returns the default options for a proof-of-work run with the given seed.
     pub fn seed(seed: u64) -> Self {
         Self {
             subject: Subject::Pow,
@@ -145,22 +145,22 @@ impl Options {
         }
     }
 
-    /// An ordinary run of a seed.
+    /// Returns the default options for the given protocol and seed.
     pub fn of(subject: Subject, seed: u64) -> Self {
         Self { subject, ..Self::seed(seed) }
     }
 
-    /// An ordinary run of a committee under PBFT.
+    /// Returns the default options for a PBFT run with the given seed.
     pub fn pbft(seed: u64) -> Self {
         Self { subject: Subject::Pbft, ..Self::seed(seed) }
     }
 
-    /// A run of a seed with whole nodes.
+    /// Returns the options for a proof-of-work run that uses the real ledger instead of the model.
     pub fn real(seed: u64) -> Self {
         Self { real: true, ..Self::seed(seed) }
     }
 
-    /// The command that repeats this run.
+    /// Returns the `synod sim` command that reproduces this run.
     pub fn command(&self) -> String {
         let subject = self.subject.name();
         let mut command =
@@ -191,23 +191,23 @@ impl Options {
     }
 }
 
-/// A broken rule.
+/// A violation of an invariant during a simulation run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
-    /// The rule's number: A1, A5, …
+    /// The ID of the violated invariant, such as `A1` or `A5`.
     pub oracle: String,
     /// A description of the violation.
     pub message: String,
-    /// When, in virtual milliseconds.
+    /// The virtual time of the violation, in milliseconds.
     pub at_ms: u64,
 }
 
 /// The results of one run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
-    /// The run.
+    /// The options with which the simulation ran.
     pub options: Options,
-    /// How many honest nodes there were.
+    /// The number of committee members, or of honest nodes under proof of work.
     pub nodes: usize,
     /// The classes of faults that could happen in the run.
     pub faults: Vec<Fault>,
@@ -217,23 +217,25 @@ pub struct Report {
     pub events: u64,
     /// Virtual time that passed, in milliseconds.
     pub virtual_ms: u64,
-    /// The lowest height at the end.
+    /// The final chain height: the lowest tip under proof of work, or the highest honest tip under a
+    /// committee.
     pub blocks: u64,
     /// The height at which the faults ended; `None` if the run ended before.
     #[serde(default)]
     pub healed_height: Option<u64>,
     /// How often each named event happened (A15).
     pub coverage: BTreeMap<String, u64>,
-    /// The broken rule, if any.
+    /// The invariant that the run violated, if any.
     pub violation: Option<Violation>,
-    /// The command that repeats it.
+    /// The command that reproduces the run.
     pub command: String,
     /// The readable trace, if it was asked for.
     pub trace: Vec<String>,
 }
 
 impl Report {
-    /// Whether the run is too short to say much.
+    /// True if the run tested little: it produced fewer than 20 blocks, or lacked a view change (for proof of
+    /// work, a reorganisation or healing).
     pub fn is_short(&self) -> bool {
         let saw = |name| self.coverage.contains_key(name);
         let is_without_story = match self.options.subject {
@@ -244,14 +246,14 @@ impl Report {
     }
 }
 
-/// The results of many runs. A range continues where it stopped if it gets its own report again.
+/// The aggregated results of a range of seeds. Passing the report to `run_range` again resumes the range.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RangeReport {
-    /// The next seed.
+    /// The next seed to run.
     pub next_seed: u64,
-    /// Runs so far.
+    /// The number of completed runs.
     pub runs: u64,
-    /// Events so far.
+    /// The total number of events in the completed runs.
     pub events: u64,
     /// Successful runs that decided fewer than twenty blocks, or saw no reorganisation, healing or view
     /// change.
@@ -266,7 +268,7 @@ impl RangeReport {
     /// How many violations are kept.
     pub const VIOLATIONS: usize = 16;
 
-    /// A range that begins at `seed`.
+    /// Creates an empty report for a range that begins at `seed`.
     pub fn starting_at(seed: u64) -> Self {
         Self { next_seed: seed, ..Self::default() }
     }

@@ -1,5 +1,7 @@
-//! Virtual time. Events happen in the order of their times, and at equal times in the order in which they
-//! were scheduled. Nothing else decides, so a seed always gives the same run.
+//! Implements the discrete-event scheduler, which provides virtual time.
+//!
+//! Events run in order of their times, and ties run in the order in which they were scheduled. Nothing else
+//! affects the order, so a seed always gives the same run.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
@@ -32,7 +34,7 @@ impl<E> Ord for Entry<E> {
     }
 }
 
-/// The pending events.
+/// A queue of pending events, ordered by virtual time.
 pub struct Scheduler<E> {
     now: Time,
     scheduled: u64,
@@ -46,7 +48,7 @@ impl<E> Default for Scheduler<E> {
 }
 
 impl<E> Scheduler<E> {
-    /// The time of the event taken last.
+    /// Returns the current virtual time, which is the time of the last event taken.
     pub fn now(&self) -> Time {
         self.now
     }
@@ -64,7 +66,7 @@ impl<E> Scheduler<E> {
         Some(entry.event)
     }
 
-    /// The number of pending events.
+    /// Returns the number of pending events.
     pub fn len(&self) -> usize {
         self.heap.len()
     }

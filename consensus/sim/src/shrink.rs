@@ -25,7 +25,7 @@ fn oracle(report: &Report) -> Option<&str> {
     report.violation.as_ref().map(|violation| violation.oracle.as_str())
 }
 
-/// Options that are one step smaller than the run's, the largest steps first.
+/// Returns variants of the run's options that are one step smaller, with the largest reductions first.
 fn candidates(report: &Report) -> Vec<Options> {
     let now = report.options.clone();
     let mut smaller = Vec::new();
@@ -35,7 +35,8 @@ fn candidates(report: &Report) -> Vec<Options> {
         }
     }
     for fault in &report.faults {
-        // `only` in the place of a drawn subset would also change the run's ending, its timing and its liars.
+        // Replacing a random subset with `only` would also change the run's ending, timing model and
+        // Byzantine members.
         let mut fewer = now.clone();
         match &mut fewer.only {
             Some(only) => only.retain(|kept| kept != fault),

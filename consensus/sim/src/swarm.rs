@@ -1,4 +1,5 @@
-//! The classes of faults, and the random subset of them that a seed runs with.
+//! Defines the kinds of faults that the simulator can inject, and the random subset that each seed enables
+//! (swarm testing).
 
 use serde::{Deserialize, Serialize};
 
@@ -6,7 +7,7 @@ use synod_consensus_core::random::Random;
 
 macro_rules! faults {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
-        /// A class of faults.
+        /// A kind of fault that the simulator can inject.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[serde(rename_all = "kebab-case")]
         pub enum Fault {
@@ -14,10 +15,10 @@ macro_rules! faults {
         }
 
         impl Fault {
-            /// All classes.
+            /// All kinds of faults.
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
-            /// The name on the command line.
+            /// Returns the fault's name on the command line.
             pub fn name(self) -> &'static str {
                 match self {
                     $(Self::$variant => $name,)*
@@ -48,7 +49,7 @@ faults! {
     Crash = "crash",
     /// S-C2: all nodes lose power at once.
     PowerCut = "power-cut",
-    /// S-C3: a node stands still for a while.
+    /// S-C3: a node is paused for a while.
     Pause = "pause",
     /// S-C6: a slow disk. Under a committee and from seed 200 on, it also makes a member's ledger hang for a while.
     SlowDisk = "slow-disk",
@@ -70,9 +71,9 @@ faults! {
     Timewarp = "timewarp",
     /// S-P1: floods of orphans, and of headers with little work.
     Flood = "flood",
-    /// S-P1: blocks with valid headers that execution refuses.
+    /// S-P1: the attacker publishes blocks that have valid headers but fail execution.
     InvalidBlock = "invalid-block",
-    /// S-P1, S-B1: a valid header with a body that is not its own.
+    /// S-P1, S-B1: the attacker sends a valid header with a body that does not match it.
     WrongBody = "wrong-body",
     /// S-B4: headers whose bodies are withheld.
     Withhold = "withhold",
@@ -86,7 +87,7 @@ faults! {
     Twins = "twins",
     /// S-B3: a member sends nothing to some others.
     Silence = "silence",
-    /// S-B4: proposals without their bodies.
+    /// S-B4: a member sends proposals without their payloads.
     WithholdBody = "withhold-body",
     /// S-B5: invalid certificates, and new views with wrong proposals.
     BadCertificate = "bad-certificate",
@@ -98,43 +99,45 @@ faults! {
     StaleReplay = "stale-replay",
     /// S-B9: a member sends wrong blocks to others that catch up.
     LyingSync = "lying-sync",
-    /// S-B10: a primary that is just fast enough, proposes small batches, and leaves a client out.
+    /// S-B10: a primary is just fast enough to avoid a timeout, proposes small batches, and censors one
+    /// client.
     SlowPrimary = "slow-primary",
     /// S-B11: a member that forgets its votes when it restarts.
     Amnesia = "amnesia",
     /// S-B12: a message with one slightly changed field, signed again.
     Mutation = "mutation",
-    /// S-B13: statements in another member's name.
+    /// S-B13: a member sends statements in another member's name.
     Impersonation = "impersonation",
-    /// S-B15: a primary whose blocks execute nothing.
+    /// S-B15: a primary proposes only blocks that execute no transactions.
     Stuffing = "stuffing",
-    /// S-C7: some members run a release that knows no complaints.
+    /// S-C7: some members run an old release that does not support complaints (the pre-vote before a view
+    /// change).
     OldRelease = "old-release",
 }
 
 impl Fault {
-    /// Whether it can happen to a network under proof of work.
+    /// True if the fault applies to proof-of-work networks.
     pub fn is_of_miners(self) -> bool {
         self <= Self::Eclipse
     }
 
-    /// Whether it can happen to a committee.
+    /// True if the fault applies to committee networks.
     pub fn is_of_committees(self) -> bool {
         let is_for_miners_alone = matches!(self, Self::Garble | Self::DiskFull | Self::Rollback | Self::Rot);
         !is_for_miners_alone && (self <= Self::Clock || self >= Self::Equivocate)
     }
 
-    /// Whether it can happen to a committee whose members crash and do not lie.
+    /// True if the fault applies to committees that run a crash-fault-tolerant protocol.
     pub fn is_of_crashes(self) -> bool {
         self.is_of_committees() && self <= Self::Clock
     }
 
-    /// Whether it needs a member of a committee that lies.
+    /// True if the fault requires a Byzantine committee member.
     pub fn is_lie(self) -> bool {
         self >= Self::Equivocate && self != Self::OldRelease
     }
 
-    /// Whether it breaks a bound on message delays.
+    /// True if the fault can violate a bound on message delays.
     pub fn breaks_synchrony(self) -> bool {
         matches!(
             self,
@@ -143,7 +146,7 @@ impl Fault {
     }
 }
 
-/// The faults of one run.
+/// The kinds of faults that are enabled in one simulation run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Swarm(Vec<Fault>);
 
@@ -156,27 +159,27 @@ impl Swarm {
         Self(drawn.into_iter().filter(|fault| !without.contains(fault)).collect())
     }
 
-    /// Exactly these.
+    /// Creates a set of exactly the given faults.
     pub fn only(faults: &[Fault]) -> Self {
         Self(faults.to_vec())
     }
 
-    /// The same faults without these.
+    /// Removes the given kinds of faults from the set.
     pub fn without(self, classes: &[Fault]) -> Self {
         Self(self.0.into_iter().filter(|fault| !classes.contains(fault)).collect())
     }
 
-    /// The faults that `keeps` accepts.
+    /// Keeps only the faults for which `keeps` returns true.
     pub(crate) fn filter(self, keeps: impl Fn(Fault) -> bool) -> Self {
         Self(self.0.into_iter().filter(|fault| keeps(*fault)).collect())
     }
 
-    /// Whether it includes the class.
+    /// True if the given kind of fault is enabled.
     pub fn has(&self, fault: Fault) -> bool {
         self.0.contains(&fault)
     }
 
-    /// The classes.
+    /// Returns the enabled kinds of faults.
     pub fn faults(&self) -> &[Fault] {
         &self.0
     }

@@ -1,8 +1,9 @@
-//! The events of a run, as one hash and, on demand, as text. A seed that is run twice gives equal hashes
-//! (A11).
+//! Records the events of a simulation run as a hash and, optionally, as text. Running a seed twice gives the
+//! same hash (A11).
 //!
-//! A line has the time, and then a message that arrives (`0 -> 1: COMMIT(view 0, slot 1, A)`), the deed of a process
-//! (`1 decides A for slot 1`), or a change of the network. A star marks a liar.
+//! Each line of text has the time, followed by a delivered message (`0 -> 1: COMMIT(view 0, slot 1, A)`), an
+//! action of a process (`1 decides A for slot 1`), or a change of the network. A star marks a Byzantine
+//! process.
 
 use std::collections::BTreeSet;
 
@@ -22,13 +23,13 @@ pub struct Trace {
     liars: BTreeSet<usize>,
 }
 
-/// Bytes hashed at a time.
+/// The number of event bytes that are buffered before they are hashed.
 const BATCH: usize = 4096;
-/// Lines kept of a text trace, at most.
+/// The maximum number of lines kept in a text trace.
 const LINES: usize = 2_000_000;
 
 impl Trace {
-    /// A trace; `with_text` keeps readable lines too.
+    /// Creates an empty trace. If `with_text` is true, the trace keeps readable lines as well as the hash.
     pub fn new(with_text: bool) -> Self {
         Self {
             hasher: Sha256::new(),
@@ -59,7 +60,7 @@ impl Trace {
         }
     }
 
-    /// Adds a message that arrives.
+    /// Adds a line of text for a delivered message.
     pub(crate) fn message(
         &mut self,
         at: Time,
@@ -71,7 +72,7 @@ impl Trace {
         self.deed(at, from, |names| format!("-> {to}{star}: {}", words(names)));
     }
 
-    /// Adds a clause whose subject is a process.
+    /// Adds a line of text that describes an action of a process.
     pub(crate) fn deed(&mut self, at: Time, process: usize, clause: impl FnOnce(&mut Names) -> String) {
         if self.lines.is_some() {
             let star = self.star(process);
@@ -80,13 +81,13 @@ impl Trace {
         }
     }
 
-    /// Marks a process as a liar from now on.
+    /// Marks a process as Byzantine in this and all later lines of the trace.
     pub(crate) fn liar(&mut self, at: Time, process: usize, clause: &str) {
         self.liars.insert(process);
         self.deed(at, process, |_| clause.to_owned());
     }
 
-    /// Adds links that were cut, as senders and receivers.
+    /// Adds a line of text for cut links, which are given as pairs of a sender and a receiver.
     pub(crate) fn cut(&mut self, at: Time, directions: &[(usize, usize)]) {
         self.line(at, || {
             let receivers = |from| list(directions.iter().filter(|it| it.0 == from).map(|it| it.1));
@@ -107,12 +108,12 @@ impl Trace {
         if self.liars.contains(&process) { "*" } else { "" }
     }
 
-    /// How many events there were.
+    /// Returns the number of recorded events.
     pub fn events(&self) -> u64 {
         self.events
     }
 
-    /// The hash of all events, and the text.
+    /// Returns the hash of all events, and the lines of text.
     pub fn finish(mut self) -> (String, Vec<String>) {
         self.hasher.update(&self.batch);
         let hash: [u8; 32] = self.hasher.finalize().into();

@@ -1,4 +1,4 @@
-//! Searches through every state of a small system: committees with stateright, threads with loom.
+//! Exhaustive state-space searches of small systems: committees with stateright, and threads with loom.
 
 #![allow(clippy::unwrap_used)]
 

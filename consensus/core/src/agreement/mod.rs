@@ -1,12 +1,12 @@
-//! Runs the protocol that a committee's record names.
+//! Dispatches to the ordering (consensus protocol) that the committee's epoch record names.
 //!
-//! Each epoch's record may name another protocol. This module gives all of them one type, so that a node
-//! needs one driver, one journal and one wire format. Messages of a protocol that is not in force are
-//! dropped, like those of another epoch.
+//! Each epoch may use a different protocol. This module wraps all protocols in one type, so that a node needs
+//! only one driver, one vote journal and one wire format. Messages of an inactive protocol are dropped, like
+//! messages of another epoch.
 //!
-//! Certificates are the exception. A member that missed a switch needs the certificate of its epoch's last
-//! block, but the other members may already run another protocol. So a certificate counts in any protocol's
-//! message.
+//! Certificates are the exception. A member that missed a protocol switch needs the certificate of its
+//! epoch's last block, but the other members may already run the new protocol. A certificate is therefore
+//! accepted in any protocol's message.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ use crate::protocol::{Input, Peer, Protocol, Status, Verified};
 use crate::time::Time;
 use crate::zab::{self, Zab};
 
-/// The largest encoding of a message.
+/// The maximum size of an encoded message of any protocol, in bytes.
 pub const MESSAGE_LIMIT: usize = largest(&[
     pbft::MESSAGE_LIMIT,
     paxos::MESSAGE_LIMIT,
@@ -49,75 +49,75 @@ const fn largest(limits: &[usize]) -> usize {
     }
 }
 
-/// One member's ordering for one epoch.
+/// One member's consensus state machine for one epoch.
 #[derive(Debug)]
 pub enum Agreement {
-    /// [`crate::pbft`].
+    /// The state machine of [`crate::pbft`].
     Pbft(Box<Pbft>),
-    /// [`crate::paxos`].
+    /// The state machine of [`crate::paxos`].
     Paxos(Box<Paxos>),
-    /// [`crate::zab`].
+    /// The state machine of [`crate::zab`].
     Zab(Box<Zab>),
-    /// [`crate::fast_paxos`].
+    /// The state machine of [`crate::fast_paxos`].
     FastPaxos(Box<FastPaxos>),
-    /// [`crate::bpcon`].
+    /// The state machine of [`crate::bpcon`].
     Bpcon(Box<Bpcon>),
-    /// [`crate::epaxos`].
+    /// The state machine of [`crate::epaxos`].
     EPaxos(Box<EPaxos>),
 }
 
-/// The protocol's configuration.
+/// The configuration of the active protocol.
 #[derive(Debug, Clone)]
 pub enum Config {
-    /// PBFT.
+    /// The configuration for PBFT.
     Pbft(Box<pbft::Config>),
-    /// Paxos.
+    /// The configuration for Multi-Paxos.
     Paxos(Box<paxos::Config>),
-    /// Zab.
+    /// The configuration for Zab.
     Zab(Box<zab::Config>),
-    /// Fast Paxos.
+    /// The configuration for Fast Paxos.
     FastPaxos(Box<fast_paxos::Config>),
-    /// BPCon.
+    /// The configuration for BPCon.
     Bpcon(Box<bpcon::Config>),
-    /// EPaxos.
+    /// The configuration for EPaxos.
     EPaxos(Box<epaxos::Config>),
 }
 
-/// Messages between members.
+/// A message between committee members, in any of the protocols.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Message {
-    /// PBFT.
+    /// A PBFT message.
     Pbft(pbft::Message),
-    /// Paxos.
+    /// A Multi-Paxos message.
     Paxos(paxos::Message),
-    /// Zab.
+    /// A Zab message.
     Zab(zab::Message),
-    /// Fast Paxos.
+    /// A Fast Paxos message.
     FastPaxos(fast_paxos::Message),
-    /// BPCon.
+    /// A BPCon message.
     Bpcon(bpcon::Message),
-    /// EPaxos.
+    /// An EPaxos message.
     EPaxos(epaxos::Message),
 }
 
-/// Records of the journal.
+/// A vote journal record, in any of the protocols.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Record {
-    /// PBFT.
+    /// A PBFT journal record.
     Pbft(pbft::Record),
-    /// Paxos.
+    /// A Multi-Paxos journal record.
     Paxos(paxos::Record),
-    /// Zab.
+    /// A Zab journal record.
     Zab(zab::Record),
-    /// Fast Paxos.
+    /// A Fast Paxos journal record.
     FastPaxos(fast_paxos::Record),
-    /// BPCon.
+    /// A BPCon journal record.
     Bpcon(bpcon::Record),
-    /// EPaxos.
+    /// An EPaxos journal record.
     EPaxos(epaxos::Record),
 }
 
-/// A record names an ordering that this build does not know.
+/// The error for an epoch record that names a consensus protocol which this build does not support.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the committee orders by {0:?}, which this version of synod does not know: update synod")]
 pub struct UnknownOrdering(pub String);
@@ -165,12 +165,12 @@ macro_rules! each {
     };
 }
 
-// After the macro, which it uses.
+// Declared after the `each` macro, because the module uses it.
 mod simulated;
 
 impl Config {
-    /// The configuration of the ordering that the committee's record names, with the usual bounds and payloads
-    /// that fit into a block.
+    /// Creates the configuration for the protocol that the committee's record names. Uses the default limits,
+    /// lowered so that a payload fits into a block.
     pub fn new(
         committee: Committee,
         signer: Option<Signer>,
@@ -180,7 +180,7 @@ impl Config {
         Self::with_limits(committee, signer, validity, block, Limits::default())
     }
 
-    /// The same, with a node's own limits instead of the usual ones.
+    /// Like `new`, but uses the node's own limits instead of the defaults.
     pub fn with_limits(
         committee: Committee,
         signer: Option<Signer>,
@@ -196,7 +196,8 @@ impl Config {
         Self::of(committee::Config { committee, signer, validity, limits, horizon: Arc::default() })
     }
 
-    /// The same, with the caller's bounds.
+    /// Creates the configuration for the protocol that the committee's record names, without lowering the
+    /// limits to fit a block.
     pub fn of(config: committee::Config) -> Result<Self, UnknownOrdering> {
         let ordering = config.committee.record().ordering.clone();
         match ordering.as_str() {
@@ -210,31 +211,33 @@ impl Config {
         }
     }
 
-    /// The committee.
+    /// Returns the committee of the epoch.
     pub fn committee(&self) -> &Committee {
         each!(Config: self, config => &config.committee)
     }
 
-    /// The signer of this member's votes; `None` if the node has no vote.
+    /// Returns the signer of this member's votes, or `None` on a non-voting node.
     pub fn signer(&self) -> Option<&Signer> {
         each!(Config: self, config => config.signer.as_ref())
     }
 
-    /// This member's index.
+    /// Returns this member's index in the committee, or `None` on a non-voting node.
     pub fn me(&self) -> Option<MemberIndex> {
         self.signer().map(Signer::index)
     }
 
-    /// The message that brings a certificate to a lagging member.
+    /// Wraps a certificate in a message of the active protocol, to send to a lagging member.
     pub fn certified(&self, certificate: Certificate) -> Message {
         each!(Config: self, _config of P => P::wrap(CommitteeMessage::certified(certificate)))
     }
 }
 
 impl Message {
-    /// The message that carries a certificate of an epoch with this ordering. The receiver may still be in
-    /// that epoch. Releases before Fast Paxos accept a certificate only in their own ordering's message, and
-    /// cannot decode those of newer orderings.
+    /// Wraps a certificate in a message for a receiver that may still be in the certificate's epoch, whose
+    /// protocol is `ordering`.
+    ///
+    /// Releases before Fast Paxos accept a certificate only in a message of their active protocol, and cannot
+    /// decode the messages of newer protocols.
     pub fn certified(ordering: &str, certificate: Certificate) -> Self {
         match ordering {
             Paxos::NAME => Self::Paxos(CommitteeMessage::certified(certificate)),
@@ -243,17 +246,18 @@ impl Message {
         }
     }
 
-    /// The certificate, if the message is one.
+    /// Returns the block certificate if this is a `Certified` message.
     pub fn as_certified(&self) -> Option<&Certificate> {
         each!(Message: self, message => message.as_certified())
     }
 
-    /// The last slot that is durable at the sender, if the message reports it.
+    /// Returns the last slot that is durable at the sender, if the message reports that slot.
     pub fn executed(&self) -> Option<Slot> {
         each!(Message: self, message => CommitteeMessage::executed(message))
     }
 
-    /// Whether the message is a complaint, which older releases cannot read.
+    /// True if the message is a complaint (a request to replace the primary), which older releases cannot
+    /// decode.
     pub fn is_complaint(&self) -> bool {
         matches!(self, Self::Pbft(pbft::Message::Complaint(_)) | Self::Bpcon(bpcon::Message::Complaint(_)))
     }
@@ -264,19 +268,19 @@ impl Message {
     }
 }
 
-/// The misbehaviour that the evidence proves; `None` if it proves none. The tags of PBFT's and BPCon's
-/// statements differ, so a statement counts only under its own ordering's rules.
+/// Describes the misbehaviour that the evidence proves, or returns `None` if the evidence is invalid. PBFT
+/// and BPCon sign with different domain tags, so a statement is valid only under its own protocol's rules.
 pub fn proves(evidence: &Evidence, committee: &Committee) -> Option<String> {
     pbft::evidence::proves(evidence, committee).or_else(|| bpcon::evidence::proves(evidence, committee))
 }
 
 impl Agreement {
-    /// The certificate of the epoch's last block, once that is durable here and certified.
+    /// Returns the certificate of the epoch's last block, once that block is certified and locally durable.
     pub fn end_certificate(&self) -> Option<&Certificate> {
         each!(Agreement: self, machine => machine.common().end_certificate())
     }
 
-    /// The highest block that this member has, or has voted on.
+    /// Returns the height of the highest block that this member has stored or voted on.
     pub fn highest_known(&self) -> synod_types::Height {
         each!(Agreement: self, machine => machine.common().highest_known())
     }
@@ -287,7 +291,7 @@ trait Member: CommitteeProtocol {
     fn machine(self) -> Agreement;
     fn wrap(message: Self::Message) -> Message;
     fn record(record: Self::Record) -> Record;
-    /// The protocol's own message; `None` for another protocol's.
+    /// Unwraps a message of this protocol. Returns `None` for another protocol's message.
     fn own(message: Message) -> Option<Self::Message>;
     fn as_own(message: &Message) -> Option<&Self::Message>;
     fn own_record(record: Record) -> Option<Self::Record>;
@@ -330,7 +334,7 @@ member!(fast_paxos::FastPaxos);
 member!(bpcon::Bpcon);
 member!(epaxos::EPaxos);
 
-/// Runs a step of one protocol, and passes its records and effects on.
+/// Runs a step of protocol `P`, and forwards the step's records and effects to the outer context.
 fn within<P: Member, T>(
     outer: &mut Context<'_, Agreement>,
     step: impl FnOnce(&mut Context<'_, P>) -> T,
@@ -370,7 +374,7 @@ fn widen<P: Member>(effect: Effect<P>) -> Effect<Agreement> {
     }
 }
 
-/// The protocol's own input; `None` for another protocol's message.
+/// Converts an input to the input type of protocol `P`. Returns `None` for another protocol's message.
 fn narrow<P: Member>(input: Input<Agreement>) -> Option<Input<P>> {
     Some(match input {
         Input::Message { from, message } => {
@@ -417,7 +421,7 @@ fn step<P: Member>(machine: &mut P, input: Input<Agreement>, context: &mut Conte
 }
 
 impl Protocol for Agreement {
-    /// One name for all of them. [`Status::protocol`] names the active protocol.
+    /// The name shared by all committee protocols. [`Status::protocol`] names the active protocol.
     const NAME: &'static str = "committee";
     type Config = Config;
     type Message = Message;
@@ -432,7 +436,8 @@ impl Protocol for Agreement {
         each!(Config: config, config of P => check::<P>(config, from, message))
     }
 
-    /// True for another protocol's message, because the check reports its fault.
+    /// True if the message is worth verifying. Another protocol's message always passes, so that `check` can
+    /// report the fault.
     fn awaits(config: &Config, message: &Message) -> bool {
         each!(Config: config, config of P => P::as_own(message).is_none_or(|own| P::awaits(config, own)))
     }
@@ -492,7 +497,8 @@ mod tests {
         (EPaxos::NAME, FaultModel::Crash),
     ];
 
-    /// A follower's configuration under an ordering, and a certificate of its committee.
+    /// Returns a non-voting node's configuration for the given protocol, and a certificate signed by its
+    /// committee.
     fn under((ordering, model): (&str, FaultModel)) -> (Config, Certificate) {
         let keys: Vec<_> = (1..=4).map(|seed| SecretKey::from_seed(&[seed; 32])).collect();
         let member = |key: &SecretKey| Member::new(key.public().to_string()[..8].to_owned(), key.public());

@@ -7,8 +7,8 @@ use crate::committee::{
     self, Attestation, Certificate, CommitteeMessage, CommitteeProtocol, Common, FaultModel, Payload,
 };
 
-/// The machines build their messages with their own protocol's types. Only the simulator itself uses these
-/// functions, to send certificates.
+/// Only the simulator calls these constructors, to send certificates. The state machines build messages with
+/// their own protocol's types.
 impl CommitteeMessage for Message {
     fn ask_body(digest: B256) -> Self {
         Self::Pbft(CommitteeMessage::ask_body(digest))

@@ -1,11 +1,13 @@
-//! Leader election: probes before a ballot, refusals, heartbeats, and leaders that step down (MPX-1, MPX-12).
+//! Leader election for ballot-based protocols: pre-vote probes, rejections, heartbeats and stepping down
+//! (MPX-1, MPX-12).
 //!
-//! A member that receives nothing from a leader first asks whether a quorum has lost the leader, too. So a
-//! member with a broken link cannot depose a working leader. After a failed ballot, a member waits for a
-//! random time before the next one. Timers affect only which member leads, never safety.
+//! A member that stops hearing from the leader first probes whether a quorum has also lost the leader. A
+//! member with a broken link therefore cannot depose a working leader. After a failed ballot, a member waits
+//! for a random time before it tries again. Timers affect only which member leads, never safety.
 //!
-//! A leader that owes progress for long counts as lost, whatever it sends (GEN-18). A leader whose ledger is stuck steps
-//! down (GEN-19). It lacks certified blocks, so it does not probe either.
+//! A leader that makes no progress on pending work for too long is considered lost, even if it keeps sending
+//! messages (GEN-18). A leader whose ledger is stuck steps down (GEN-19). Such a member lacks certified
+//! blocks, so it does not probe either.
 
 use std::collections::BTreeMap;
 
@@ -21,22 +23,24 @@ use crate::time::Time;
 /// A member's role. `V` is the type of the accepted values that promises report.
 #[derive(Debug, Clone)]
 pub(crate) enum Role<V> {
-    /// It follows, or waits.
+    /// The member follows a leader, or waits for a leader to appear.
     Following,
-    /// It asks whether a quorum has lost its leader, and notes when each member confirmed that.
+    /// The member runs a pre-vote. `willing` records when each member confirmed that it has also lost the
+    /// leader.
     Probing { ballot: Ballot, willing: BTreeMap<MemberIndex, Time> },
-    /// Phase 1.
+    /// The member runs Paxos phase 1 and collects promises.
     Preparing { ballot: Ballot, phase1: Phase1<V> },
-    /// Phase 2. It notes when each member last confirmed that it follows.
+    /// The member is the leader (Paxos phase 2). `followers` records when each follower last acknowledged the
+    /// ballot.
     Leading { ballot: Ballot, followers: BTreeMap<MemberIndex, Time> },
 }
 
-/// One member's state of the election.
+/// One member's leader election state.
 #[derive(Debug, Clone)]
 pub(crate) struct Leadership<V> {
-    /// The highest ballot that this member has promised. Durable.
+    /// The highest ballot that this member has promised. It is stored in the vote journal.
     promised: Ballot,
-    /// The highest round that a refusal has named.
+    /// The highest round reported by a member that rejected one of this member's ballots.
     seen_round: u64,
     pub(crate) role: Role<V>,
     /// The ballot of the last known leader.
@@ -46,17 +50,18 @@ pub(crate) struct Leadership<V> {
     timers: Timers,
 }
 
-/// The protocol's task after a deadline.
+/// The action that the protocol must take when an election timer expires.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Turn {
     /// A quorum lost its leader: phase 1 may begin.
     Prepare(Ballot),
-    /// The leader still has a quorum, and must show that it is alive.
+    /// The leader still has a quorum of followers, and must send a heartbeat.
     Lead(Ballot),
 }
 
 impl<V> Leadership<V> {
-    /// At a first start, members with lower indexes probe earlier, so that the first member leads.
+    /// Creates the initial state. Members with lower indexes probe earlier, so that the first member becomes
+    /// the first leader.
     pub(crate) fn new(common: &Common, now: Time) -> Self {
         let index = common.me().unwrap_or(MemberIndex(0)).0;
         let wait = u64::from(index).saturating_mul(common.limits().base_timeout_ms / 4);
@@ -79,17 +84,17 @@ impl<V> Leadership<V> {
         self.promised
     }
 
-    /// The ballot that this member leads or follows, if it knows one.
+    /// Returns the ballot of the last known leader, which may be this member.
     pub(crate) fn leader(&self) -> Option<Ballot> {
         self.leader
     }
 
-    /// The ballot with which this member leads.
+    /// Returns this member's ballot if it is the leader.
     pub(crate) fn leads_by(&self) -> Option<Ballot> {
         if let Role::Leading { ballot, .. } = &self.role { Some(*ballot) } else { None }
     }
 
-    /// Whether it is probing or in phase 1.
+    /// True if this member is a candidate, either in the pre-vote or in phase 1.
     pub(crate) fn is_asking(&self) -> bool {
         matches!(self.role, Role::Probing { .. } | Role::Preparing { .. })
     }
@@ -103,12 +108,13 @@ impl<V> Leadership<V> {
         }
     }
 
-    /// This member's lowest ballot above all rounds that it has used, promised or seen.
+    /// Returns this member's lowest ballot above all rounds that it has used, promised or seen.
     pub(crate) fn next_ballot(&self, member: MemberIndex) -> Ballot {
         Ballot { round: self.promised.round.max(self.seen_round).saturating_add(1), member }
     }
 
-    /// Asks whether a quorum has lost its leader. A member that lacks certified blocks catches up first.
+    /// Starts a pre-vote to find out whether a quorum has lost the leader. Returns the ballot if phase 1 may
+    /// begin immediately. A member that lacks certified blocks catches up first.
     pub(crate) fn probe<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) -> Option<Ballot> {
         let may_lead = common.fetching.is_none()
             && common.certified() <= common.executed
@@ -148,8 +154,8 @@ impl<V> Leadership<V> {
         }
     }
 
-    /// Returns whether phase 1 may begin with the ballot. Old answers do not count, because a leader may have
-    /// appeared since.
+    /// Counts a pre-vote, and returns whether phase 1 may begin with the ballot. Old responses do not count,
+    /// because a leader may have appeared since.
     pub(super) fn on_willing<P: ByBallots>(
         &mut self,
         member: MemberIndex,
@@ -167,7 +173,8 @@ impl<V> Leadership<V> {
         willing.values().filter(|at| now.ms_since(**at) < recent_ms).count() >= common.quorum()
     }
 
-    /// Phase 1a: the ballot is durable before it is used (MPX-1). Returns false if it is too low by now.
+    /// Begins phase 1a, persisting the ballot before it is used (MPX-1). Returns false if the ballot is no
+    /// longer above the promised ballot.
     pub(crate) fn prepare<P: ByBallots>(
         &mut self,
         ballot: Ballot,
@@ -191,8 +198,8 @@ impl<V> Leadership<V> {
         true
     }
 
-    /// Phase 1b: returns whether this member promises the ballot. If so, the new leader gets the usual time
-    /// before it counts as lost.
+    /// Handles a PREPARE (phase 1b), and returns whether this member promises the ballot. A promise restarts
+    /// the leader timeout.
     pub(crate) fn promise<P: ByBallots>(
         &mut self,
         from: MemberIndex,
@@ -236,8 +243,8 @@ impl<V> Leadership<V> {
         cx.tell(Event::LeaderChanged { view: ballot.round, leader: ballot.member.0.into() });
     }
 
-    /// Handles the ballot of a leader's message, and returns whether this member follows it. The promise
-    /// rises to that ballot (MPX-2).
+    /// Handles the ballot in a leader's message, and returns whether this member follows that leader. Raises
+    /// the promised ballot to the leader's ballot (MPX-2).
     pub(crate) fn follow<P: ByBallots>(
         &mut self,
         from: MemberIndex,
@@ -262,7 +269,8 @@ impl<V> Leadership<V> {
             common.progress.note_new_leader(cx.now());
             self.note_leader(ballot, cx);
         }
-        // The answers to a probe may take longer than the leader's next heartbeat.
+        // Keep probing against a stalled leader: the responses may take longer than the leader's next
+        // heartbeat.
         if !matches!(self.role, Role::Probing { .. }) || !self.is_out_of_patience(common, cx.now()) {
             self.role = Role::Following;
         }
@@ -295,7 +303,7 @@ impl<V> Leadership<V> {
         }
         self.seen_round = self.seen_round.max(promised.round);
         match self.role {
-            // No ballot was used yet. The next repetition probes with a higher one.
+            // No ballot has been used yet. The next retransmission probes with a higher ballot.
             Role::Probing { .. } | Role::Following => {}
             Role::Preparing { .. } => self.attempt_failed(common, cx),
             Role::Leading { .. } => self.step_down(common, cx),
@@ -311,7 +319,7 @@ impl<V> Leadership<V> {
         }
     }
 
-    /// Gives up an unfinished attempt, and waits for a random time before the next one.
+    /// Abandons an unfinished election attempt, and waits for a random time before the next attempt.
     fn attempt_failed<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
         self.note_failure(common, cx.now());
         self.step_down(common, cx);
@@ -328,8 +336,8 @@ impl<V> Leadership<V> {
         self.wait_for_leader(common, cx);
     }
 
-    /// Notes a message from the leader. This member then keeps the leader for one timeout, plus a random part
-    /// of another.
+    /// Records a message from the leader, and restarts the election timer with a random duration of one to
+    /// two timeouts.
     fn heard_leader<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) {
         self.heard_at = Some(cx.now());
         self.wait_for_leader(common, cx);
@@ -339,7 +347,7 @@ impl<V> Leadership<V> {
         self.timers.wait_for_leader(self.timeout_ms(common), cx);
     }
 
-    /// Whether a whole timeout has passed without a leader.
+    /// True if no leader has been heard from for a whole base timeout.
     fn has_lost_leader(&self, common: &Common, now: Time) -> bool {
         self.heard_at.is_none_or(|at| now >= at.plus_ms(common.limits().base_timeout_ms))
     }
@@ -348,12 +356,12 @@ impl<V> Leadership<V> {
         self.timers.timeout_ms(common.limits())
     }
 
-    /// Notes that a slot was passed to the ledger, or executed.
+    /// Resets the back-off after a slot has been delivered to the ledger or executed.
     pub(crate) fn made_progress(&mut self) {
         self.timers.made_progress();
     }
 
-    /// When this member gives up a live leader that makes no progress.
+    /// Returns the time at which this member gives up on a leader that is alive but makes no progress.
     fn patience_deadline(&self, common: &Common) -> Option<Time> {
         common.live_leader_deadline(self.timeout_ms(common))
     }
@@ -362,7 +370,7 @@ impl<V> Leadership<V> {
         self.patience_deadline(common).is_some_and(|at| at <= now)
     }
 
-    /// The next deadline.
+    /// Returns the time at which the timer of the current role expires, if a timer is running.
     pub(crate) fn deadline(&self, common: &Common) -> Option<Time> {
         common.me().filter(|_| common.end_certificate().is_none())?;
         let due_at = self.timers.due_at;
@@ -373,7 +381,7 @@ impl<V> Leadership<V> {
         }
     }
 
-    /// Acts on the deadline, if it has passed.
+    /// Handles the expiry of the current role's timer. Does nothing before the deadline.
     pub(crate) fn on_wake<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) -> Option<Turn> {
         let now = cx.now();
         if self.deadline(common).is_none_or(|at| at > now) {
@@ -390,7 +398,8 @@ impl<V> Leadership<V> {
         }
     }
 
-    /// The leader's ballot. A leader steps down if no quorum follows it, or if its ledger is stuck.
+    /// Returns this member's ballot if it remains the leader. A leader steps down if no quorum follows it, or
+    /// if its ledger is stuck.
     pub(crate) fn still_leads<P: ByBallots>(
         &mut self,
         common: &Common,
@@ -415,7 +424,7 @@ impl<V> Leadership<V> {
         cx.broadcast(P::election(Election::Heartbeat(ballot)));
     }
 
-    /// The cause of an unfinished attempt's wait, for the status.
+    /// Describes what an unfinished election attempt is waiting for, for the status report.
     pub(crate) fn attempt(&self, common: &Common) -> Option<String> {
         let quorum = common.quorum();
         match &self.role {
@@ -429,7 +438,7 @@ impl<V> Leadership<V> {
         }
     }
 
-    /// The facts for the status.
+    /// Returns the election state as name-value pairs for the status report.
     pub(crate) fn facts(&self) -> [(&'static str, String); 5] {
         let or_none = |what: Option<String>| what.unwrap_or_else(|| "none".to_owned());
         let phase = match self.role {
@@ -447,7 +456,7 @@ impl<V> Leadership<V> {
         ]
     }
 
-    /// The back-off, for the status.
+    /// Returns the number of failed ballots and the current timeout, for the status report.
     pub(crate) fn back_off(&self, common: &Common) -> [(&'static str, String); 2] {
         [
             ("failed_ballots", self.timers.failed.to_string()),

@@ -1,11 +1,11 @@
-//! Leaders with ballots, as in Multi-Paxos and Fast Paxos: elections, and a quorum's promises to the leader.
+//! Implements the leader election and phase 1 that Multi-Paxos and Fast Paxos share.
 //!
-//! - `timers`: timeouts and back-off. Zab's elected leaders have them, too.
-//! - `leadership`: elections, heartbeats, and leaders that step down (MPX-1, MPX-12).
-//! - [`promises`]: phase 1 for all slots at once, in parts (MPX-3, MPX-4).
+//! - `timers`: timeouts and back-off, which Zab also uses.
+//! - `leadership`: elections, heartbeats and stepping down (MPX-1, MPX-12).
+//! - [`promises`]: phase 1 for all slots at once, with promises split into parts (MPX-3, MPX-4).
 //!
-//! Departure from the papers: before a member takes a new ballot, it asks whether a quorum has lost the
-//! leader, too (PROBE, WILLING). Raft's PreVote does the same.
+//! Departure from the papers: before a member starts a new ballot, it checks that a quorum has also lost the
+//! leader (PROBE, WILLING), as in Raft's PreVote.
 
 pub(crate) mod leadership;
 pub mod promises;
@@ -25,15 +25,15 @@ use crate::committee::{Committee, Common, Fault, MemberIndex, Standing};
 use crate::effects::Context;
 use crate::protocol::Peer;
 
-/// The highest valid round. No member reaches it by counting.
+/// The highest valid round number. It is too large to be reached by incrementing.
 pub const ROUND_LIMIT: u64 = 1 << 62;
 
 /// A leader's ballot. Ballots are ordered by (round, member). Round 0 is before all ballots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Ballot {
-    /// Each new ballot has a higher round.
+    /// The round number, which increases with each new ballot.
     pub round: u64,
-    /// The member that leads with it. No other member ever uses it.
+    /// The member that owns the ballot. No other member ever leads with this ballot.
     pub member: MemberIndex,
 }
 
@@ -44,12 +44,12 @@ impl fmt::Display for Ballot {
 }
 
 impl Ballot {
-    /// Checks that a member of the committee can have such a ballot.
+    /// Checks that the ballot's owner is in the committee and that its round is in range.
     pub(crate) fn check(self, committee: &Committee) -> Result<(), Fault> {
         if committee.has(self.member) && (1..=ROUND_LIMIT).contains(&self.round) {
             return Ok(());
         }
-        Err(Fault::AgainstTheRules(format!("uses ballot {self}, which is none")))
+        Err(Fault::AgainstTheRules(format!("uses ballot {self}, which is invalid")))
     }
 
     /// Checks the ballot, and that it belongs to the sender.
@@ -59,16 +59,16 @@ impl Ballot {
     }
 }
 
-/// Messages about leadership and phase 1. Each protocol has its own variants for them.
+/// A leader election or phase 1 message. Each protocol maps these variants to its own message type.
 #[derive(Debug)]
 pub(crate) enum Election<V> {
-    /// Asks whether the receiver has lost its leader, too. Promises nothing.
+    /// A pre-vote request: asks whether the receiver has also lost the leader. The response is not a promise.
     Probe(Ballot),
     /// The sender has lost its leader, and would promise this ballot.
     Willing(Ballot),
-    /// Phase 1a, for all slots from `from` on.
+    /// Phase 1a: requests a promise for all slots starting at `from`.
     Prepare { ballot: Ballot, from: Slot },
-    /// Phase 1b.
+    /// Phase 1b: one part of the sender's promise.
     Promise(Promise<V>),
     /// The sender has promised a higher ballot.
     Refused { ballot: Ballot, promised: Ballot },
@@ -78,27 +78,29 @@ pub(crate) enum Election<V> {
     Following(Ballot),
 }
 
-/// The most chosen values in one answer.
+/// The maximum number of chosen values in one response to a lagging member.
 const CHOSEN: u64 = 8;
 
-/// A protocol whose leaders have ballots: its elections, phase 1, and help for members that lag.
+/// A protocol with ballot-based leaders. The trait provides leader election, phase 1, and catch-up for
+/// lagging members.
 pub(crate) trait ByBallots: Rules {
     /// An accepted value of a slot, as promises report it.
     type Vote: Accepted;
 
     fn election(said: Election<Self::Vote>) -> Self::Message;
-    /// The message that brings a chosen value to a member that missed it.
+    /// Builds the message that reports a chosen value to a member that missed it.
     fn chosen(slot: Slot, digest: Option<B256>) -> Self::Message;
-    /// The record of a promise.
+    /// Builds the journal record for a promised ballot.
     fn promised(ballot: Ballot) -> Self::Record;
 
-    /// The state of the election, and the part of the member that is the same under every ordering.
+    /// Returns the election state together with the protocol-independent state of the member.
     fn leadership(&mut self) -> (&mut Leadership<Self::Vote>, &mut Common);
-    /// The last value that this member accepted for each slot, in the order of slots.
+    /// Returns the last value that this member accepted for each slot, sorted by slot.
     fn accepted(&self) -> Vec<Self::Vote>;
-    /// Begins phase 2 after a quorum's promises, with everything that they report. Slots up to `low` are settled.
+    /// Begins phase 2 with the accepted values that a quorum's promises reported. Slots up to `low` are
+    /// already final.
     fn lead(&mut self, ballot: Ballot, low: Slot, reported: Vec<Self::Vote>, cx: &mut Context<'_, Self>);
-    /// Sends the heartbeat, and continues the leader's open work.
+    /// Sends a heartbeat, and continues the leader's pending proposals.
     fn go_on_leading(&mut self, ballot: Ballot, cx: &mut Context<'_, Self>);
 
     fn on_election(&mut self, from: MemberIndex, said: Election<Self::Vote>, cx: &mut Context<'_, Self>) {
@@ -128,7 +130,7 @@ pub(crate) trait ByBallots: Rules {
         }
     }
 
-    /// Acts on a deadline of the leadership, if one has come.
+    /// Handles an expired election timer by starting phase 1 or sending a heartbeat.
     fn take_turn(&mut self, cx: &mut Context<'_, Self>) {
         let (leadership, common) = self.leadership();
         match leadership.on_wake(common, cx) {
@@ -138,7 +140,7 @@ pub(crate) trait ByBallots: Rules {
         }
     }
 
-    /// Phase 1a. The member answers itself at once.
+    /// Broadcasts PREPARE (phase 1a), and immediately counts this member's own promise.
     fn prepare(&mut self, ballot: Ballot, cx: &mut Context<'_, Self>) {
         let (leadership, common) = self.leadership();
         let from = Slot(common.certified().0 + 1);
@@ -180,15 +182,15 @@ pub(crate) trait ByBallots: Rules {
         }
     }
 
-    /// Repeats an unfinished attempt to lead. It sends a probe at once, but returns a phase 1a message to the
-    /// caller.
+    /// Retries an unfinished election attempt. A probe is sent directly, while a phase 1a message is returned
+    /// for the caller to send.
     fn ask_again(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) -> Option<Self::Message> {
         let (leadership, common) = self.leadership();
         if to.is_none()
             && matches!(leadership.role, Role::Probing { .. })
             && let Some(ballot) = leadership.probe(common, cx)
         {
-            // A message since then may require a higher ballot.
+            // The ballot may be higher than in the previous probe, because of messages received since.
             self.prepare(ballot, cx);
         }
         let Role::Preparing { ballot, phase1 } = &self.leadership().0.role else { return None };
@@ -229,8 +231,8 @@ pub(crate) trait ByBallots: Rules {
     }
 }
 
-/// The items of [`ByBallots`] that are the same for all protocols whose messages, records and fields have the usual
-/// names.
+/// Implements the boilerplate items of [`ByBallots`] for a protocol whose messages, records and fields use
+/// the conventional names.
 macro_rules! usual_ballots {
     () => {
         type Vote = Vote;
@@ -264,7 +266,7 @@ macro_rules! usual_ballots {
 pub(crate) use usual_ballots;
 
 impl Common {
-    /// Whether messages about the slot are kept.
+    /// True if the slot is in the range for which this member keeps messages.
     pub(crate) fn is_within_reach(&self, slot: Slot) -> bool {
         let above = self.limits().window.saturating_mul(2);
         let high = self.certified().max(self.executed).0.saturating_add(above);

@@ -1,5 +1,8 @@
-//! Phase 1 for all slots at once. A promise reports everything that its sender has accepted, in parts
-//! (MPX-3). For slots that the sender has trimmed, it names the certificate that settles them (MPX-4).
+//! Implements Paxos phase 1 for all slots at once.
+//!
+//! A promise reports all values that its sender has accepted, and is split into parts of bounded size
+//! (MPX-3). For slots that the sender has trimmed, the promise carries the certificate that makes them final
+//! (MPX-4).
 
 use std::collections::BTreeMap;
 
@@ -9,40 +12,41 @@ use synod_types::{Slot, mutant};
 use super::Ballot;
 use crate::committee::{Certificate, Committee, Common, Fault, MemberIndex};
 
-/// The most accepted values in one part of a promise.
+/// The maximum number of accepted values in one part of a promise.
 pub const PART_LIMIT: usize = 512;
-/// The most parts of a promise.
+/// The maximum number of parts in a promise.
 pub const PARTS_LIMIT: u32 = 512;
-/// How far above its first slot a promise may report slots.
+/// The maximum distance between a promise's first slot and any slot that it reports.
 pub const SPAN: u64 = 65_536;
 
 /// A value that was accepted for a slot.
 pub trait Accepted: Copy {
-    /// The slot.
+    /// Returns the slot for which the value was accepted.
     fn slot(&self) -> Slot;
-    /// The ballot.
+    /// Returns the ballot in which the value was accepted.
     fn ballot(&self) -> Ballot;
 }
 
 /// A part of a promise. The promise counts once all its parts have arrived.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Promise<V> {
-    /// The promised ballot. Its sender refuses all lower ones from now on.
+    /// The promised ballot. The sender rejects all lower ballots from now on.
     pub ballot: Ballot,
     /// The first slot that the promise covers.
     pub from: Slot,
     /// The number of this part, from 0.
     pub part: u32,
-    /// The number of parts.
+    /// The total number of parts in the promise.
     pub parts: u32,
-    /// Slots up to this certificate are settled and no longer reported.
+    /// The sender's newest block certificate. Slots up to the certificate are final and are not reported.
     pub trimmed: Option<Certificate>,
-    /// The values that its sender accepted, in the order of slots.
+    /// The values that the sender has accepted, sorted by slot.
     pub accepted: Vec<V>,
 }
 
 impl<V: Accepted> Promise<V> {
-    /// The promise's parts, with all values accepted from a slot on. Certified slots are left out.
+    /// Builds the parts of a promise that reports all values accepted from slot `from` onwards. Certified
+    /// slots are omitted.
     pub(crate) fn parts(
         ballot: Ballot,
         from: Slot,
@@ -117,7 +121,7 @@ impl<V> Parts<V> {
 /// The promises that a candidate has received.
 #[derive(Debug, Clone)]
 pub(crate) struct Phase1<V> {
-    /// The first slot that they cover.
+    /// The first slot that the promises cover.
     pub(crate) from: Slot,
     by: BTreeMap<MemberIndex, Parts<V>>,
 }
@@ -141,7 +145,8 @@ impl<V> Phase1<V> {
         self.by.len()
     }
 
-    /// The complete promises: each member's accepted values, and the certificates for trimmed slots.
+    /// Returns the contents of the complete promises: each member's accepted values, and the certificates for
+    /// trimmed slots.
     pub(crate) fn whole(self) -> (BTreeMap<MemberIndex, Vec<V>>, Vec<Certificate>) {
         let mut trimmed = Vec::new();
         let whole = self.by.into_iter().filter(|(_, parts)| parts.is_whole());

@@ -1,5 +1,7 @@
-//! When a leader counts as lost, and how long an attempt to lead or to follow may take. Timers never decide
-//! what is safe.
+//! Election timers with exponential back-off.
+//!
+//! The timers decide when a leader is considered lost, and how long an attempt to lead or to follow may take.
+//! Safety never depends on them.
 
 use synod_types::mutant;
 
@@ -11,11 +13,12 @@ use crate::time::Time;
 /// The next deadline of a member's role, and the state of the back-off.
 #[derive(Debug, Clone)]
 pub(crate) struct Timers {
-    /// When a follower's leader counts as lost, an attempt is given up, or a leader sends its next heartbeat.
+    /// The next deadline: a follower's leader timeout, a candidate's election timeout, or a leader's next
+    /// heartbeat.
     pub(crate) due_at: Time,
-    /// How many attempts in a row have failed. The timeout doubles with each.
+    /// The number of consecutive failed election attempts. Each failure doubles the timeout.
     pub(crate) failed: u32,
-    /// When the last of them failed.
+    /// The time of the last failed election attempt.
     failed_at: Option<Time>,
 }
 
@@ -28,9 +31,11 @@ impl Timers {
         limits.timeout_ms(self.failed)
     }
 
-    /// How long Zab's leader may be silent before it counts as lost. This time doubles with failed attempts,
-    /// since a slow disk makes a leader silent, but only up to a quarter of the cap. Members that wait for a
-    /// lost leader do not vote, and the time limit for progress (A6) is computed from the cap.
+    /// Returns how long a Zab leader may be silent before it is considered lost.
+    ///
+    /// The duration doubles with each failed attempt, because a slow disk can make a leader silent. It is
+    /// limited to a quarter of the timeout cap, because members do not vote while they wait for a lost
+    /// leader, and the liveness bound (A6) is derived from the cap.
     pub(crate) fn silence_ms(&self, limits: &Limits) -> u64 {
         let timeout = self.timeout_ms(limits);
         if mutant!("zab-silence-like-attempts") {
@@ -39,8 +44,8 @@ impl Timers {
         timeout.min((limits.timeout_cap_ms / 4).max(limits.base_timeout_ms))
     }
 
-    /// Begins to wait for a sign of the leader's life. The leader counts as lost after a silence of `wait_ms`, and
-    /// a random part of it.
+    /// Restarts the leader timeout. The leader is considered lost after a silence of `wait_ms` plus a random
+    /// jitter of up to `wait_ms`.
     pub(crate) fn wait_for_leader<P: Protocol>(&mut self, wait_ms: u64, cx: &mut Context<'_, P>) {
         self.due_at = cx.now().plus_ms(wait_ms.saturating_add(cx.random().below(wait_ms.max(1))));
     }
@@ -50,8 +55,8 @@ impl Timers {
         self.due_at = cx.now().plus_ms(wait);
     }
 
-    /// Counts a failed attempt, unless the timeout has not passed since the last one. An attempt that another
-    /// member ended earlier does not show that the timeout is too short.
+    /// Counts a failed election attempt, at most once per timeout. An attempt that another member ended early
+    /// does not show that the timeout is too short.
     pub(crate) fn attempt_failed(&mut self, limits: &Limits, now: Time) {
         let timeout = self.timeout_ms(limits);
         let is_due = self.failed_at.is_none_or(|at| now.ms_since(at) >= timeout);

@@ -1,7 +1,8 @@
-//! One instance: PRE-PREPARE, ECHO, PREPARE, ACCEPTED, and the commit certificate (BPX-1, BPX-2, BPX-3).
+//! BPCon's normal case for one slot: PRE-PREPARE, ECHO, PREPARE, ACCEPTED and the commit certificate (BPX-1,
+//! BPX-2, BPX-3).
 //!
-//! Members vote only in the current ballot, and not between ballots (BPX-6). They take in decisions at any
-//! time, of any ballot.
+//! Members vote only in the current ballot, and never during a ballot change (BPX-6). They accept commit
+//! certificates of any ballot at any time.
 
 use std::collections::BTreeSet;
 
@@ -45,7 +46,7 @@ impl Bpcon {
         }
     }
 
-    /// Whether the ballot is the current one, and has begun here.
+    /// True if `ballot` is the current ballot and this member has entered it.
     fn is_under_way(&self, ballot: Ballot) -> bool {
         ballot == self.ballot && (self.is_active || mutant!("bpx-6-between-ballots"))
     }
@@ -67,7 +68,7 @@ impl Bpcon {
         }
     }
 
-    /// Continues the slots that waited for a payload.
+    /// Resumes voting on the slots that were waiting for a payload.
     pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_vote(slot, cx);
@@ -75,7 +76,7 @@ impl Bpcon {
         self.deliver(cx);
     }
 
-    /// Casts the votes of the current ballot for which nothing is missing.
+    /// Casts the slot's ECHO and ACCEPTED votes in the current ballot if their preconditions are met.
     pub(super) fn try_vote(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let is_under_way = self.is_under_way(self.ballot);
         if is_under_way && self.common.is_in_window(slot) && !self.common.is_past_end(slot) {
@@ -84,7 +85,7 @@ impl Bpcon {
         }
     }
 
-    /// Echoes the first proposal of the ballot for a slot once its body is here (BPX-1).
+    /// Echoes the ballot's first proposal for a slot once its payload is available (BPX-1).
     fn try_echo(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let Some(state) = self.slots.get(&slot) else { return };
         let Some(vote) = state.in_ballot(self.ballot) else { return };
@@ -103,7 +104,7 @@ impl Bpcon {
         }
     }
 
-    /// Whether a payload is missing. If so, this member asks for it.
+    /// Returns true, and requests the payload from peers, if the payload is missing.
     fn lacks_body(&mut self, digest: B256, slot: Slot, cx: &mut Cx<'_>) -> bool {
         let is_here = self.common.bodies.get(digest).is_some();
         if is_here || mutant!("bpx-1-no-body") {
@@ -114,14 +115,14 @@ impl Bpcon {
         true
     }
 
-    /// Whether a payload's time is too far ahead of this member's clock. A new proposal then waits for its
-    /// time.
+    /// True if a payload's timestamp is too far ahead of this member's clock. The vote on a new proposal is
+    /// then delayed until the clock catches up.
     fn is_ahead(&self, digest: B256, cx: &Cx<'_>) -> bool {
         self.common.bodies.get(digest).is_some_and(|body| body.is_ahead_of(cx.wall()))
     }
 
-    /// Echoes a proposal, which promises to echo no other in this ballot and slot. The proposal and its
-    /// payload are durable before the echo leaves.
+    /// Echoes a proposal, which commits this member to echoing no other proposal in the same ballot and slot.
+    /// The proposal and its payload are durable before the echo is sent.
     pub(super) fn echo(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         let slot = vote.choice.slot;
         let Some(echo) = self.sign(Phase::Echo, vote.choice) else { return };
@@ -201,8 +202,8 @@ impl Bpcon {
         }
     }
 
-    /// Receives the proof that a quorum echoed a proposal. If this member got a different one, the primary
-    /// lied.
+    /// Handles a PREPARE, which proves that a quorum echoed a proposal. If this member received a different
+    /// proposal, the primary has equivocated.
     pub(super) fn on_prepare(&mut self, from: MemberIndex, proof: Proof, cx: &mut Cx<'_>) {
         let Choice { view: ballot, slot, .. } = proof.choice();
         if ballot < self.ballot {
@@ -219,8 +220,8 @@ impl Bpcon {
         self.try_vote(slot, cx);
     }
 
-    /// Accepts the proven proposal of this ballot once its payload is here, even if this member echoed
-    /// another one (BPX-3).
+    /// Accepts the proposal that a quorum echoed in this ballot once its payload is available, even if this
+    /// member echoed a different proposal (BPX-3).
     fn try_accept(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let ballot = self.ballot;
         let Some(state) = self.slots.get(&slot).filter(|state| state.accepted_in(ballot).is_none()) else {
@@ -240,8 +241,8 @@ impl Bpcon {
         self.check_decided(slot, cx);
     }
 
-    /// Counts an acceptance. It goes to all members only if the primary withholds the commit certificate
-    /// (BPX-7).
+    /// Counts an ACCEPTED vote. These votes normally go to the primary, and are broadcast only if the primary
+    /// withholds the commit certificate (BPX-7).
     pub(super) fn on_accepted(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         if self.take_vote(vote, |state| &mut state.acceptances, cx) {
             let promise = self.promises.get(&vote.member);
@@ -252,7 +253,8 @@ impl Bpcon {
         }
     }
 
-    /// Decides a slot once a quorum has accepted one choice. The primary sends the commit certificate to all.
+    /// Decides a slot once a quorum has accepted the same proposal. The primary broadcasts the commit
+    /// certificate.
     fn check_decided(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let committee = &self.common.config.committee;
         let quorum = self.common.quorum();
@@ -266,7 +268,7 @@ impl Bpcon {
         self.decide(decision, cx);
     }
 
-    /// Takes in a decision of any ballot, from this member's own count or from another member.
+    /// Records a commit certificate of any ballot, whether assembled locally or received from another member.
     pub(super) fn decide(&mut self, decision: Decision, cx: &mut Cx<'_>) {
         let Choice { slot, digest, .. } = decision.choice;
         if !self.common.is_buffered(slot) {

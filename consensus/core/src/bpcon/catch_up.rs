@@ -1,4 +1,5 @@
-//! Helps members that lag. They get a NEW-BALLOT, decisions, or a certificate. Each of these proves itself.
+//! Helps lagging members catch up by sending them a NEW-BALLOT, commit certificates or a block certificate.
+//! The receiver can verify each of these messages without trusting the sender.
 
 use synod_types::{Slot, mutant};
 
@@ -6,7 +7,7 @@ use super::messages::{Message, Standing};
 use super::{Bpcon, Cx};
 use crate::protocol::Peer;
 
-/// The most decisions in one answer.
+/// The maximum number of commit certificates in one response to a lagging member.
 const DECISIONS: u64 = 8;
 
 impl Bpcon {
@@ -36,8 +37,8 @@ impl Bpcon {
         self.common.show_certificate(from, standing.certified, cx);
     }
 
-    /// Sends a member in a lower ballot the NEW-BALLOT of this one, or this member's promise for it
-    /// (PBFT-14).
+    /// Sends the current NEW-BALLOT to a member that is in a lower ballot. During a ballot change, sends this
+    /// member's PROMISE instead (PBFT-14).
     pub(super) fn show_ballot(&mut self, to: Peer, cx: &mut Cx<'_>) {
         let pause_ms = self.common.limits().base_timeout_ms / 8;
         let is_soon = self.shown.get(&to).is_some_and(|at| at.plus_ms(pause_ms) > cx.now());

@@ -1,8 +1,10 @@
-//! Ballot changes: PROMISE and NEW-BALLOT (BPX-4, BPX-5, BPX-6), by the rules of PBFT's view change (BPX-7).
+//! Implements ballot changes with PROMISE and NEW-BALLOT (BPX-4, BPX-5, BPX-6), following the rules of PBFT's
+//! view change (BPX-7).
 //!
-//! - A member that left a ballot does not vote until the next one begins. It still learns decisions.
-//! - f + 1 members that want a higher ballot include an honest one, so the others join them (PBFT-12).
-//! - The timer of a ballot starts when a quorum wants it, not when this member does (PBFT-13).
+//! - A member that has left a ballot does not vote until the next ballot begins. It still learns decisions.
+//! - If f + 1 members request a higher ballot, at least one of them is honest, so the remaining members join
+//!   them (PBFT-12).
+//! - A ballot's timer starts when a quorum has requested the ballot, not when this member has (PBFT-13).
 //! - A member leaves a ballot only when a quorum complains about it (PBFT-25).
 
 use alloy_primitives::B256;
@@ -18,7 +20,8 @@ use crate::views::complaints::Verdict;
 use crate::views::plan::{Plan, plan};
 
 impl Bpcon {
-    /// Complains about the current ballot, or leaves it, if that is due.
+    /// Checks the timeout and the complaints received, and then complains about the current ballot or leaves
+    /// it if necessary.
     pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
             self.common.progress.open_since = self.open_since();
@@ -41,9 +44,9 @@ impl Bpcon {
         self.is_active = false;
         self.timers.view_left();
         self.common.repeats.hurry(cx.now());
-        // The highest ballot has no successor. A member reaches it only if more members lie than the
-        // committee tolerates. Then it sends no second promise for this ballot, because that would prove that
-        // it lied itself.
+        // The highest ballot has no successor. A member reaches it only if more members are Byzantine than
+        // the committee tolerates. The member then sends no second promise for this ballot, because that
+        // would be equivocation.
         let Some(signer) = self.common.config.signer.clone().filter(|_| is_another) else { return };
         let promise = Promise::new(&self.common.config.committee, &signer, self.carried_over());
         if !mutant!("bpx-6-forget-promise") {
@@ -54,7 +57,8 @@ impl Bpcon {
         self.consider_promises(cx);
     }
 
-    /// This member's votes above the newest certificate.
+    /// Builds the content of this member's PROMISE: the newest block certificate, and its votes for the slots
+    /// above that certificate.
     fn carried_over(&self) -> CarriedOver {
         let low = self.common.certified();
         let last = Slot(low.0.saturating_add(self.common.limits().window));
@@ -109,7 +113,8 @@ impl Bpcon {
         }
     }
 
-    /// Another proposal of the same primary for the same ballot and slot.
+    /// Finds a proposal that conflicts with `vote`: a different proposal by the same primary for the same
+    /// ballot and slot.
     fn known_otherwise(&self, vote: &Vote, promise: &Promise) -> Option<Vote> {
         let slot = vote.choice.slot;
         let here = self.slots.get(&slot).into_iter().flat_map(SlotState::pre_prepares);
@@ -118,7 +123,7 @@ impl Bpcon {
         here.chain(shown).find(|known| evidence::is_double(known, vote)).copied()
     }
 
-    /// Joins f + 1 other members that want higher ballots, in the lowest of these (PBFT-12).
+    /// If f + 1 other members have requested higher ballots, moves to the lowest of those ballots (PBFT-12).
     fn join(&mut self, cx: &mut Cx<'_>) {
         let me = self.common.me();
         let others = self.promises.values().filter(|promise| Some(promise.member) != me);
@@ -129,7 +134,8 @@ impl Bpcon {
         }
     }
 
-    /// Starts the ballot's timer once a quorum wants the ballot, and begins the ballot as its primary.
+    /// Starts the ballot's timer once a quorum has requested the ballot. If this member is the primary, it
+    /// also begins the ballot.
     fn consider_promises(&mut self, cx: &mut Cx<'_>) {
         if self.is_active {
             return;
@@ -141,7 +147,7 @@ impl Bpcon {
         self.begin_ballot(cx);
     }
 
-    /// Begins the ballot if this member is its primary and a quorum wants it.
+    /// Broadcasts NEW-BALLOT if this member is the ballot's primary and has a quorum of promises.
     fn begin_ballot(&mut self, cx: &mut Cx<'_>) {
         let committee = &self.common.config.committee;
         let ballot = self.ballot;
@@ -180,13 +186,14 @@ impl Bpcon {
         }
     }
 
-    /// Enters a ballot. Its proposals replace all earlier ones above the certificate.
+    /// Enters a ballot. The proposals in the NEW-BALLOT replace all earlier proposals above the stable
+    /// certificate.
     fn enter_ballot(&mut self, new_ballot: NewBallot, cx: &mut Cx<'_>) {
         if !mutant!("bpx-6-forget-begun") {
             self.persist(Record::NewBallot(new_ballot.clone()), cx);
         }
         for promise in &new_ballot.view_changes {
-            // Promises that arrived separately were checked then.
+            // Promises that arrived separately were checked on arrival.
             if self.promises.get(&promise.member) != Some(promise) {
                 self.look_for_lies(promise, cx);
             }
@@ -204,7 +211,7 @@ impl Bpcon {
         self.vote_for_all(cx);
     }
 
-    /// Updates the state for a ballot that has begun, also after a start, from the journal's record.
+    /// Applies a NEW-BALLOT to the state. Also used when the journal is replayed after a restart.
     pub(super) fn adopt_ballot(&mut self, new_ballot: NewBallot, plan: &Plan) {
         self.ballot = new_ballot.view;
         self.is_active = true;

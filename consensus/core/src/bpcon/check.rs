@@ -1,8 +1,8 @@
-//! Checks of a message that need no state: the sender, bounds, signatures, proofs. They run outside the
-//! ordering thread, in this order: membership, cheap bounds, signatures, meaning (PBFT-17).
+//! Stateless validation of BPCon messages.
 //!
-//! The same proof or promise arrives from several members, and again in a NEW-BALLOT. It is checked only
-//! once.
+//! The checks run outside the ordering thread, in this order: membership, cheap bounds, signatures, meaning
+//! (PBFT-17). The same proof or promise can arrive from several members and again inside a NEW-BALLOT, but is
+//! verified only once.
 
 use synod_types::{codec, mutant};
 
@@ -12,8 +12,8 @@ use crate::committee::{Committee, Config, Fault, MemberIndex, Signer};
 use crate::views::messages::{Carried as _, Phase as _};
 use crate::views::plan::plan;
 
-/// Whether this member may have a use for the message. Only the primary needs echoes. Votes, proofs and
-/// decisions are needed only for slots that are kept. Other messages always pass.
+/// True if the message may be useful to this member and is worth verifying. Only the primary needs echoes.
+/// Votes, proofs and decisions are needed only for slots in the buffered range. All other messages pass.
 pub(super) fn awaits(config: &Config, message: &Message) -> bool {
     let leads = |choice: Choice| {
         let me = config.signer.as_ref().map(Signer::index);
@@ -36,7 +36,7 @@ pub(super) fn awaits(config: &Config, message: &Message) -> bool {
     config.horizon.has(slot)
 }
 
-/// Checks one message.
+/// Validates a message received from member `from`.
 pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Result<(), Fault> {
     match message {
         Message::PrePrepare { vote, body } => {
@@ -64,7 +64,7 @@ pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Re
 }
 
 fn wrong_role() -> Fault {
-    Fault::AgainstTheRules("sent a vote that is not its to cast".to_owned())
+    Fault::AgainstTheRules("sent a vote that does not match its role or the message's phase".to_owned())
 }
 
 fn check_vote(config: &Config, from: MemberIndex, vote: &Vote, phase: Phase) -> Result<(), Fault> {
@@ -88,7 +88,7 @@ fn check_pre_prepare(config: &Config, vote: &Vote) -> Result<(), Fault> {
     }
 }
 
-/// Checks the primary's proposal, and that a quorum echoed exactly this one (BPX-2).
+/// Checks the primary's signature on a proposal, and that a quorum echoed exactly that proposal (BPX-2).
 fn check_proof(config: &Config, proof: &Proof) -> Result<(), Fault> {
     let committee = &config.committee;
     config.horizon.check_once("proof", proof, || {
@@ -98,7 +98,7 @@ fn check_proof(config: &Config, proof: &Proof) -> Result<(), Fault> {
     })
 }
 
-/// Checks that a quorum accepted one choice (BPX-3).
+/// Checks that a commit certificate has ACCEPTED signatures from a quorum (BPX-3).
 fn check_decision(committee: &Committee, decision: &Decision) -> Result<(), Fault> {
     let content = codec::encode(&decision.choice);
     let needed = if mutant!("bpx-3-few") { committee.faults() + 1 } else { committee.quorum() };
@@ -135,8 +135,8 @@ fn check_promise(config: &Config, promise: &Promise) -> Result<(), Fault> {
     })
 }
 
-/// Whether the choices are of lower ballots, sorted by slot, one for each, and within the window above the
-/// certificate. So there are at most as many as the window has slots.
+/// True if the proposals in a promise are from lower ballots, have strictly increasing slots, and lie within
+/// the window above the stable certificate. The window size therefore bounds their number.
 fn are_in_place(choices: impl Iterator<Item = Choice>, content: &CarriedOver, window: u64) -> bool {
     let low = content.stable_slot();
     let mut last = low;
@@ -156,16 +156,19 @@ fn check_new_ballot(config: &Config, new_ballot: &NewBallot) -> Result<(), Fault
     let committee = &config.committee;
     let primary = ballot.primary(&config.committee);
     if promises.len() < committee.quorum() || promises.len() > committee.len() {
-        return Err(Fault::wrong("beginning of a ballot", "it has no quorum of promises"));
+        return Err(Fault::wrong("NEW-BALLOT", "it has no quorum of promises"));
     }
     if promises.windows(2).any(|pair| pair[0].member >= pair[1].member)
         || promises.iter().any(|promise| promise.view() != *ballot)
     {
-        return Err(Fault::wrong("beginning of a ballot", "its promises are not distinct members' for it"));
+        return Err(Fault::wrong(
+            "NEW-BALLOT",
+            "its promises are not from distinct members, or are for another ballot",
+        ));
     }
     let is_planned = plan(promises).choices(*ballot).eq(pre_prepares.iter().map(|vote| vote.choice));
     if !is_planned && !mutant!("bpx-4-not-forced") {
-        return Err(Fault::wrong("beginning of a ballot", "its proposals do not follow from its promises"));
+        return Err(Fault::wrong("NEW-BALLOT", "its proposals do not follow from its promises"));
     }
     if !committee.verify(primary, CarriedOver::NEW_VIEW_TAG, &new_ballot.signed_content(), signature) {
         return Err(Fault::BadSignature(primary));

@@ -1,8 +1,9 @@
-//! The largest window for a committee.
+//! Computes the largest window of slots that BPCon can use for a given committee size.
 
 use super::messages::MESSAGE_LIMIT;
 
-/// The largest window whose NEW-BALLOT still fits into a message, even if all members have full windows.
+/// Returns the largest window, in slots, for which a NEW-BALLOT fits into a message even if all members have
+/// full windows.
 pub(super) fn window(quorum: usize) -> u64 {
     // Bytes for one slot: a proof and an echoed proposal in each of q promises, and the new proposal.
     let of_slot = quorum * (64 * quorum + 256) + 128;

@@ -1,7 +1,7 @@
-//! Restores a member's state from its journal after a start, and writes records.
+//! Writes BPCon's vote journal, and restores a member's state from it after a restart.
 //!
-//! The journal holds every promise of this member, and the block log holds every block. Votes are not stored,
-//! but signed again after a start. The first repetition sends them again.
+//! The journal holds all durable voting state, and the block log holds the blocks. The member's own votes are
+//! not stored. They are signed again after a restart, and sent with the first retransmission.
 
 use synod_types::{Slot, mutant};
 
@@ -58,7 +58,7 @@ impl Bpcon {
         slot
     }
 
-    /// Signs this member's votes again, from the journal.
+    /// Signs this member's votes again from the state that was restored from the journal.
     pub(super) fn restore_votes(&mut self) {
         let slots: Vec<Slot> = self.slots.keys().copied().collect();
         for slot in slots {
@@ -78,8 +78,8 @@ impl Bpcon {
     }
 
     /// Journals the newest certificate before a vote that is more than a window above the last journalled
-    /// one. Without this certificate, a promise after a restart could not include the vote. Other
-    /// certificates are only in the block log, which may lag.
+    /// certificate. Otherwise a promise sent after a restart could not include the vote. Other certificates
+    /// are stored only with the block log, which may lag.
     pub(super) fn anchor(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let reach = self.anchored.0.saturating_add(self.common.limits().window);
         if slot.0 <= reach || mutant!("bpx-4-no-anchor") {

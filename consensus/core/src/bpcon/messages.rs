@@ -1,4 +1,4 @@
-//! Messages between members, and records of the journal.
+//! Defines BPCon's messages and vote journal records.
 
 use std::fmt;
 
@@ -11,17 +11,19 @@ use crate::committee::{Attestation, Certificate, Payload, Signatures, committee_
 use crate::views::messages::{self, Carried};
 pub use crate::views::messages::{Choice, Decision, Standing, View as Ballot};
 
-/// The largest encoding of a message: a proposal with its body, or a NEW-BALLOT.
+/// The maximum size of an encoded message, in bytes. The largest messages are a proposal with its payload and
+/// a NEW-BALLOT.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
 
-/// The phase in which a member signs a choice.
+/// The protocol phase that a signed vote belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Phase {
-    /// The primary proposes it (1c).
+    /// The primary proposes a value (phase 1c).
     PrePrepare,
-    /// It is the first proposal for this ballot and slot that the member got, and the body is durable there (2av).
+    /// The member confirms the first proposal that it received for this ballot and slot, and has stored the
+    /// payload durably (phase 2av).
     Echo,
-    /// The member accepted it, with the proof that a quorum echoed it (2b).
+    /// The member accepts a proposal after seeing proof that a quorum echoed it (phase 2b).
     Accept,
 }
 
@@ -49,24 +51,24 @@ impl fmt::Display for Phase {
 
 /// A signed vote of any phase.
 pub type Vote = messages::Vote<Phase>;
-/// PROMISE (1b): its member votes in no lower ballot any more, and reports its earlier votes.
+/// PROMISE (phase 1b): the sender stops voting in lower ballots, and reports its earlier votes.
 pub type Promise = messages::ViewChange<CarriedOver>;
 /// NEW-BALLOT: a quorum's promises, and the proposals that follow from them (BPX-4).
 pub type NewBallot = messages::NewView<Phase, CarriedOver>;
 
-/// Proof that a quorum echoed a proposal, so no other can be accepted in its ballot and slot (BPX-2). It
-/// includes the primary's signature. With it, a member that received another proposal can prove that the
-/// primary lied.
+/// Proof that a quorum echoed a proposal, so that no other proposal can be accepted in the same ballot and
+/// slot (BPX-2). The proof includes the primary's signature, which lets a member that received a different
+/// proposal prove equivocation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proof {
     /// The primary's proposal.
     pub pre_prepare: Vote,
-    /// The signatures of the members that echoed it.
+    /// The signatures of the members that echoed the proposal.
     pub echoes: Signatures,
 }
 
 impl Proof {
-    /// The proven choice.
+    /// Returns the ballot, slot and digest of the proven proposal.
     pub fn choice(&self) -> Choice {
         self.pre_prepare.choice
     }
@@ -75,15 +77,15 @@ impl Proof {
 /// The content of a promise.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CarriedOver {
-    /// The ballot that it moves to.
+    /// The ballot that the sender moves to.
     pub view: Ballot,
-    /// The highest certificate that it knows; `None` for the epoch's start.
+    /// The highest block certificate that the sender knows, or `None` at the start of the epoch.
     pub stable: Option<Certificate>,
-    /// For each slot above that, the proposal that it accepted in the highest ballot, with its proof. Sorted
-    /// by slot.
+    /// For each slot above `stable`, the proof of the proposal that the sender accepted in the highest
+    /// ballot. Sorted by slot.
     pub accepted: Vec<Proof>,
-    /// The proposals that it echoed last and has no such proof for, sorted by slot. They do not affect
-    /// decisions. They are evidence against a primary that sent different proposals to different members.
+    /// The latest proposals that the sender echoed but has not accepted, sorted by slot. They do not affect
+    /// decisions, and serve only as evidence against a primary that equivocated.
     pub echoed: Vec<Vote>,
 }
 
@@ -105,12 +107,12 @@ impl Carried for CarriedOver {
 }
 
 impl CarriedOver {
-    /// All proposals in it, each signed by the primary of its ballot.
+    /// Returns all proposals in the promise, each signed by the primary of its ballot.
     pub fn pre_prepares(&self) -> impl Iterator<Item = &Vote> {
         self.accepted.iter().map(|proof| &proof.pre_prepare).chain(&self.echoed)
     }
 
-    /// The proposals in it for one slot.
+    /// Returns the promise's proposals for `slot`.
     pub(super) fn proposed_for(&self, slot: Slot) -> impl Iterator<Item = &Vote> {
         let accepted = self.accepted.binary_search_by_key(&slot, |proof| proof.choice().slot).ok();
         let echoed = self.echoed.binary_search_by_key(&slot, |vote| vote.choice.slot).ok();
@@ -119,54 +121,56 @@ impl CarriedOver {
     }
 }
 
-/// Messages between members.
+/// A BPCon message between committee members.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Message {
-    /// PRE-PREPARE, to all. A new proposal carries its payload.
+    /// PRE-PREPARE: the primary broadcasts a proposal. A new proposal carries its payload.
     PrePrepare {
-        /// The proposal.
+        /// The primary's signed proposal.
         vote: Vote,
-        /// Its payload.
+        /// The proposed payload, if it is attached.
         body: Option<Payload>,
     },
-    /// ECHO, to the primary.
+    /// ECHO: a member confirms a proposal to the primary.
     Echo(Vote),
-    /// PREPARE, to all: a quorum echoed the proposal.
+    /// PREPARE: the primary broadcasts proof that a quorum echoed the proposal.
     Prepare(Proof),
-    /// ACCEPTED, to the primary; to all when the primary does not answer with the commit certificate.
+    /// ACCEPTED: a member's final vote. It is sent to the primary, and broadcast if the primary does not
+    /// respond with the commit certificate.
     Accepted(Vote),
-    /// The commit certificate, to all.
+    /// The commit certificate of a slot, which the primary broadcasts.
     Committed(Decision),
-    /// A block is durable at the sender.
+    /// The sender's signed statement that it has stored a block durably.
     Attestation(Attestation),
-    /// PROMISE, to all.
+    /// PROMISE: a member broadcasts that it is moving to a higher ballot.
     Promise(Promise),
-    /// NEW-BALLOT, to all. Any member may forward it.
+    /// NEW-BALLOT: the primary announces the start of its ballot. Any member may forward this message.
     NewBallot(NewBallot),
-    /// Asks for a payload.
+    /// Requests a missing payload.
     AskBody {
-        /// Its digest.
+        /// The digest of the requested payload.
         #[serde(with = "fixed")]
         digest: B256,
     },
-    /// A payload.
+    /// A payload, sent in response to `AskBody`.
     Body(Payload),
-    /// A block's certificate.
+    /// A certificate that makes a block final.
     Certified(Certificate),
-    /// How far the sender is.
+    /// The sender's ballot and progress, so that peers can help it catch up.
     Standing(Standing),
-    /// The sender would like to leave this ballot, and goes on voting in it (PBFT-25).
+    /// The sender requests a ballot change, but keeps voting in this ballot until a quorum complains
+    /// (PBFT-25).
     Complaint(Ballot),
 }
 
-/// Records of the journal. Each is durable before any message that depends on it leaves.
+/// A vote journal record. Each record is durable before any message that depends on it is sent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Record {
-    /// The payload that a vote of this member is for.
+    /// A payload that this member has voted for.
     Body {
-        /// The slot that it was proposed for.
+        /// The slot for which the payload was proposed.
         slot: Slot,
-        /// The payload.
+        /// The proposed batch of transactions.
         payload: Payload,
     },
     /// A proposal that this member echoed. A primary echoes its own.
@@ -175,7 +179,7 @@ pub enum Record {
     Accepted(Proof),
     /// This member left its ballot for a higher one.
     Promised(Promise),
-    /// A ballot began.
+    /// This member entered a new ballot.
     NewBallot(NewBallot),
     /// The newest certificate when the journal was last rewritten.
     Stable(Certificate),

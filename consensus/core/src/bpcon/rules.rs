@@ -1,10 +1,10 @@
-//! Handles the inputs that [`crate::committee`] passes on, and repeats messages until they are answered
+//! Connects BPCon to [`crate::committee`]: handles inputs, and retransmits messages until they get a response
 //! (GEN-8, BPX-7).
 //!
-//! Members repeat their votes and attestations to the primary. They also send their standing to a random
-//! member, in case the primary does not answer. After half a timeout without an answer, they repeat to all
-//! members. Then every member gathers acceptances and attestations, so withholding certificates gains a
-//! primary nothing.
+//! Members retransmit their votes and attestations to the primary. They also report their progress to a
+//! random member, in case the primary does not respond. After half a timeout without a response, they
+//! retransmit to all members. Every member then collects acceptances and attestations, so a primary gains
+//! nothing by withholding certificates.
 
 use std::collections::BTreeMap;
 
@@ -39,8 +39,8 @@ impl Rules for Bpcon {
         check::check(config, from, message)
     }
 
-    /// Questions and self-proving messages. A proof may include this member's own echo, and a decision its
-    /// acceptance, so both are promises.
+    /// True for requests and self-certifying messages, which may be sent before the journal is synced. Proofs
+    /// and commit certificates must wait for the sync, because they may contain this member's own vote.
     fn is_promise_free(message: &Message) -> bool {
         matches!(
             message,
@@ -144,8 +144,8 @@ impl Rules for Bpcon {
         }
     }
 
-    /// PRE-PREPARE. Many slots can be in flight. The ballot survives a restart, so a proposal is a promise
-    /// like any vote.
+    /// Broadcasts a PRE-PREPARE for the next slot. Many slots can be in flight. The ballot survives a
+    /// restart, so a proposal must be durable like any other vote.
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = self.common.proposing.next;
         let digest = payload.digest();
@@ -175,7 +175,7 @@ impl Rules for Bpcon {
         self.deliver(cx);
     }
 
-    /// The window moves on.
+    /// Advances the window of slots after a new block certificate.
     fn on_settled(&mut self, cx: &mut Cx<'_>) {
         self.settled_at = cx.now();
         self.timers.certificate_came(cx.now());
@@ -210,8 +210,8 @@ impl Rules for Bpcon {
             || open.any(|(_, state)| state.in_ballot(self.ballot).is_some() && state.decision.is_none())
     }
 
-    /// Includes this member's last vote in each undecided slot of the current ballot, unless it was just
-    /// sent.
+    /// Returns the messages to retransmit. They include this member's last vote in each undecided slot of the
+    /// current ballot, unless the vote was sent only recently.
     fn pending(&mut self, _: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let ballot = self.ballot;
         let limits = self.common.limits();
@@ -257,7 +257,7 @@ impl Rules for Bpcon {
         }
     }
 
-    /// The members that voted for the payload.
+    /// Returns the members that voted for the payload, and therefore should have it.
     fn holders(&self, digest: B256) -> Vec<MemberIndex> {
         let states = self.common.bodies.wanted_for(digest).filter_map(|slot| self.slots.get(&slot));
         states.flat_map(|state| state.holders(digest)).collect()
@@ -275,16 +275,16 @@ impl Bpcon {
         Some(Vote::new(&self.common.config.committee, signer, phase, choice))
     }
 
-    /// Since when the ballot's first undecided proposal is known here. A proposal that was carried over
-    /// counts from the ballot's beginning.
+    /// Returns when this member first saw the ballot's first undecided proposal. A proposal carried over from
+    /// an earlier ballot counts from the start of the current ballot.
     pub(super) fn open_since(&self) -> Option<Time> {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
         let mut undecided = open.filter(|(_, state)| state.decision.is_none());
         undecided.find_map(|(_, state)| state.in_ballot(self.ballot).map(|_| state.since.unwrap_or_default()))
     }
 
-    /// By when the primary should send the commit certificate or block certificate that it owes; `None` if it
-    /// owes none.
+    /// Returns the deadline for the commit certificate or block certificate that is expected from the
+    /// primary, or `None` if nothing is expected.
     fn waits_for_primary_until(&self) -> Option<Time> {
         let half_ms = self.timers.timeout_ms(self.common.limits()) / 2;
         let is_uncertified = self.common.executed > self.common.certified();

@@ -1,7 +1,8 @@
-//! The steps after a decision or a new certificate.
+//! Handles what follows a decision or a new block certificate: delivery, delayed votes and garbage
+//! collection.
 //!
-//! Members send their attestations to the primary, which sends the certificate to all. Slots that are
-//! executed and certified are kept for a while, for members that missed them.
+//! Members send their attestations to the primary, which broadcasts the certificate. Slots that are executed
+//! and certified are retained for a while, for members that missed them.
 
 use synod_types::Slot;
 
@@ -21,7 +22,8 @@ impl Bpcon {
         }
     }
 
-    /// Votes in all slots that no longer wait for the window, for a payload, or for the time of a proposal.
+    /// Retries the votes that were delayed by the window limit, a missing payload, or a payload timestamp in
+    /// the future.
     pub(super) fn vote_for_all(&mut self, cx: &mut Cx<'_>) {
         let ballot = self.ballot;
         let open = self.slots.range(Slot(self.common.certified().0 + 1)..);

@@ -1,4 +1,4 @@
-//! The state of one slot.
+//! Holds the proposals, votes and proofs that a BPCon member knows for one slot.
 
 use alloy_primitives::B256;
 
@@ -7,12 +7,12 @@ use crate::committee::MemberIndex;
 use crate::time::Time;
 use crate::views::votes::{Votes, gather};
 
-/// One slot's state. Of each member, it keeps only the vote in the highest ballot (GEN-9).
+/// The voting state of one slot. For each member, only the vote in the highest ballot is kept (GEN-9).
 #[derive(Debug, Default)]
 pub(super) struct SlotState {
     /// The primary's proposal. It counts only if it is from the current ballot.
     pub(super) pre_prepare: Option<Vote>,
-    /// A proposal that arrived before its ballot began here.
+    /// A proposal that arrived before this member entered its ballot.
     pub(super) early: Option<Vote>,
     /// The proposal that this member echoed last. It is durable, with its payload.
     pub(super) echoed: Option<Vote>,
@@ -21,19 +21,19 @@ pub(super) struct SlotState {
     pub(super) proof: Option<Proof>,
     /// The proof that this member accepted last. It is durable, with its payload.
     pub(super) accepted: Option<Proof>,
-    /// Echoes: all of them at the primary, and only this member's own elsewhere.
+    /// The ECHO votes. The primary collects all of them, while any other member holds only its own.
     pub(super) echoes: Votes<Phase>,
-    /// Acceptances: all of them at the primary. Elsewhere this member's own, and those of members that the
-    /// primary does not answer.
+    /// The ACCEPTED votes. The primary collects all of them. Any other member holds its own vote, and those
+    /// that were broadcast because the primary did not respond.
     pub(super) acceptances: Votes<Phase>,
-    /// The decision.
+    /// The commit certificate, once the slot is decided.
     pub(super) decision: Option<Decision>,
     /// When the current proposal was first seen.
     pub(super) since: Option<Time>,
 }
 
 impl SlotState {
-    /// Moves an early proposal into place when its ballot begins.
+    /// Makes a buffered proposal the slot's current proposal when its ballot begins.
     pub(super) fn promote_early(&mut self, ballot: Ballot) {
         let Some(early) = self.early else { return };
         if early.choice.view == ballot && self.in_ballot(ballot).is_none() {
@@ -43,7 +43,7 @@ impl SlotState {
         }
     }
 
-    /// The proposal, if it is of this ballot.
+    /// Returns the slot's proposal if it belongs to `ballot`.
     pub(super) fn in_ballot(&self, ballot: Ballot) -> Option<Vote> {
         self.pre_prepare.filter(|vote| vote.choice.view == ballot)
     }
@@ -53,36 +53,36 @@ impl SlotState {
         self.echoed.is_some_and(|vote| vote.choice.view == ballot)
     }
 
-    /// The proof that this member accepted in this ballot.
+    /// Returns the proof that this member accepted in `ballot`.
     pub(super) fn accepted_in(&self, ballot: Ballot) -> Option<&Proof> {
         self.accepted.as_ref().filter(|proof| proof.choice().view == ballot)
     }
 
-    /// The proof of this ballot, accepted or not.
+    /// Returns the slot's echo-quorum proof for `ballot`, whether or not this member has accepted it.
     pub(super) fn proof_in(&self, ballot: Ballot) -> Option<&Proof> {
         self.accepted_in(ballot).or(self.proof.as_ref().filter(|proof| proof.choice().view == ballot))
     }
 
-    /// The echoed proposal, unless a promise includes it anyway with the accepted proof.
+    /// Returns the echoed proposal, unless it equals the accepted proposal, which a promise already includes.
     pub(super) fn echoed_besides(&self) -> Option<Vote> {
         let accepted = self.accepted.as_ref().map(|proof| proof.pre_prepare);
         self.echoed.filter(|vote| Some(*vote) != accepted)
     }
 
-    /// All proposals that are known here, each signed by the primary of its ballot.
+    /// Returns all known proposals for the slot, each signed by the primary of its ballot.
     pub(super) fn pre_prepares(&self) -> impl Iterator<Item = &Vote> {
         let proofs = [&self.proof, &self.accepted].into_iter().flatten().map(|proof| &proof.pre_prepare);
         [&self.pre_prepare, &self.early, &self.echoed].into_iter().flatten().chain(proofs)
     }
 
-    /// The proof for this proposal, once a quorum echoes it (BPX-2).
+    /// Builds the proof for a proposal once a quorum has echoed it (BPX-2).
     pub(super) fn gather_proof(&self, pre_prepare: Vote, quorum: usize) -> Option<Proof> {
         let echoes = gather(&self.echoes, pre_prepare.choice, quorum)?;
         Some(Proof { pre_prepare, echoes })
     }
 
-    /// The decision, once `needed` members accepted one choice in any ballot (BPX-3). If a later ballot
-    /// decides the slot again, it returns the new decision.
+    /// Builds a commit certificate once `needed` members have accepted the same proposal in any one ballot
+    /// (BPX-3). Returns a new certificate if a later ballot decides the slot again.
     pub(super) fn gather_decision(&self, needed: usize) -> Option<Decision> {
         let known = self.decision.as_ref().map(|decision| decision.choice.view);
         let choices = self.acceptances.values().map(|vote| vote.choice);
@@ -93,7 +93,7 @@ impl SlotState {
         })
     }
 
-    /// The members whose votes show that they have the payload with this digest.
+    /// Returns the members whose votes show that they have the payload with this digest.
     pub(super) fn holders(&self, digest: B256) -> Vec<MemberIndex> {
         let has = |choice: Choice| choice.digest == Some(digest);
         let votes = self.pre_prepares().chain(self.echoes.values()).chain(self.acceptances.values());

@@ -1,4 +1,4 @@
-//! Drives one member under BPCon by hand, for tests and drills.
+//! A test harness that drives a single BPCon member step by step.
 #![allow(clippy::unwrap_used)]
 #![cfg_attr(not(test), allow(dead_code))]
 
@@ -15,7 +15,7 @@ use crate::views::plan::plan;
 pub(crate) type Stage = crate::committee::stage::Stage<Bpcon>;
 
 impl Stage {
-    /// A member of a committee of four.
+    /// Creates a harness for member `me` of a committee of four.
     pub(crate) fn new(me: usize) -> Self {
         Self::with(me, Limits { window: 12, in_flight: 6, ..Limits::default() })
     }
@@ -24,7 +24,7 @@ impl Stage {
         Self::of(4, me, limits)
     }
 
-    /// Delivers a message, unless the member has no use for it.
+    /// Delivers a message, unless the member's `awaits` filter would drop it.
     pub(crate) fn hear_if_awaited(&mut self, from: u8, message: Message) {
         if Bpcon::awaits(&self.config, &message) {
             self.hear(from, message);
@@ -45,19 +45,19 @@ impl Stage {
         self.vote(choice.view.primary(&self.committee).0, Phase::PrePrepare, choice)
     }
 
-    /// The signatures of the first `count` members.
+    /// Returns the vote signatures of the first `count` members.
     pub(crate) fn signed(&self, phase: Phase, choice: Choice, count: usize) -> Signatures {
         let members = (0..count as u8).map(MemberIndex);
         Signatures::new(&members.map(|it| (it, self.vote(it.0, phase, choice).signature)).collect())
     }
 
-    /// The proof that a quorum echoed the choice.
+    /// Builds a proof that a quorum echoed the proposal.
     pub(crate) fn proof(&self, choice: Choice) -> Proof {
         let echoes = self.signed(Phase::Echo, choice, self.committee.quorum());
         Proof { pre_prepare: self.pre_prepare(choice), echoes }
     }
 
-    /// The commit certificate: a quorum accepted the choice.
+    /// Builds a commit certificate, which shows that a quorum accepted the proposal.
     pub(crate) fn decision(&self, choice: Choice) -> Message {
         let acceptances = self.signed(Phase::Accept, choice, self.committee.quorum());
         Message::Committed(Decision { choice, commits: acceptances })
@@ -68,7 +68,7 @@ impl Stage {
         Promise::new(&self.committee, &self.signers[usize::from(member)], content)
     }
 
-    /// The NEW-BALLOT of a ballot, with promises of the first members.
+    /// Builds a NEW-BALLOT from the promises of the lowest-numbered quorum of members.
     pub(crate) fn new_ballot(&self, ballot: u64, accepted: &[Proof]) -> NewBallot {
         let members = 0..self.committee.quorum() as u8;
         let promises: Vec<_> =
@@ -79,7 +79,7 @@ impl Stage {
         NewBallot::new(&self.committee, signer, ballot, promises, forced)
     }
 
-    /// The choices that it voted for in a phase, in messages to any member.
+    /// Returns the proposals for which the member under test has sent a vote in `phase`.
     pub(crate) fn votes(&self, phase: Phase) -> Vec<Choice> {
         let votes = self.said.iter().filter_map(|(_, said)| match said {
             Message::Echo(vote) | Message::Accepted(vote) => Some(vote),

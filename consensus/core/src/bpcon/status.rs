@@ -1,4 +1,4 @@
-//! The status of a member under BPCon, and its promises, which the simulator checks.
+//! Reports a BPCon member's status, and exposes its voting state for the simulator to check.
 
 use std::collections::BTreeMap;
 
@@ -10,21 +10,22 @@ use crate::committee::MemberIndex;
 use crate::protocol::Status;
 use crate::views::votes::Votes;
 
-/// This member's promises, as its memory has them (A10).
+/// A copy of a member's voting state, which the simulator compares with the votes that the member has sent
+/// (A10).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Promises {
-    /// It votes in no lower ballot.
+    /// The member's current ballot. The member does not vote in lower ballots.
     pub ballot: Ballot,
-    /// The choice that it echoed last in each slot.
+    /// The proposal that the member last echoed in each slot.
     pub echoed: BTreeMap<Slot, Choice>,
-    /// The choice that it accepted last in each slot.
+    /// The proposal that the member last accepted in each slot.
     pub accepted: BTreeMap<Slot, Choice>,
-    /// Everything up to here is executed or certified.
+    /// The slot up to which all slots are executed or certified.
     pub settled: Slot,
 }
 
 impl Bpcon {
-    /// This member's promises.
+    /// Returns a copy of this member's voting state.
     pub fn promises(&self) -> Promises {
         let echoed = self.slots.iter().filter_map(|(slot, state)| Some((*slot, state.echoed?.choice)));
         let accepted =
@@ -37,22 +38,23 @@ impl Bpcon {
         }
     }
 
-    /// Whether the payload of a choice is here.
+    /// True if this member holds the proposal's payload, or the proposal is empty.
     pub fn has_body(&self, choice: Choice) -> bool {
         choice.digest.is_none_or(|digest| self.common.bodies.get(digest).is_some())
     }
 
-    /// Whether the payload of a choice that this member voted for is stored, as such or in a settled block.
+    /// True if the payload of a proposal that this member voted for is still held, or its slot is already
+    /// executed or certified.
     pub fn stands_on_body(&self, choice: Choice) -> bool {
         choice.slot <= self.common.executed.max(self.common.certified()) || self.has_body(choice)
     }
 
-    /// The ballot, and whether it has begun here.
+    /// Returns the current ballot, and whether this member has entered it.
     pub fn ballot(&self) -> (Ballot, bool) {
         (self.ballot, self.is_active)
     }
 
-    /// The primary of the ballot.
+    /// Returns the primary of the current ballot.
     pub fn primary(&self) -> MemberIndex {
         self.ballot.primary(&self.common.config.committee)
     }
@@ -78,7 +80,7 @@ impl Bpcon {
         self.common.status::<Self>(waits_for.unwrap_or_else(|| self.waits_for()), own, back_off)
     }
 
-    /// The condition that the next ballot waits for; `None` if the current one has begun.
+    /// Describes what the ballot change is waiting for, or returns `None` if no ballot change is in progress.
     fn attempt(&self) -> Option<String> {
         let quorum = self.common.quorum();
         let ballot = self.ballot;
@@ -93,7 +95,7 @@ impl Bpcon {
         })
     }
 
-    /// The condition that the next slot waits for. Only the primary knows how many votes there are.
+    /// Describes what the next slot is waiting for. Only the primary knows the vote counts.
     fn waits_for(&self) -> String {
         let quorum = self.common.quorum();
         let ballot = self.ballot;

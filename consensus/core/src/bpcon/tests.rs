@@ -1,4 +1,4 @@
-//! Tests of one member, step by step: its answers to the messages that it receives.
+//! Tests how a single BPCon member responds to each message.
 #![allow(clippy::unwrap_used)]
 
 use synod_types::{Epoch, Position, Slot};
@@ -106,7 +106,8 @@ fn bpx_1_invalid_proposals_are_not_echoed() {
     let vote = stage.pre_prepare(choice(0, 1, &bad));
     let refused = stage.refuse(0, Message::PrePrepare { vote, body: Some(bad) });
     assert!(matches!(refused, Fault::InvalidPayload(_)));
-    let not_its_own = Fault::AgainstTheRules("sent a vote that is not its to cast".to_owned());
+    let not_its_own =
+        Fault::AgainstTheRules("sent a vote that does not match its role or the message's phase".to_owned());
     let foreign = stage.vote(2, Phase::PrePrepare, one);
     assert_eq!(stage.refuse(2, Message::PrePrepare { vote: foreign, body: None }), not_its_own);
     assert_eq!(stage.refuse(2, Message::Accepted(stage.vote(2, Phase::Echo, one))), not_its_own);

@@ -1,9 +1,10 @@
-//! Counts attestations and forms certificates, in the same way under every ordering.
+//! Counts attestations and forms block certificates, in the same way for every protocol.
 //!
-//! Once a block is durable here, this member attests its hash. A quorum of equal attestations is a
-//! certificate. The newest certificate settles everything below it. If a certificate names another block than
-//! this member has, either more members fail than the committee tolerates, or this machine computes wrongly.
-//! So this member halts.
+//! Once a block is durable locally, this member attests its hash. A quorum of matching attestations is a
+//! certificate, which makes the block and all its ancestors final.
+//!
+//! If a certificate names a different block than this member has, the member halts: either more members are
+//! faulty than the committee tolerates, or this machine has computed a wrong result.
 
 use std::collections::BTreeMap;
 
@@ -24,14 +25,14 @@ const LATE: u64 = 16;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Attestations {
     pub(super) said: BTreeMap<Slot, BTreeMap<MemberIndex, Attestation>>,
-    /// The blocks of recent slots.
+    /// The hashes of this member's recent blocks, by slot.
     pub(super) hashes: BTreeMap<Slot, BlockHash>,
-    /// The newest certificate.
+    /// The highest block certificate that this member knows.
     pub(super) newest: Option<Certificate>,
 }
 
 impl Attestations {
-    /// The slot of the newest certificate.
+    /// Returns the slot of the newest block certificate, or 0 if there is no certificate.
     pub(crate) fn certified(&self) -> Slot {
         self.newest.as_ref().map_or(Slot(0), Certificate::slot)
     }
@@ -40,7 +41,7 @@ impl Attestations {
         self.newest.as_ref()
     }
 
-    /// Stores a certificate if it is newer than the known one, and returns whether it is.
+    /// Stores a certificate if it is newer than the current certificate. Returns whether it was stored.
     pub(crate) fn adopt(&mut self, certificate: &Certificate) -> bool {
         let is_newer = certificate.slot() > self.certified();
         if is_newer {
@@ -49,13 +50,13 @@ impl Attestations {
         is_newer
     }
 
-    /// This member's attestations that no certificate covers, oldest first.
+    /// Returns this member's attestations that no certificate covers yet, oldest first.
     pub(crate) fn uncertified_by(&self, me: MemberIndex) -> impl Iterator<Item = Attestation> {
         let above = self.said.range(Slot(self.certified().0 + 1)..);
         above.filter_map(move |(_, said)| said.get(&me).copied())
     }
 
-    /// Drops blocks up to `floor`, and attestations that are too old to count.
+    /// Drops block hashes up to `floor`, and attestations that are too old to count.
     pub(crate) fn forget(&mut self, floor: Slot) {
         self.hashes = self.hashes.split_off(&Slot(floor.0 + 1));
         let late = self.certified().0.saturating_sub(LATE);
@@ -78,7 +79,7 @@ impl Common {
         }
     }
 
-    /// Halts if this member has another block than a certificate.
+    /// Halts this member if its block differs from the certified block of the same slot.
     fn compare<P: CommitteeProtocol>(&mut self, certified: &Attested, cx: &mut Context<'_, P>) {
         let slot = certified.position.slot;
         let theirs = certified.block_hash;
@@ -101,16 +102,16 @@ impl Common {
         cx.tell(Event::Diverged { position, ours, theirs, height });
     }
 
-    /// Signs that a block is durable here. A member that halted signs nothing, because its signature could help to
-    /// certify a wrong result.
+    /// Signs an attestation that a block is locally durable. A halted member signs nothing, because its
+    /// signature could help to certify a wrong result.
     fn sign(&self, slot: Slot, block_hash: BlockHash) -> Option<Attestation> {
         let signer = self.config.signer.as_ref().filter(|_| self.halted.is_none())?;
         let statement = Attested { position: self.position(slot), height: self.height(slot), block_hash };
         Some(Attestation::new(&self.config.committee, signer, statement))
     }
 
-    /// Signs that a block is durable here, and sends the attestation to all members, or only to the collector
-    /// if there is one. Returns whether this completed a newer certificate.
+    /// Attests that a block is locally durable. Sends the attestation to the collector if there is one, and
+    /// otherwise to all members. Returns whether the attestation completed a newer certificate.
     pub(super) fn attest<P: CommitteeProtocol>(
         &mut self,
         slot: Slot,
@@ -128,9 +129,11 @@ impl Common {
         self.count(attestation, cx)
     }
 
-    /// Notes that a slot ends a group of blocks. If its block is already durable here, this member attests it
-    /// now, because a power cut may have destroyed every copy of the certificate that the block came with.
-    /// Returns whether this completed a newer certificate.
+    /// Marks a slot as the last of a group of blocks that are certified together. Returns whether this
+    /// completed a newer certificate.
+    ///
+    /// If the slot's block is already locally durable, this member attests it now, because a power failure
+    /// may have destroyed every copy of the certificate that the block arrived with.
     pub(crate) fn end_group<P: CommitteeProtocol>(&mut self, slot: Slot, cx: &mut Context<'_, P>) -> bool {
         if let Some(ends) = &mut self.group_ends {
             ends.insert(slot);
@@ -140,9 +143,11 @@ impl Common {
         block_hash.is_some_and(|block_hash| self.attest(slot, block_hash, cx))
     }
 
-    /// Attests the uncertified blocks again after a start. If there are many, it attests only the newest
-    /// ones, because their certificate covers all blocks below. The first repetition sends the attestations.
-    /// Returns whether this completed a newer certificate.
+    /// Attests the uncertified blocks again after a restart. Returns whether this completed a newer
+    /// certificate.
+    ///
+    /// If there are many such blocks, only the newest are attested, because their certificate covers all
+    /// earlier blocks. The attestations are sent with the first retransmission.
     pub(crate) fn restore_blocks<P: CommitteeProtocol>(
         &mut self,
         history: &History,
@@ -167,9 +172,9 @@ impl Common {
         has_settled
     }
 
-    /// Counts a checked attestation, of this member or another one. Ignores slots far below the newest
-    /// certificate, and slots more than two windows above the last one that is certified or executed here.
-    /// Returns whether it completed a newer certificate.
+    /// Counts a verified attestation from any member, and returns whether it completed a newer certificate.
+    /// Ignores slots far below the newest certificate, and slots more than two windows above the last
+    /// certified or locally executed slot.
     pub(crate) fn count<P: CommitteeProtocol>(
         &mut self,
         attestation: Attestation,
@@ -209,14 +214,14 @@ impl Common {
         false
     }
 
-    /// Reports a member that contradicted itself.
+    /// Reports a member that signed two conflicting statements.
     pub(crate) fn catch<P: CommitteeProtocol>(&self, evidence: Evidence, cx: &mut Context<'_, P>) {
         cx.accuse(evidence.member.peer(), Fault::Contradiction);
         cx.tell(Event::Caught(evidence));
     }
 
-    /// Stores a certificate if it is newer than the known one. Returns whether it is, and does not contradict
-    /// this member's block.
+    /// Stores a certificate if it is newer than the current certificate. Returns true if it is newer and does
+    /// not contradict this member's block.
     pub(crate) fn adopt<P: CommitteeProtocol>(
         &mut self,
         certificate: Certificate,
@@ -232,7 +237,7 @@ impl Common {
         self.halted.is_none()
     }
 
-    /// Sends the newest certificate to a member that knows none above `above`.
+    /// Sends the newest certificate to a peer, if it certifies a slot higher than `above`.
     pub(crate) fn show_certificate<P: CommitteeProtocol>(
         &self,
         to: Peer,

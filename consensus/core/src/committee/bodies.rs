@@ -1,7 +1,8 @@
-//! The payloads that a member holds, by digest, and those that it lacks. Each is journalled once.
+//! Stores payloads (proposal bodies) by digest, requests missing payloads, and serves payloads to peers. Each
+//! payload is journalled once.
 //!
-//! If this member voted for a payload, it keeps the body until the slot is executed and certified, even if
-//! another payload is decided. It may be the last copy that a member needs.
+//! A member that has voted for a payload keeps it until the slot is executed and certified, even if a
+//! different payload is decided. It may hold the last copy, which another member could need.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,31 +15,31 @@ use crate::effects::Context;
 use crate::protocol::Peer;
 use crate::time::Time;
 
-/// The most bodies that are held without a vote of this member.
+/// The maximum number of payloads that this member holds without having voted for them.
 const LOOSE: usize = 64;
 
 #[derive(Debug, Clone)]
 struct Held {
     payload: Payload,
-    /// The highest slot that it was proposed for.
+    /// The highest slot for which the payload was proposed.
     slot: Slot,
-    /// This member has voted for it.
+    /// True if this member has voted for the payload.
     is_voted_for: bool,
-    /// The current journal holds it. A compacted journal leaves out bodies that are no longer needed.
+    /// True if the current journal contains the payload. Compaction omits payloads that are no longer needed.
     is_journalled: bool,
 }
 
-/// A body that is missing.
+/// The request state of a missing payload.
 #[derive(Debug, Clone, Default)]
 struct Wanted {
     slots: BTreeSet<Slot>,
-    /// The number of requests so far.
+    /// The number of times that the payload has been requested.
     asked: usize,
-    /// When it was first missed, or last requested.
+    /// When the payload was first found to be missing, or was last requested.
     since: Option<Time>,
 }
 
-/// The bodies sent to one member within one timeout.
+/// The payloads served to one member within one timeout, for rate limiting.
 #[derive(Debug, Clone)]
 struct Share {
     since: Time,
@@ -46,7 +47,7 @@ struct Share {
     bodies: BTreeSet<B256>,
 }
 
-/// All bodies.
+/// The payloads that this member holds or is missing, by digest.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Bodies {
     held: BTreeMap<B256, Held>,
@@ -55,10 +56,10 @@ pub(crate) struct Bodies {
 }
 
 impl Bodies {
-    /// Keeps a body. The number of bodies without a vote of this member is limited.
+    /// Stores a payload. The number of payloads that this member has not voted for is limited.
     ///
-    /// Returns the slots that waited for it. The caller must continue with them, because the body is not
-    /// requested again.
+    /// Returns the slots that were waiting for the payload. The caller must resume them, because the payload
+    /// is not requested again.
     #[must_use]
     pub(crate) fn hold(&mut self, payload: Payload, slot: Slot) -> BTreeSet<Slot> {
         let digest = payload.digest();
@@ -77,7 +78,8 @@ impl Bodies {
         waited
     }
 
-    /// Keeps a requested body, and returns the slots that waited for it. Drops a body that was not requested.
+    /// Stores a requested payload, and returns the slots that were waiting for it. Drops an unsolicited
+    /// payload.
     pub(crate) fn hold_wanted(&mut self, payload: Payload) -> BTreeSet<Slot> {
         let last = self.wanted_for(payload.digest()).last();
         last.map(|slot| self.hold(payload, slot)).unwrap_or_default()
@@ -87,21 +89,21 @@ impl Bodies {
         self.held.get(&digest).map(|held| &held.payload)
     }
 
-    /// Keeps the body for this slot, too.
+    /// Extends the retention of a payload to cover `slot`.
     pub(crate) fn extend_to(&mut self, digest: B256, slot: Slot) {
         if let Some(held) = self.held.get_mut(&digest) {
             held.slot = held.slot.max(slot);
         }
     }
 
-    /// Assigns this slot to a body that was proposed without one.
+    /// Assigns `slot` to a payload that was proposed without a slot.
     pub(crate) fn place(&mut self, digest: B256, slot: Slot) {
         if let Some(held) = self.held.get_mut(&digest) {
             held.slot = slot;
         }
     }
 
-    /// Marks the body as voted for. Returns it if it must be written to the journal.
+    /// Marks a payload as voted for. Returns the payload if it must still be written to the journal.
     pub(crate) fn begin_journalling(&mut self, digest: B256) -> Option<Payload> {
         let held = self.held.get_mut(&digest)?;
         held.is_voted_for = true;
@@ -112,14 +114,14 @@ impl Bodies {
         Some(held.payload.clone())
     }
 
-    /// Restores a body from the journal.
+    /// Restores a payload from the journal.
     pub(crate) fn restore(&mut self, payload: Payload, slot: Slot) {
         let held = Held { slot, is_voted_for: true, is_journalled: true, payload };
         self.held.insert(held.payload.digest(), held);
     }
 
-    /// The bodies that a compacted journal keeps: those that this member voted for, for slots above
-    /// `slot`. A later vote for another body writes that one again.
+    /// Returns the payloads to keep when the journal is compacted: those that this member voted for in slots
+    /// above `slot`. Any other payload is journalled again if the member later votes for it.
     pub(crate) fn begin_anew_above(&mut self, slot: Slot) -> impl Iterator<Item = (Slot, Payload)> {
         for held in self.held.values_mut() {
             let is_needed = held.is_voted_for && held.slot > slot;
@@ -129,8 +131,8 @@ impl Bodies {
         needed.map(|held| (held.slot, held.payload.clone()))
     }
 
-    /// Drops all bodies up to `floor`. Of the others up to `executed`, drops the oldest until at most
-    /// `retained` bytes are left.
+    /// Drops all payloads of slots up to `floor`. Then drops the oldest payloads of slots up to `executed`,
+    /// until at most `retained` bytes of them remain.
     pub(crate) fn forget(&mut self, executed: Slot, floor: Slot, retained: usize) {
         self.held.retain(|_, held| held.slot > floor);
         // Members drop the bodies of slots up to the floor. These slots are fetched as blocks.
@@ -153,12 +155,12 @@ impl Bodies {
         }
     }
 
-    /// The highest slot of a body. Bodies that have no slot yet do not count.
+    /// Returns the highest slot of any held payload, ignoring payloads that have no slot yet.
     pub(crate) fn last_slot(&self) -> Slot {
         self.held.values().map(|held| held.slot).filter(|slot| slot.0 < u64::MAX).max().unwrap_or(Slot(0))
     }
 
-    /// The numbers of held and of missing bodies.
+    /// Returns the number of held payloads and the number of missing payloads.
     pub(crate) fn sizes(&self) -> (usize, usize) {
         (self.held.len(), self.wanted.len())
     }
@@ -167,7 +169,7 @@ impl Bodies {
         !self.wanted.is_empty()
     }
 
-    /// Notes that a slot lacks this body. Returns whether no slot lacked it before.
+    /// Records that a slot is missing a payload. Returns true if no other slot was waiting for that payload.
     pub(crate) fn want(&mut self, digest: B256, slot: Slot) -> bool {
         let wanted = self.wanted.entry(digest).or_default();
         let is_first = wanted.slots.is_empty();
@@ -175,25 +177,25 @@ impl Bodies {
         is_first
     }
 
-    /// The slots that wait for a missing body.
+    /// Returns the slots that are waiting for a missing payload.
     pub(crate) fn wanted_for(&self, digest: B256) -> impl Iterator<Item = Slot> {
         self.wanted.get(&digest).into_iter().flat_map(|wanted| wanted.slots.iter().copied())
     }
 
-    /// The digests of all missing bodies.
+    /// Returns the digests of all missing payloads.
     pub(crate) fn missing(&self) -> Vec<B256> {
         self.wanted.keys().copied().collect()
     }
 
-    /// Cancels all requests, because the proposals that needed the bodies were given up.
+    /// Cancels all payload requests, because the proposals that needed the payloads were abandoned.
     pub(crate) fn want_nothing(&mut self) {
         self.wanted.clear();
     }
 }
 
 impl Common {
-    /// Requests a missing body from one member: first from those that should have it, then from all in turn.
-    /// On a slow network, the body has some time to arrive before each request.
+    /// Requests a missing payload from one member. Successive calls try the known holders first, and then all
+    /// members in turn. On a slow network, each request is delayed to give the payload time to arrive.
     pub(crate) fn ask_for_body<P: CommitteeProtocol>(
         &mut self,
         digest: B256,
@@ -219,8 +221,9 @@ impl Common {
         wanted.asked += 1;
     }
 
-    /// Sends a member the body that it requests, within its share (PBFT-17): each body once in a timeout, and
-    /// none after a full pipeline's bytes. A request takes a few bytes, its answer megabytes.
+    /// Sends a requested payload, subject to a rate limit (PBFT-17). Within one timeout, a member gets each
+    /// payload at most once, and nothing more after a full pipeline's worth of bytes. The limit is needed
+    /// because a request of a few bytes can cause a response of megabytes.
     pub(crate) fn serve_body<P: CommitteeProtocol>(
         &mut self,
         digest: B256,
@@ -230,7 +233,7 @@ impl Common {
         let now = cx.now();
         let limits = &self.config.limits;
         if self.in_flight.since(digest).is_some_and(|at| now < at.plus_ms(2 * self.transit_ms(now))) {
-            // The proposal is still on its way there.
+            // The proposal is probably still in transit to the requester.
             return;
         }
         let full = limits.batch_bytes.saturating_mul(limits.in_flight as usize);

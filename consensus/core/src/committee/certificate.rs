@@ -1,7 +1,8 @@
-//! Attestations and certificates.
+//! Defines block attestations and certificates.
 //!
-//! A member signs that a block is durable on its disk. A certificate is a quorum's attestations. It proves that
-//! a block is final to anyone who knows the committee.
+//! An attestation is a member's signed statement that a block is durable on its disk. A certificate consists
+//! of attestations from a quorum. Anyone who knows the committee can use a certificate to verify that a block
+//! is final.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +15,10 @@ use super::members::{Committee, MemberIndex, Signer};
 /// The domain tag of an attestation.
 pub const ATTESTATION_TAG: &[u8] = b"synod/attestation/v1";
 
-/// The signed statement: this block is at this position.
+/// The statement that an attestation signs: a given block is at a given position in the chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attested {
-    /// The block's position.
+    /// The block's epoch and slot.
     pub position: Position,
     /// The block's height.
     pub height: Height,
@@ -25,12 +26,13 @@ pub struct Attested {
     pub block_hash: BlockHash,
 }
 
-/// A member's signed statement. Under PBFT it is the CHECKPOINT message.
+/// A member's signed statement that it has stored a block durably. Under PBFT, this is the CHECKPOINT
+/// message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attestation {
-    /// The statement.
+    /// The attested block's position, height and hash.
     pub statement: Attested,
-    /// The member that signed it.
+    /// The member that signed the attestation.
     pub member: MemberIndex,
     /// The signature of [`ATTESTATION_TAG`] and the statement.
     pub signature: Signature,
@@ -43,7 +45,7 @@ impl Attestation {
         Self { statement, member: signer.index(), signature }
     }
 
-    /// Whether its member signed it, and the statement belongs to the committee's epoch.
+    /// True if the signature is valid and the statement belongs to the committee's epoch.
     pub fn is_valid(&self, committee: &Committee) -> bool {
         let content = codec::encode(&self.statement);
         self.statement.is_of(committee)
@@ -61,40 +63,42 @@ impl Attested {
     }
 }
 
-/// Signatures of several members for one statement. A member cannot appear twice, the order is that of the
-/// indexes, and there is one encoding. Counts are checked before any signature is (PBFT-17).
+/// The signatures of several members over one statement. The encoding is canonical: signatures are sorted by
+/// member index, and no member can appear twice. Counts are checked before any signature is verified
+/// (PBFT-17).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Signatures {
-    /// Bit i is member i.
+    /// The bitmap of signers. Bit i is set if member i signed.
     signers: u64,
-    /// In the order of the indexes.
+    /// The signatures, sorted by member index.
     signatures: Vec<Signature>,
 }
 
 impl Signatures {
-    /// The signatures of these members.
+    /// Creates a signature set from each member's signature.
     pub fn new(by_member: &BTreeMap<MemberIndex, Signature>) -> Self {
         let signers = by_member.keys().fold(0, |bits, member| bits | 1 << member.0);
         Self { signers, signatures: by_member.values().copied().collect() }
     }
 
-    /// Builds the value from raw parts, so that tests and simulated liars can make invalid ones.
+    /// Builds a signature set from unchecked parts, so that tests and simulated Byzantine members can create
+    /// invalid sets.
     pub fn from_parts(signers: u64, signatures: Vec<Signature>) -> Self {
         Self { signers, signatures }
     }
 
-    /// The word of bits and the signatures.
+    /// Returns the bitmap of signers and the signatures.
     pub fn parts(&self) -> (u64, &[Signature]) {
         (self.signers, &self.signatures)
     }
 
-    /// The members that signed.
+    /// Returns the members that signed.
     pub fn members(&self) -> impl Iterator<Item = MemberIndex> + use<> {
         let signers = self.signers;
         (0..64).filter(move |bit| signers >> bit & 1 == 1).map(MemberIndex)
     }
 
-    /// The members that signed, with their signatures.
+    /// Returns each signer with its signature.
     pub fn iter(&self) -> impl Iterator<Item = (MemberIndex, &Signature)> {
         self.members().zip(&self.signatures)
     }
@@ -104,7 +108,7 @@ impl Signatures {
         member.0 < 64 && self.signers >> member.0 & 1 == 1
     }
 
-    /// The number of members that signed.
+    /// Returns the number of signers.
     pub fn count(&self) -> usize {
         self.signers.count_ones() as usize
     }
@@ -112,7 +116,8 @@ impl Signatures {
     /// Checks that at least `needed` members signed `content`, and that every signature is valid.
     ///
     /// # Errors
-    /// The first error that it finds.
+    /// Fails if the bitmap does not match the signatures, a signer is not a member, there are too few
+    /// signatures, or a signature is invalid.
     pub fn verify(
         &self,
         committee: &Committee,
@@ -141,41 +146,42 @@ impl Signatures {
     }
 }
 
-/// The largest encoding of a certificate: the statement, 64 signatures, and their signers.
+/// The maximum size of an encoded certificate, in bytes. It allows for the statement, 64 signatures and the
+/// bitmap of signers.
 pub const CERTIFICATE_LIMIT: usize = 8 * 1024;
 
-/// A certificate.
+/// A quorum's attestations of one block, which make the block and its ancestors final.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
-    /// The certified statement.
+    /// The certified block's position, height and hash.
     pub statement: Attested,
     /// The members' signatures.
     pub signatures: Signatures,
 }
 
-/// Why a certificate proves nothing.
+/// The reason why a certificate is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CertificateError {
-    /// The bits and the signatures differ in number.
+    /// The number of signers in the bitmap differs from the number of signatures.
     #[error("{signers} signers are named and {signatures} signatures given")]
     Miscounted {
-        /// The number of bits.
+        /// The number of signers in the bitmap.
         signers: usize,
         /// The number of signatures.
         signatures: usize,
     },
-    /// A bit stands for no member of the committee.
-    #[error("names a signer who is no member")]
+    /// The bitmap names a signer that is not a committee member.
+    #[error("names a signer that is not a committee member")]
     NotAMember,
     /// There are fewer signatures than a quorum.
     #[error("{signatures} signatures, where {needed} are needed")]
     TooFew {
         /// The number of signatures.
         signatures: usize,
-        /// The quorum.
+        /// The number of signatures required.
         needed: usize,
     },
-    /// A signature is not its member's.
+    /// The signature of the given member is invalid.
     #[error("the signature of member {0} is wrong")]
     BadSignature(MemberIndex),
     /// The statement is about another epoch, or its height does not match its slot.
@@ -186,19 +192,19 @@ pub enum CertificateError {
         /// The committee's epoch.
         epoch: u64,
     },
-    /// The bytes are no certificate.
+    /// The bytes cannot be decoded as a certificate.
     #[error(transparent)]
     Decode(#[from] DecodeError),
 }
 
 impl Certificate {
-    /// The slot that it certifies.
+    /// Returns the slot of the certified block.
     pub fn slot(&self) -> Slot {
         self.statement.position.slot
     }
 
-    /// Whether one of its signatures is this key's, in the network of this genesis. It needs no committee, and proves
-    /// nothing about the other signatures.
+    /// True if the certificate contains a valid signature by `key` for the network with this genesis. The
+    /// check needs no committee, and says nothing about the other signatures.
     pub fn is_signed_by(&self, key: &synod_types::PublicKey, genesis: alloy_primitives::B256) -> bool {
         let epoch = self.statement.position.epoch;
         let content = codec::encode(&self.statement);
@@ -206,11 +212,12 @@ impl Certificate {
         self.signatures.iter().any(|(_, signature)| synod_types::signature::verify(key, &signed, signature))
     }
 
-    /// Whether a quorum of the committee signed it. This is the whole offline check: the committee comes
-    /// from the genesis or from a certified block's record.
+    /// Verifies that a quorum of the committee signed the certificate. No other offline check is needed,
+    /// provided that the committee comes from the genesis or from a certified block's record.
     ///
     /// # Errors
-    /// The reason why it proves nothing.
+    /// Fails if the statement does not belong to the committee's epoch, or if the signatures are invalid or
+    /// too few.
     pub fn verify(&self, committee: &Committee) -> Result<(), CertificateError> {
         if !self.statement.is_of(committee) {
             let position = self.statement.position;
@@ -221,15 +228,15 @@ impl Certificate {
         self.signatures.verify(committee, ATTESTATION_TAG, &content, committee.quorum())
     }
 
-    /// The canonical bytes.
+    /// Returns the certificate's canonical encoding.
     pub fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// Reads canonical bytes, at most [`CERTIFICATE_LIMIT`] of them.
+    /// Decodes a certificate from at most [`CERTIFICATE_LIMIT`] bytes.
     ///
     /// # Errors
-    /// [`CertificateError::Decode`].
+    /// Returns [`CertificateError::Decode`] if the bytes are not a canonical encoding.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, CertificateError> {
         Ok(codec::decode::<Self, CERTIFICATE_LIMIT>(bytes)?)
     }

@@ -1,13 +1,19 @@
-//! The part of a member that is the same under every ordering. An ordering owns one [`Common`], which handles
-//! each input before the ordering does (`rules`).
+//! Holds the protocol-independent state of a committee member.
 //!
-//! Each part has its own file: `proposing` (the pool, and this member's proposals), `bodies` (payloads,
-//! requested and served), `delivery` (decided slots for the ledger, and fetched blocks), `attestations`
-//! (certificates), `repeats` (retransmission), `timeout`, `in_flight` (the size of payloads), `watch` (the
-//! sender whose turn it is), `progress` (what the leader owes, and a ledger that is stuck).
+//! Each protocol owns a [`Common`], which handles every input before the protocol does (see `rules`). Its
+//! parts are in separate files:
+//! - `proposing`: requests to the mempool, and this member's proposals.
+//! - `bodies`: storing, requesting and serving payloads.
+//! - `delivery`: passing decided slots to the ledger, and fetching blocks.
+//! - `attestations`: forming certificates.
+//! - `repeats`: retransmission.
+//! - `timeout`: the adaptive timeout.
+//! - `in_flight`: the size of payloads.
+//! - `watch`: how long the sender that must be served next has waited.
+//! - `progress`: detecting a stalled leader or a stuck ledger.
 //!
-//! In return, an ordering reports the decided slots, the pending messages, and the slot up to which nothing
-//! is needed.
+//! The protocol supplies the decided slots, the messages to retransmit, and the slot up to which state can be
+//! dropped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +33,7 @@ use crate::effects::Context;
 use crate::protocol::{Peer, Status};
 use crate::time::Time;
 
-/// The common part of one member's state, for one epoch.
+/// The protocol-independent state of one committee member for one epoch.
 #[derive(Debug, Clone)]
 pub struct Common {
     pub(crate) config: Config,
@@ -52,19 +58,20 @@ pub struct Common {
     pub(crate) fetching: Option<Slot>,
     /// The epoch's last slot, once it is known.
     pub(crate) ended_at: Option<Slot>,
-    /// The last slot of each group, if blocks come in groups. Only these slots and the epoch's last one are
-    /// attested.
+    /// The last slot of each group, if the protocol decides blocks in groups (EPaxos). Only these slots and
+    /// the epoch's last slot are attested.
     pub(crate) group_ends: Option<BTreeSet<Slot>>,
-    /// When this member last answered each member's standing.
+    /// When this member last responded to each peer's progress report, for rate limiting.
     helped: BTreeMap<Peer, Time>,
-    /// The weight of the records that the start read, and of those written since. It is 0 when the journal is compacted.
+    /// The weighted size in bytes of the journal records read at startup and written since. Compaction resets
+    /// the count to 0.
     pub(super) journalled: usize,
     /// The reason why this member halted.
     pub(super) halted: Option<String>,
 }
 
 impl Common {
-    /// The state after a start, before the journal's records are read.
+    /// Creates the state at startup, before the journal is replayed.
     pub(crate) fn new(config: Config, history: &History, now: Time) -> Self {
         let executed = history.executed;
         let mut common = Self {
@@ -98,13 +105,13 @@ impl Common {
         self.config.limits.shortest_timeout_ms = self.timeout.shortest_ms(self.config.committee.len());
     }
 
-    /// How long a payload that others have may still be on its way to this member. Asking for it earlier would make it
-    /// travel twice (GEN-15).
+    /// Returns how long a payload that other members have may still be in transit to this member. Requesting
+    /// the payload earlier would transfer it twice (GEN-15).
     pub(crate) fn transit_ms(&self, now: Time) -> u64 {
         if mutant!("gen-15-asks-at-once") { 0 } else { self.timeout.slack_ms(now) / 2 }
     }
 
-    /// The slot of the newest certificate. All slots up to it are settled.
+    /// Returns the slot of the newest block certificate. All slots up to that slot are final.
     #[doc(hidden)]
     pub fn certified(&self) -> Slot {
         self.attestations.certified()
@@ -114,24 +121,24 @@ impl Common {
         Position { epoch: self.config.committee.epoch(), slot }
     }
 
-    /// The height of a slot's block.
+    /// Returns the height of a slot's block.
     #[doc(hidden)]
     pub fn height(&self, slot: Slot) -> Height {
         Height(self.config.committee.record().base.0.saturating_add(slot.0))
     }
 
-    /// This member's index; `None` for a learner.
+    /// Returns this member's index in the committee, or `None` for a non-voting learner.
     pub fn me(&self) -> Option<MemberIndex> {
         self.config.me()
     }
 
-    /// The accounts that a payload touches.
+    /// Returns the accounts that a payload touches.
     #[doc(hidden)]
     pub fn footprint(&self, payload: &super::Payload) -> super::Footprint {
         self.config.validity.footprint(payload)
     }
 
-    /// The newest certificate.
+    /// Returns the highest block certificate that this member knows.
     #[doc(hidden)]
     pub fn newest_certificate(&self) -> Option<&Certificate> {
         self.attestations.newest()
@@ -141,29 +148,30 @@ impl Common {
         &self.config.limits
     }
 
-    /// The quorum size, q.
+    /// Returns the quorum size.
     pub(crate) fn quorum(&self) -> usize {
         self.config.committee.quorum()
     }
 
-    /// Whether this member votes.
+    /// True if this node is a voting member rather than a learner.
     pub(crate) fn votes(&self) -> bool {
         self.config.signer.is_some()
     }
 
-    /// The last slot whose block is durable here.
+    /// Returns the last slot whose block is locally durable.
     pub fn executed(&self) -> Slot {
         self.executed
     }
 
-    /// The highest block that this member has, has voted for, or knows to be certified.
+    /// Returns the height of the highest block that this member has stored, has voted for, or knows to be
+    /// certified.
     #[doc(hidden)]
     pub fn highest_known(&self) -> Height {
         let voted = self.bodies.last_slot().max(Slot(self.proposing.next.0 - 1));
         self.height(self.executed.max(self.certified()).max(voted))
     }
 
-    /// The reason why this member halted, if it did.
+    /// Returns the reason why this member halted, if it has halted.
     pub fn halted(&self) -> Option<&str> {
         self.halted.as_deref()
     }
@@ -173,36 +181,36 @@ impl Common {
         self.ended_at == Some(slot) || self.group_ends.as_ref().is_none_or(|ends| ends.contains(&slot))
     }
 
-    /// Slots after the epoch's last block are void.
+    /// True if the slot comes after the epoch's last block. Such slots are never executed.
     pub(crate) fn is_past_end(&self, slot: Slot) -> bool {
         self.ended_at.is_some_and(|end| slot > end)
     }
 
-    /// The certificate of the epoch's last block, once that block is also durable here. Then the epoch is
-    /// over for this member, and the next one can begin.
+    /// Returns the certificate of the epoch's last block, once that block is also locally durable. The next
+    /// epoch can then begin on this member.
     pub fn end_certificate(&self) -> Option<&Certificate> {
         let end = self.ended_at.filter(|end| self.executed >= *end && self.fetching.is_none())?;
         self.attestations.newest().filter(|newest| newest.slot() == end)
     }
 
-    /// The numbers of bodies, missing bodies, and slots with attestations.
+    /// Returns the numbers of held payloads, missing payloads, and slots with attestations.
     pub fn sizes(&self) -> [usize; 3] {
         let (bodies, wanted) = self.bodies.sizes();
         [bodies, wanted, self.attestations.said.len()]
     }
 
-    /// Whether the last executed and the last certified slot differ, or a body is missing.
+    /// True if the last executed slot differs from the last certified slot, or a payload is missing.
     pub(crate) fn is_lagging(&self) -> bool {
         self.executed != self.certified() || self.bodies.is_missing_any()
     }
 
-    /// The last slot that is both executed here and certified.
+    /// Returns the last slot that is both locally executed and certified.
     pub(crate) fn done(&self) -> Slot {
         self.executed.min(self.certified())
     }
 
-    /// The slot up to which all state is dropped. A member whose ledger lags by more than a window fetches
-    /// the missing slots as blocks, so it keeps no more state than others (A7).
+    /// Returns the slot up to which all state is dropped. A member whose ledger lags by more than a window
+    /// fetches the missing slots as blocks, so its memory use stays bounded (A7).
     pub(crate) fn floor(&self) -> Slot {
         let certified = self.certified();
         let limits = &self.config.limits;
@@ -211,8 +219,8 @@ impl Common {
         Slot(if mutant!("gen-9-keep-all") { done } else { done.max(far) })
     }
 
-    /// Drops all state up to `floor`, and the bodies up to `done` that exceed the bytes retained for lagging
-    /// members.
+    /// Drops all state up to `floor`. Payloads up to `done` are also dropped once they exceed the byte budget
+    /// retained for lagging members.
     pub(crate) fn forget(&mut self, done: Slot, floor: Slot) {
         self.decided = self.decided.split_off(&Slot(floor.0 + 1));
         if let Some(ends) = &mut self.group_ends {
@@ -222,12 +230,13 @@ impl Common {
         self.bodies.forget(done, floor, self.config.limits.retained_bytes);
     }
 
-    /// How far this member is.
+    /// Returns this member's progress report: its last executed and last certified slots.
     pub(crate) fn standing(&self) -> Standing {
         Standing { executed: self.executed, certified: self.certified() }
     }
 
-    /// Whether to answer a member's standing. Each member gets at most one answer in a short time.
+    /// True if this member may respond to a peer's progress report now. Each peer gets at most one response
+    /// per sixteenth of the timeout.
     pub(crate) fn may_help(&mut self, member: Peer, now: Time) -> bool {
         let pause_ms = self.config.limits.base_timeout_ms / 16;
         let is_soon = self.helped.get(&member).is_some_and(|at| at.plus_ms(pause_ms) > now);
@@ -237,14 +246,14 @@ impl Common {
         !is_soon
     }
 
-    /// Writes a record.
+    /// Appends a record to the vote journal, and counts its size towards the next compaction.
     pub(crate) fn persist<P: CommitteeProtocol>(&mut self, record: P::Record, cx: &mut Context<'_, P>) {
         self.journalled = self.journalled.saturating_add(self.config.limits.journal_weight(&record));
         cx.persist(record);
     }
 
-    /// Whether the journal must be compacted (GEN-13). The count then restarts at 0. So before the next time,
-    /// at least `journal_bytes` more are written, however large the memory is.
+    /// Returns true, and resets the size count, if the journal must be compacted (GEN-13). At least
+    /// `journal_bytes` are therefore written between two compactions, however large the compacted state is.
     pub(crate) fn begins_journal_anew(&mut self) -> bool {
         let is_long = self.journalled > self.config.limits.journal_bytes;
         if is_long {
@@ -253,8 +262,8 @@ impl Common {
         is_long
     }
 
-    /// The cause of this member's current wait, for the status; `None` if only the ordering knows it.
-    /// `attempt` describes an unfinished attempt to lead or to follow.
+    /// Describes what this member is waiting for, for the status report. Returns `None` if the reason is
+    /// protocol-specific. `attempt` describes an unfinished attempt to lead or to follow.
     pub(crate) fn waits_for(&self, attempt: Option<String>) -> Option<String> {
         if let Some(reason) = &self.halted {
             return Some(format!("a person: {reason}"));
@@ -279,7 +288,8 @@ impl Common {
             .then(|| format!("the ledger to execute slot {}", self.executed.0 + 1))
     }
 
-    /// A member's status. The ordering's own facts follow the epoch, and those of its back-off are last.
+    /// Builds the member's status report. The protocol-specific entries in `own` follow the epoch, and the
+    /// `back_off` entries come last.
     pub(crate) fn status<P: CommitteeProtocol>(
         &self,
         waits_for: String,

@@ -1,4 +1,5 @@
-//! One member's configuration: the committee, the member's signer, the check for payloads, and the limits.
+//! Defines a member's configuration: the committee, the member's signer, the payload validity check, and the
+//! limits.
 
 use std::sync::Arc;
 
@@ -7,86 +8,94 @@ use synod_types::mutant;
 use super::{Committee, MemberIndex, Signer, Validity};
 use crate::views::horizon::Horizon;
 
-/// The configuration of one node.
+/// The consensus configuration of one node.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Equal at all members.
+    /// The committee (validator set) of the epoch, which is identical on all members.
     pub committee: Committee,
     /// This member's signer; `None` for a learner, which follows and never votes (GEN-3).
     pub signer: Option<Signer>,
     /// The check that a payload must pass before members vote for it.
     pub validity: Arc<dyn Validity>,
-    /// This node's bounds and times.
+    /// This node's size limits and timeouts.
     pub limits: Limits,
-    /// The part of the machine's state that the checks outside the ordering thread need, if members may lie.
-    /// Each start creates a new one.
+    /// The state that Byzantine protocols share with the message checks that run outside the ordering thread.
+    /// It is created afresh at each startup.
     pub horizon: Arc<Horizon>,
 }
 
 impl Config {
-    /// This member's index.
+    /// Returns this member's index in the committee, or `None` for a non-voting learner.
     pub fn me(&self) -> Option<MemberIndex> {
         self.signer.as_ref().map(Signer::index)
     }
 }
 
-/// A node's own bounds. Every queue and map of a machine has its cap here (A7).
+/// A node's local limits and timeouts. They bound every queue and map of the state machine (A7).
 #[derive(Debug, Clone)]
 pub struct Limits {
-    /// Milliseconds after which members give up a leader that is silent or makes no progress, before any
-    /// back-off. The configured value is a floor: a machine raises its own copy on a slow network (GEN-14).
+    /// The timeout before any back-off, in milliseconds, after which members replace a leader that is silent
+    /// or makes no progress. The configured value is a minimum: the state machine raises its own copy on a
+    /// slow network (GEN-14).
     pub base_timeout_ms: u64,
-    /// The lowest such floor among the members. A machine keeps its own copy current.
+    /// The lowest base timeout that any member has configured, in milliseconds. The state machine keeps its
+    /// own copy up to date.
     pub shortest_timeout_ms: u64,
-    /// Milliseconds that a transaction may wait under one primary, however busy that is (PBFT-26).
+    /// The maximum time in milliseconds that a transaction may wait under one primary, however busy the
+    /// primary is (PBFT-26).
     pub turn_ms: u64,
-    /// Milliseconds without a block after which this member, as the proposer, makes an empty one.
+    /// The idle time in milliseconds after which this member, if it is the proposer, proposes an empty block.
     pub idle_block_ms: Option<u64>,
-    /// The least milliseconds between two proposals of this member. Half of the shortest timeout caps it.
+    /// The minimum time in milliseconds between two proposals of this member. It is capped at half of the
+    /// shortest timeout.
     pub block_interval_ms: u64,
     /// The highest timeout in milliseconds. The timeout doubles after each failed attempt (PBFT-20).
     /// `u64::MAX` if no bound on delays is known.
     pub timeout_cap_ms: u64,
-    /// The most instances that a leader has in flight.
+    /// The maximum number of undecided consensus instances that a leader has in flight.
     pub in_flight: u64,
     /// How far above the newest certificate a slot may lie (PBFT-5).
     pub window: u64,
-    /// A payload's bytes.
+    /// The maximum size of a payload, in bytes.
     pub batch_bytes: usize,
-    /// A payload may have this many bytes however narrow the links are. The largest transaction must fit (GEN-15).
+    /// The payload size in bytes that is always allowed, however slow the links are. The largest transaction
+    /// must fit (GEN-15).
     pub least_batch_bytes: usize,
-    /// A payload's transactions.
+    /// The maximum number of transactions in a payload.
     pub batch_transactions: usize,
-    /// While instances are in flight, another one begins only if this many bytes wait, so that batches fill
-    /// up.
+    /// The number of pending bytes needed to start another instance while earlier instances are in flight.
+    /// The threshold lets batches fill up.
     pub eager_bytes: u64,
-    /// After a payload of this many bytes, a leader lingers for the next one to fill up.
+    /// The payload size in bytes from which the leader waits briefly before its next proposal, so that the
+    /// next batch fills up.
     pub linger_after_bytes: usize,
-    /// Executed slots that are kept for lagging members. Older ones are fetched as blocks.
+    /// The number of executed slots that are retained for lagging members. Older slots must be fetched as
+    /// blocks.
     pub retained_slots: u64,
-    /// Bytes of executed payloads that are kept for lagging members.
+    /// The maximum total size in bytes of the executed payloads that are retained for lagging members.
     pub retained_bytes: usize,
-    /// Bytes after which the journal is compacted.
+    /// The number of bytes written to the vote journal that triggers a compaction.
     pub journal_bytes: usize,
-    /// Milliseconds between two standings when nothing is pending.
+    /// The interval in milliseconds between a member's progress reports while it is idle.
     pub heartbeat_ms: u64,
-    /// Accepted values in one part of a promise, under Multi-Paxos (MPX-3).
+    /// The maximum number of accepted values in one part of a Multi-Paxos promise (MPX-3).
     pub promise_part: usize,
-    /// An epoch's last counter, under Zab (ZAB-1).
+    /// The highest zxid counter within one Zab epoch (ZAB-1).
     pub counter_limit: u32,
 }
 
 impl Limits {
-    /// The floor of the timeout unless a setting changes it, and in releases without that setting.
+    /// The default base timeout. Releases in which the timeout is not configurable also use this value.
     pub const USUAL_TIMEOUT_MS: u64 = 400;
-    /// The lowest floor that a member may have.
+    /// The lowest base timeout that a member may configure.
     pub const LEAST_TIMEOUT_MS: u64 = 100;
 
-    /// Heartbeats and repetitions are timed by this, so that they suit the least patient member.
+    /// Returns the base interval for heartbeats and retransmissions. It is short enough for the member with
+    /// the shortest timeout.
     pub(crate) fn pulse_ms(&self) -> u64 {
         self.shortest_timeout_ms.min(Self::USUAL_TIMEOUT_MS)
     }
-    /// The timeout of an attempt after `failed` failed ones in a row (PBFT-20).
+    /// Returns the timeout after `failed` consecutive failed attempts (PBFT-20).
     pub(crate) fn timeout_ms(&self, failed: u32) -> u64 {
         let doubled = self.base_timeout_ms.saturating_mul(1 << failed.min(40));
         if mutant!("pbft-20-unlimited") { doubled } else { doubled.min(self.timeout_cap_ms) }
@@ -94,10 +103,11 @@ impl Limits {
 }
 
 impl Limits {
-    /// The most records after which the journal is compacted. A start pays for each, however short it is.
+    /// The number of records that triggers a journal compaction regardless of their size. Every record adds
+    /// to the startup time, however short it is.
     pub const JOURNAL_RECORDS: usize = 65_536;
 
-    /// The bytes that a record counts towards `journal_bytes`.
+    /// Returns the number of bytes that a record counts towards `journal_bytes`.
     pub(crate) fn journal_weight(&self, record: &impl serde::Serialize) -> usize {
         synod_types::codec::encoded_length(record).max(self.journal_bytes / Self::JOURNAL_RECORDS)
     }

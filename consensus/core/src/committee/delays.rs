@@ -19,15 +19,16 @@ use crate::zab::messages::{Basis, Message};
 use crate::zab::{Point, ZabEpoch};
 use crate::{bpcon, epaxos, fast_paxos, paxos, pbft, zab};
 
-/// The number of message delays until one member's payload was passed to the ledger, and certified, at each
-/// member.
+/// For each member, the number of message delays until a proposed payload was decided, and until its block
+/// was certified.
 #[derive(Debug, PartialEq, Eq)]
 struct Delays {
     decided: Vec<Option<u64>>,
     certified: Vec<Option<u64>>,
 }
 
-/// Lets one member propose a payload. Each message takes one delay. Disks and ledgers take none.
+/// Lets one member propose a payload, and counts the message delays. Each message takes one delay, while disk
+/// writes and execution take no time.
 fn delays<P: CommitteeProtocol>(stages: &mut [Stage<P>], proposer: usize) -> Delays {
     for stage in &mut *stages {
         stage.take_said();
@@ -60,8 +61,8 @@ fn delays<P: CommitteeProtocol>(stages: &mut [Stage<P>], proposer: usize) -> Del
     Delays { decided, certified }
 }
 
-/// The delays to the leader's decision, to the others' decision, and to the others' certificate. All other
-/// members must have equal delays.
+/// Prints and returns the message delays until the leader decides, the other members decide, and the other
+/// members have the certificate. All members except the leader must have equal delays.
 fn table_line(name: &str, leader: usize, found: &Delays) -> [u64; 3] {
     let others = |of: &[Option<u64>]| {
         let mut of: Vec<u64> =

@@ -10,7 +10,8 @@ use crate::effects::{Context, Effect};
 use crate::time::Time;
 
 impl Common {
-    /// Notes the decision for a slot; `None` is an empty block. Returns the digest if its payload is missing.
+    /// Records the decision for a slot, where `None` means an empty block. Returns the digest if the decided
+    /// payload is missing.
     pub(crate) fn decide<P: CommitteeProtocol>(
         &mut self,
         slot: Slot,
@@ -30,7 +31,8 @@ impl Common {
         None
     }
 
-    /// The decision for a slot, if it is still kept.
+    /// Returns the decided digest of a slot, if the decision is known and still retained. `Some(None)` means
+    /// an empty block.
     pub(crate) fn decided(&self, slot: Slot) -> Option<Option<B256>> {
         self.decided.get(&slot).copied()
     }
@@ -41,8 +43,8 @@ impl Common {
         later.next().is_some_and(|(slot, _)| !self.is_past_end(*slot))
     }
 
-    /// The decided payloads that the ledger still needs and that are not here, with their slots. Only a
-    /// limited number of payloads without a vote is held, so one that had arrived may be gone before its turn.
+    /// Returns the slots and digests of decided payloads that the ledger still needs but this member does not
+    /// hold. A payload that this member has not voted for may have been evicted before it could be delivered.
     pub(super) fn lacking(&self) -> Vec<(Slot, B256)> {
         let later = self.decided.range(Slot(self.delivered.0 + 1)..);
         let later = later.filter_map(|(slot, digest)| Some((*slot, (*digest)?)));
@@ -78,7 +80,8 @@ impl Common {
         }
     }
 
-    /// Attests a block that is now durable here. Returns whether this completed a newer certificate.
+    /// Attests a block that has become locally durable. Returns whether the attestation completed a newer
+    /// certificate.
     pub(super) fn on_executed<P: CommitteeProtocol>(
         &mut self,
         position: Position,
@@ -101,7 +104,7 @@ impl Common {
         self.is_attested(slot) && self.attest(slot, block_hash, cx)
     }
 
-    /// Takes note of blocks that were fetched from other members, up to this position.
+    /// Advances the state after blocks up to `position` have been fetched from other members.
     pub(super) fn on_installed<P: CommitteeProtocol>(
         &mut self,
         position: Position,
@@ -125,8 +128,8 @@ impl Common {
         self.watch_for_lag(cx.now());
     }
 
-    /// Sets a deadline for certified blocks that are not executed here. They may still arrive by themselves.
-    /// If they do not, they are fetched.
+    /// Schedules a fetch of certified blocks that are not yet executed locally. The fetch is delayed, because
+    /// the blocks may still arrive through the protocol.
     pub(crate) fn watch_for_lag(&mut self, now: Time) {
         if self.certified() > self.executed {
             self.fetch_later(now);
@@ -139,8 +142,7 @@ impl Common {
         self.repeats.fetch_by(now.plus_ms(wait_ms));
     }
 
-    /// Whether a fetch may begin: not during another one, and not while the ledger still executes delivered
-    /// slots.
+    /// True if a block fetch may begin: no fetch is running, and the ledger has executed all delivered slots.
     pub(crate) fn may_fetch(&mut self, now: Time) -> bool {
         if self.fetching.is_some() || mutant!("certified-not-fetched") {
             return false;

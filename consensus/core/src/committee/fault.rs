@@ -1,9 +1,9 @@
-//! The faults of members, and evidence for them: two signed statements of one member that contradict each other
-//! (A9).
+//! Defines the faults of members, and evidence of equivocation: two conflicting statements signed by one
+//! member (A9).
 //!
-//! Anyone who knows the committee can check evidence. Each protocol defines which of its statements contradict
-//! each other ([`crate::views::evidence`]). This file has the contradiction that all committees share:
-//! attestations of two blocks for one position.
+//! Anyone who knows the committee can verify evidence. Each protocol defines which of its statements conflict
+//! ([`crate::views::evidence`]). This file covers the conflict that all protocols share: attestations of two
+//! different blocks for one position.
 
 use alloy_primitives::{B256, Bytes};
 use serde::{Deserialize, Serialize};
@@ -13,48 +13,48 @@ use synod_types::{Signature, codec};
 use super::certificate::ATTESTATION_TAG;
 use super::{Attestation, Attested, CertificateError, Committee, MemberIndex, Payload};
 
-/// A member's fault. Under a protocol whose members do not lie, the cause is a bug, or a node outside the
-/// committee.
+/// A protocol violation by a peer. Under a crash-fault-tolerant protocol, the cause is a bug or a node
+/// outside the committee.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// The message is of another protocol than the epoch's.
-    #[error("speaks another protocol than this epoch's")]
+    /// The message belongs to a protocol that this epoch does not use.
+    #[error("sent a message of a protocol that this epoch does not use")]
     OtherProtocol,
-    /// Not a member of the committee.
-    #[error("is no member of this epoch's committee")]
+    /// The sender is not a member of the committee.
+    #[error("is not a member of this epoch's committee")]
     NotAMember,
-    /// A statement in the name of another member (S-B13).
-    #[error("speaks for member {0}")]
+    /// The sender made a statement in the name of another member (S-B13).
+    #[error("impersonates member {0}")]
     Impersonation(MemberIndex),
-    /// A signature that is not the signer's.
-    #[error("sent a signature of member {0} that is wrong")]
+    /// The message contains an invalid signature of the given member.
+    #[error("sent an invalid signature of member {0}")]
     BadSignature(MemberIndex),
-    /// An invalid certificate.
-    #[error("sent a certificate that proves nothing: {0}")]
+    /// The message contains an invalid certificate.
+    #[error("sent an invalid certificate: {0}")]
     BadCertificate(#[from] CertificateError),
-    /// A body that is not the one proposed.
-    #[error("sent a body that is not the proposed one")]
+    /// The attached payload does not match the proposed digest.
+    #[error("sent a payload that does not match the proposed digest")]
     WrongBody,
-    /// A payload that no member may vote for.
+    /// The proposed payload fails the validity check.
     #[error("proposed an invalid payload: {0}")]
     InvalidPayload(String),
-    /// Two statements that contradict each other.
+    /// The member signed two conflicting statements.
     #[error("contradicted itself")]
     Contradiction,
-    /// A violation of the ordering's own rules, as text.
+    /// The message violates a protocol-specific rule, which the text describes.
     #[error("{0}")]
     AgainstTheRules(String),
 }
 
 impl Fault {
-    /// The fault of a message that is out of bounds, or does not follow from its own proofs.
+    /// Creates the fault for a message that exceeds a bound, or does not follow from its own proofs.
     pub(crate) fn wrong(message: &'static str, reason: &'static str) -> Self {
         Self::AgainstTheRules(format!("sent a wrong {message}: {reason}"))
     }
 }
 
-/// Checks that the sender made the statement. Members repeat their own statements, so none has to forward
-/// another member's (S-B13).
+/// Checks that the sender is the author of the statement. Members retransmit their own statements, so
+/// forwarding is never needed (S-B13).
 pub(crate) fn check_speaker(from: MemberIndex, member: MemberIndex) -> Result<(), Fault> {
     if from == member { Ok(()) } else { Err(Fault::Impersonation(member)) }
 }
@@ -64,7 +64,7 @@ pub(crate) fn check_digest(digest: Option<B256>, body: Option<&Payload>) -> Resu
     if body.is_some_and(|body| Some(body.digest()) != digest) { Err(Fault::WrongBody) } else { Ok(()) }
 }
 
-/// A statement as it was signed.
+/// A signed protocol statement, in the exact encoding that was signed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedStatement {
     /// The domain tag, which names the kind of statement.
@@ -76,7 +76,7 @@ pub struct SignedStatement {
 }
 
 impl SignedStatement {
-    /// Whether `member` signed it. Its tag must equal `tag`, which is a constant of the protocol.
+    /// True if `member` signed the statement and its domain tag equals `tag`, a constant of the protocol.
     pub fn is_by(&self, member: MemberIndex, tag: &'static [u8], committee: &Committee) -> bool {
         self.tag[..] == *tag && committee.verify(member, tag, &self.content, &self.signature)
     }
@@ -92,19 +92,19 @@ impl From<&Attestation> for SignedStatement {
     }
 }
 
-/// Two statements of one member.
+/// Evidence of misbehaviour: two conflicting statements signed by one member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evidence {
-    /// The member that signed both.
+    /// The member that signed both statements.
     pub member: MemberIndex,
-    /// The first statement.
+    /// The first of the two conflicting statements.
     pub first: SignedStatement,
-    /// The second statement.
+    /// The second of the two conflicting statements.
     pub second: SignedStatement,
 }
 
 impl Evidence {
-    /// The hash that identifies this evidence.
+    /// Returns the hash that identifies this evidence.
     pub fn id(&self) -> B256 {
         sha256(&[b"synod/evidence/v1", &codec::encode(self)])
     }

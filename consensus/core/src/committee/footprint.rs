@@ -1,5 +1,5 @@
-//! The accounts that a payload touches. Two payloads that do not conflict can be executed in either order,
-//! with equal results.
+//! Describes the accounts that a payload touches, for conflict detection. Two payloads that do not conflict
+//! give the same result in either order.
 
 use std::collections::BTreeSet;
 
@@ -8,16 +8,17 @@ use alloy_primitives::Address;
 /// The accounts that a payload touches.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Footprint {
-    /// It may touch any account, like a contract call that does not declare its accounts.
+    /// True if the payload may touch any account, for example through a contract call that does not declare
+    /// its accounts.
     pub is_everywhere: bool,
-    /// Accounts that pay, or whose nonces it raises.
+    /// The accounts that the payload debits, or whose nonces it increments.
     pub pays: BTreeSet<Address>,
     /// Accounts that only receive payments. Two payments to one account commute.
     pub is_paid: BTreeSet<Address>,
 }
 
 impl Footprint {
-    /// The footprint of a payload that conflicts with all others.
+    /// Returns the footprint of a payload that conflicts with every other payload.
     pub fn everywhere() -> Self {
         Self { is_everywhere: true, ..Self::default() }
     }

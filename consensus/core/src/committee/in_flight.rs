@@ -1,8 +1,8 @@
-//! Sizes payloads by what the links have carried (GEN-15).
+//! Adapts the size of payloads to the measured throughput of the links (GEN-15).
 //!
-//! Votes and heartbeats queue behind payloads. So a proposer keeps only as many bytes in flight as were recently
-//! decided within a target time, which is below the timeout. A payload has a quarter of them, or all if the ordering
-//! allows one at a time.
+//! Votes and heartbeats queue behind payloads. A proposer therefore keeps only as many bytes in flight as
+//! were recently decided within a target time, which is shorter than the timeout. One payload may use a
+//! quarter of this budget, or all of it if the protocol allows only one payload at a time.
 
 use std::collections::BTreeMap;
 
@@ -12,19 +12,20 @@ use synod_types::mutant;
 use super::{Limits, Payload};
 use crate::time::Time;
 
-/// The budget is split into this many payloads, so that the link is busy while the first ones are voted on.
+/// The number of payloads into which the in-flight budget is split, so that the link stays busy while members
+/// vote on earlier payloads.
 const PIECES: usize = 4;
 
-/// An undecided payload of this member.
+/// A payload that this member has proposed and that is not yet decided.
 #[derive(Debug, Clone, Copy)]
 struct Sent {
     at: Time,
     bytes: usize,
-    /// Its own bytes, and those of the payloads that were in flight before it.
+    /// The size of this payload plus the payloads that were already in flight when it was sent, in bytes.
     queued: usize,
 }
 
-/// This member's undecided payloads, and how many bytes they may have.
+/// Tracks this member's undecided payloads, and the byte budget for them.
 #[derive(Debug, Clone)]
 pub(crate) struct InFlightWindow {
     sent: BTreeMap<B256, Sent>,
@@ -46,7 +47,7 @@ impl InFlightWindow {
         self.bytes() >= self.budget && !mutant!("gen-15-whole-batches")
     }
 
-    /// The most bytes of the next payload.
+    /// Returns the maximum size of the next payload, in bytes.
     pub(crate) fn payload_bytes(&self, limits: &Limits) -> usize {
         let pieces = if self.is_one_at_a_time { 1 } else { PIECES };
         let piece = if mutant!("gen-15-whole-batches") { usize::MAX } else { self.budget / pieces };
@@ -58,17 +59,18 @@ impl InFlightWindow {
         self.sent.insert(payload.digest(), Sent { at: now, bytes, queued: self.bytes() + bytes });
     }
 
-    /// When this member proposed the payload, if that is still undecided.
+    /// Returns when this member proposed the payload, if the payload is still undecided.
     pub(crate) fn since(&self, digest: B256) -> Option<Time> {
         self.sent.get(&digest).map(|sent| sent.at)
     }
 
-    /// When this member proposed its newest undecided payload.
+    /// Returns when this member proposed its newest undecided payload.
     pub(crate) fn last_sent(&self) -> Option<Time> {
         self.sent.values().map(|sent| sent.at).max()
     }
 
-    /// Notes a decision. A quick one raises the budget, and a slow one lowers it, by half at most.
+    /// Adjusts the byte budget when a payload is decided. A fast decision raises the budget, and a slow
+    /// decision lowers it by at most half.
     pub(crate) fn decided(&mut self, digest: B256, target_ms: u64, limits: &Limits, now: Time) {
         let Some(sent) = self.sent.remove(&digest) else { return };
         let took_ms = now.ms_since(sent.at).max(target_ms / 8).max(1);
@@ -85,7 +87,7 @@ impl InFlightWindow {
         self.sent.remove(&digest);
     }
 
-    /// Notes that no instance of this member is open.
+    /// Forgets all in-flight payloads, once this member has no undecided instance.
     pub(crate) fn clear(&mut self) {
         self.sent.clear();
     }

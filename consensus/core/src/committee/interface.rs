@@ -1,12 +1,16 @@
-//! The interface between a committee's ordering and its driver. It is the same for all orderings.
+//! Defines the interface between a committee protocol and its driver, which performs all I/O. All protocols
+//! use the same interface.
 //!
-//! A driver carries out [`Effect::Append`](crate::Effect::Append) by building the payload's block. An empty
-//! body gives an empty block with its parent's time. The driver answers
-//! [`Input::Executed`](crate::Input::Executed) once the block is durable in the block log. It numbers peers
-//! by member index, and reports connected members with [`Input::Connected`](crate::Input::Connected). It
-//! reports the pool's demand with [`Input::Demand`](crate::Input::Demand): `oldest_since` belongs to the
-//! oldest transaction that a block could already contain, and `bytes` counts the waiting transactions that
-//! are in no open proposal of this node. It reports links and disks with [`Outcome::Measured`].
+//! The driver has these duties:
+//! - It carries out [`Effect::Append`](crate::Effect::Append) by building the payload's block. An empty body
+//!   gives an empty block with its parent's timestamp.
+//! - It responds with [`Input::Executed`](crate::Input::Executed) once the block is durable in the block log.
+//! - It numbers peers by member index, and reports connected members with
+//!   [`Input::Connected`](crate::Input::Connected).
+//! - It reports pending transactions with [`Input::Demand`](crate::Input::Demand). `oldest_since` refers to
+//!   the oldest executable transaction in the mempool. `bytes` is the size of the pending transactions that
+//!   are not in an open proposal of this node.
+//! - It reports network and disk latencies with [`Outcome::Measured`].
 
 use std::fmt::Debug;
 
@@ -22,7 +26,8 @@ use super::{
 };
 use crate::protocol::Protocol;
 
-/// A committee's ordering, as the node, the simulator, the state explorer and the tests use it.
+/// A consensus protocol that runs among the members of a committee. The node, the simulator, the model
+/// checker and the tests all use this interface.
 pub trait CommitteeProtocol:
     Protocol<
         Message: CommitteeMessage,
@@ -33,16 +38,16 @@ pub trait CommitteeProtocol:
         Fault = Fault,
     >
 {
-    /// The fault model: members only crash, or they may also lie.
+    /// The fault model that the protocol tolerates: crash faults or Byzantine faults.
     const MODEL: FaultModel;
 
-    /// Adapts the limits to the ordering and the committee.
+    /// Adapts the configured limits to the protocol and the committee size.
     fn configure(config: Config) -> Self::Config;
 
-    /// The part of this member that is the same under every ordering.
+    /// Returns the protocol-independent state of this member.
     fn common(&self) -> &Common;
 
-    /// The number of slots with state in memory (A7).
+    /// Returns the number of slots with state in memory, which must stay bounded (A7).
     fn slots(&self) -> usize;
 }
 
@@ -62,24 +67,25 @@ impl<R: Rules> CommitteeProtocol for R {
     }
 }
 
-/// The messages that every ordering has. Each ordering's own enum has variants for them, at its own indexes.
-/// These must not change, because old and new binaries must understand each other.
+/// Constructors and accessors for the messages that all protocols share. Each protocol's message enum has its
+/// own variants for them. The variant indexes must not change, because old and new releases must
+/// interoperate.
 pub trait CommitteeMessage: Sized {
-    /// Asks for a body.
+    /// Builds a request for the payload with this digest.
     fn ask_body(digest: B256) -> Self;
-    /// A body.
+    /// Builds the response to a payload request.
     fn body(body: Payload) -> Self;
-    /// A block is durable at the sender.
+    /// Builds a message that carries a block attestation.
     fn attestation(attestation: Attestation) -> Self;
-    /// A certificate, for a member that lags behind it.
+    /// Builds a message that carries a block certificate to a lagging member.
     fn certified(certificate: Certificate) -> Self;
-    /// The certificate, if the message is one.
+    /// Returns the block certificate if this is a `Certified` message.
     fn as_certified(&self) -> Option<&Certificate>;
-    /// The attestation, if the message is one.
+    /// Returns the attestation if this is an `Attestation` message.
     fn as_attestation(&self) -> Option<&Attestation>;
-    /// The last slot that is durable at the sender, if the message reports it.
+    /// Returns the last slot that is durable at the sender, if the message is a progress report.
     fn executed(&self) -> Option<Slot>;
-    /// The message's payload, if it carries one.
+    /// Returns the payload that the message carries, if any.
     fn payload(&self) -> Option<&Payload>;
 }
 
@@ -128,109 +134,119 @@ macro_rules! committee_message {
 
 pub(crate) use committee_message;
 
-/// How far a member is. Members that are ahead answer with the decisions or the certificate that it lacks.
+/// A member's progress report. Members that are further ahead respond with the decisions or the certificate
+/// that the sender lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
-    /// The last block that is durable there.
+    /// The last slot whose block is durable at the sender.
     pub executed: Slot,
-    /// The highest certificate that it knows.
+    /// The slot of the highest block certificate that the sender knows.
     pub certified: Slot,
 }
 
-/// The check that a payload must pass before a member votes for it. The driver's side implements it. The
-/// result depends only on the payload, so it is equal at all members: the payload decodes, its signatures are
-/// valid, and its size and gas fit into a block. [`Protocol::check`] calls it, outside the ordering thread.
+/// The validity check that a payload must pass before a member votes for it. The driver implements this
+/// trait.
+///
+/// A payload is valid if it decodes, its signatures are valid, and its size and gas fit into a block. The
+/// result depends only on the payload, so all members agree on it. [`Protocol::check`] runs the check outside
+/// the ordering thread.
 pub trait Validity: Debug + Send + Sync {
-    /// Checks a payload.
+    /// Checks that a payload is valid.
     ///
     /// # Errors
-    /// The reason why no member may vote for it.
+    /// Returns the reason why the payload is invalid.
     fn check(&self, payload: &Payload) -> Result<(), String>;
 
-    /// The accounts that a payload touches, computed from the payload alone. An ordering that orders only
-    /// conflicting payloads needs them. Extra accounts cost it time. Missing ones never break agreement.
+    /// Returns the accounts that a payload touches, computed from the payload alone. EPaxos uses them to
+    /// detect conflicts. Extra accounts only cost time, and missing accounts never break agreement.
     fn footprint(&self, _payload: &Payload) -> Footprint {
         Footprint::everywhere()
     }
 }
 
-/// The block log's content at a start. Slots are those of the epoch that the protocol is started for.
+/// A summary of the block log at startup. The slots belong to the epoch for which the protocol is started.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct History {
     /// The last slot whose block is durable; 0 for the block that the epoch starts from.
     pub executed: Slot,
-    /// That block.
+    /// The hash of the last durable block.
     pub block_hash: BlockHash,
     /// The newest stored certificate of this epoch.
     pub certificate: Option<Certificate>,
-    /// The blocks of the slots above that certificate, in order. The member attests them again.
+    /// The hashes of the blocks above the newest certificate, in slot order. The member attests them again.
     pub uncertified: Vec<BlockHash>,
-    /// The last executed block is the last of the epoch.
+    /// True if the last executed block ends the epoch.
     pub has_ended: bool,
 }
 
-/// Work for the driver.
+/// An asynchronous task that the protocol asks the driver to perform.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Job {
-    /// Take a payload out of the pool, within these limits, and answer [`Outcome::Assembled`].
+    /// Build a payload from the mempool within the given limits, and respond with [`Outcome::Assembled`].
     Assemble {
-        /// The most bytes.
+        /// The maximum size of the payload, in bytes.
         max_bytes: usize,
-        /// The most transactions.
+        /// The maximum number of transactions in the payload.
         max_transactions: usize,
     },
-    /// Catch up with a certificate: get the missing blocks from peers (or a snapshot), check that they lead
-    /// to the certificate, append them, and answer [`Outcome::Installed`]. The job begins after all earlier
-    /// appends.
+    /// Catch up with a certificate: fetch the missing blocks (or a snapshot) from peers, check that they lead
+    /// to the certified block, append them, and respond with [`Outcome::Installed`]. The job begins after all
+    /// earlier appends.
     Fetch {
-        /// The certificate to reach.
+        /// The certificate of the block to catch up to.
         certificate: Certificate,
     },
-    /// Make a payload with the present time and no transactions, and answer [`Outcome::Assembled`].
+    /// Build a payload with the current time and no transactions, and respond with [`Outcome::Assembled`].
     Heartbeat,
 }
 
-/// The result of a job, or a report of the ledger.
+/// The result of a job, or a notification from the driver or the ledger.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
-    /// The pool's payload, or `None` when nothing waits.
+    /// The payload built from the mempool, or `None` if no transaction is pending.
     Assembled(Option<Payload>),
-    /// The block log is durable up to this block. It is below the goal if no peer had the rest.
+    /// A fetch has finished, and the block log is durable up to the given block. The block is below the
+    /// target if no peer had the remaining blocks.
     Installed {
         /// The last block's position.
         position: Position,
         /// The last block's hash.
         block_hash: BlockHash,
     },
-    /// The block at this position is the epoch's last. This outcome comes before the block's `Executed`.
-    /// Later appends are void.
+    /// The block at the given position ends the epoch. This outcome arrives before the block's `Executed`
+    /// input, and later appends are ignored.
     Ended {
-        /// Its position.
+        /// The position of the epoch's last block.
         position: Position,
     },
-    /// The driver's latest measurements. Without any, the timeout stays near its floor.
+    /// The driver's latest latency measurements. Without measurements, the timeout stays near its configured
+    /// minimum.
     Measured(Measurements),
 }
 
-/// When a member proposes the transactions of other nodes' clients, under an ordering in which all members
-/// propose. It always proposes those of its own clients at once. If two members propose the same transaction
-/// at the same time, their payloads collide.
+/// How long a member waits before it proposes transactions that were submitted to other nodes.
+///
+/// The delay matters in protocols where all members propose, because payloads collide if two members propose
+/// the same transaction concurrently. A member always proposes its own clients' transactions immediately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Pickup {
-    /// At once, because no other member proposes.
+    /// Propose other nodes' transactions immediately, because no other member proposes.
     #[default]
     AtOnce,
-    /// After a short delay, in which the leader waits before it takes over the transactions of members that
-    /// are down.
+    /// Propose other nodes' transactions after a short delay. The leader uses this mode to take over the
+    /// transactions of members that are down.
     Soon,
-    /// After a longer, random delay, in case both the client's node and the leader are down.
+    /// Propose other nodes' transactions after a longer, random delay, in case both the client's node and the
+    /// leader are down.
     Late,
 }
 
 impl Pickup {
-    /// The shortest wait, and the range of a random addition, in milliseconds. `round_trip_ms` is the longest round
-    /// trip to a member. The client's own member needs some of them to propose a transaction, and more of them from
-    /// there (`is_proposed`) to its block.
+    /// Returns the minimum delay and the range of the random jitter, in milliseconds.
+    ///
+    /// `round_trip_ms` is the longest round-trip time to any member. The member that received a transaction
+    /// gets two round trips to propose it. If it has already proposed the transaction (`is_proposed`), it
+    /// gets six round trips to reach a block.
     pub fn wait_ms(self, round_trip_ms: u64, is_proposed: bool) -> (u64, u64) {
         let round_trip_ms = round_trip_ms.min(Limits::USUAL_TIMEOUT_MS);
         let far_ms = round_trip_ms * if is_proposed { 6 } else { 2 };
@@ -242,45 +258,46 @@ impl Pickup {
     }
 }
 
-/// Events for the driver and for operators.
+/// An event that the protocol reports to the driver and to operators.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
     /// A block is final.
     Certified(Certificate),
-    /// This member's payload will not be decided in its slot, so its transactions return to the pool. The end
-    /// of an epoch gives up all of this member's payloads without this event.
+    /// A payload that this member proposed will not be decided in its slot, so its transactions return to the
+    /// mempool. At the end of an epoch, all of this member's payloads are abandoned without this event.
     Abandoned {
-        /// The payload.
+        /// The digest of the abandoned payload.
         digest: B256,
     },
-    /// A view, ballot or leadership began.
+    /// A new view, ballot or Zab epoch has begun.
     LeaderChanged {
-        /// Its number.
+        /// The number of the new view, ballot or Zab epoch.
         view: u64,
-        /// Its leader.
+        /// The member index of the new leader.
         leader: u64,
     },
-    /// When this member proposes the transactions of other nodes' clients from now on. Before the first such
-    /// event, it does so at once.
+    /// Changes how long this member waits before it proposes transactions that were submitted to other nodes.
+    /// There is no delay until the first such event.
     Pickup(Pickup),
-    /// The first sender in this member's line has waited for a while. The driver sends that sender's next transaction to
-    /// the leader, whose pool then serves it first (GEN-16).
+    /// The next sender in this member's mempool queue has waited too long. The driver forwards that sender's
+    /// next transaction to the leader, whose mempool then prioritises it (GEN-16).
     Urge {
-        /// The leader.
+        /// The leader to which the transaction is forwarded.
         leader: MemberIndex,
     },
-    /// A member contradicted itself.
+    /// A member signed two conflicting statements.
     Caught(Evidence),
-    /// This member halted, because its ledger and a certificate, or two decisions, disagree. Either more
-    /// members fail than the committee tolerates, or this machine computes wrongly.
+    /// This member has halted, because its ledger disagrees with a certificate or two decisions conflict.
+    /// Either more members are faulty than the committee tolerates, or this machine has computed a wrong
+    /// result.
     Diverged {
         /// The position of the disagreement.
         position: Position,
-        /// This member's value.
+        /// The block hash or decision that this member has.
         ours: String,
-        /// The other members' value.
+        /// The conflicting block hash or decision of the other members.
         theirs: String,
-        /// The block height of that position.
+        /// The block height at which the disagreement occurred.
         height: Height,
     },
 }

@@ -1,8 +1,9 @@
-//! An executed block becomes final although no transaction follows it, under every ordering (A6, PBFT-24).
+//! Tests that, under every protocol, an executed block becomes final even if no further transaction arrives
+//! (A6, PBFT-24).
 //!
-//! One of four members misses a proposal. Soon after the first member has executed it, the power is cut, and
-//! another member never returns. All decisions are forgotten, and the certificate needs the member that knows
-//! nothing.
+//! One of four members misses a proposal. Soon after the first member has executed the proposal, all members
+//! lose power, and one of the other three never returns. All decisions are forgotten, and the certificate now
+//! needs the member that missed the proposal.
 
 use synod_types::{Slot, mutant};
 
@@ -17,7 +18,7 @@ use crate::protocol::{Input, Peer};
 use crate::zab::Zab;
 
 const MEMBERS: usize = 4;
-/// The time that a message takes.
+/// The delivery delay of every message, in milliseconds.
 const DELAY_MS: u64 = 20;
 
 /// Four members, and the last slot that each has executed.
@@ -29,7 +30,7 @@ struct Members<P: CommitteeProtocol> {
 }
 
 impl<P: CommitteeProtocol> Members<P> {
-    /// Members that have had the time to choose a leader.
+    /// Creates the members, and runs them long enough to elect a leader.
     fn new(ends: bool) -> Self {
         let stages = (0..MEMBERS).map(|me| Stage::of(MEMBERS as u8, me, Limits::default())).collect();
         let mut members = Self { stages, executed: [0; MEMBERS], ends };
@@ -55,7 +56,7 @@ impl<P: CommitteeProtocol> Members<P> {
         proposer
     }
 
-    /// Lets one message delay pass. The member `away` neither hears nor is heard.
+    /// Advances time by one message delay. The member `away` neither sends nor receives messages.
     fn exchange(&mut self, away: Option<usize>) {
         let said: Vec<_> = self.stages.iter_mut().map(|stage| std::mem::take(&mut stage.said)).collect();
         for at in (0..MEMBERS).filter(|at| Some(*at) != away) {
@@ -100,8 +101,9 @@ impl<P: CommitteeProtocol> Members<P> {
     }
 }
 
-/// Whether the living members get a certificate within ten seconds; `None` if none of them had the block. The
-/// cut comes `moment` delays after the first execution. The member at `distance` after the proposer dies.
+/// Returns whether the surviving members obtain a certificate within ten seconds, or `None` if none of them
+/// had the block. The power fails `moment` message delays after the first execution. The member `distance`
+/// places after the proposer never returns.
 fn becomes_final<P: CommitteeProtocol>(ends: bool, moment: u64, distance: usize) -> Option<bool> {
     let mut members = Members::<P>::new(ends);
     let proposer = members.propose();
@@ -122,7 +124,7 @@ fn becomes_final<P: CommitteeProtocol>(ends: bool, moment: u64, distance: usize)
     }))
 }
 
-/// The cases in which the block never becomes final.
+/// Returns the test cases in which the block never becomes final.
 fn stuck<P: CommitteeProtocol>(ends: bool) -> Vec<String> {
     let cases = (0..=2).flat_map(|moment| [0, 2, 3].map(|distance| (moment, distance)));
     let tried = cases.filter_map(|case| Some((case, becomes_final::<P>(ends, case.0, case.1)?)));

@@ -1,4 +1,4 @@
-//! The members of a committee in one epoch, and their signatures.
+//! Defines the committee of one epoch, and how its members sign and verify statements.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,13 +11,13 @@ use synod_types::{Epoch, PublicKey, SecretKey, Signature, mutant};
 
 use crate::protocol::Peer;
 
-/// A member's place in the committee's list.
+/// A member's index in the committee's member list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct MemberIndex(pub u8);
 
 impl MemberIndex {
-    /// The driver's number for the member.
+    /// Returns the peer ID by which the driver addresses this member.
     pub fn peer(self) -> Peer {
         Peer(self.0.into())
     }
@@ -29,7 +29,7 @@ impl fmt::Display for MemberIndex {
     }
 }
 
-/// The committee of one epoch of one network. A clone shares its data.
+/// The committee (validator set) of one epoch of one network. Clones share their data.
 #[derive(Clone)]
 pub struct Committee(Arc<Inner>);
 
@@ -37,11 +37,12 @@ struct Inner {
     genesis: B256,
     record: EpochRecord,
     quorums: Quorums,
-    /// The members' keys, in order, prepared for checking many signatures.
+    /// The members' public keys in index order, with precomputed tables for fast signature verification.
     keys: Vec<TabledKey>,
 }
 
-/// Leaves out the keys. A machine's debug output has the committee twice, and the epoch identifies it.
+/// Omits the keys for brevity. A state machine's debug output contains the committee twice, and the epoch is
+/// enough to identify it.
 impl fmt::Debug for Committee {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "committee of {} in epoch {}", self.len(), self.epoch())
@@ -49,39 +50,39 @@ impl fmt::Debug for Committee {
 }
 
 impl Committee {
-    /// The committee of a record.
+    /// Validates an epoch record, and creates its committee.
     pub fn new(genesis: B256, record: EpochRecord) -> Result<Self, RecordError> {
         let quorums = record.check()?;
         let keys = record.members.iter().map(|member| TabledKey::new(&member.key)).collect();
         Ok(Self(Arc::new(Inner { genesis, record, quorums, keys })))
     }
 
-    /// The epoch.
+    /// Returns the epoch in which this committee votes.
     pub fn epoch(&self) -> Epoch {
         self.0.record.epoch
     }
 
-    /// The network.
+    /// Returns the genesis hash, which identifies the network.
     pub fn genesis(&self) -> B256 {
         self.0.genesis
     }
 
-    /// The whole record.
+    /// Returns the epoch record that defines this committee.
     pub fn record(&self) -> &EpochRecord {
         &self.0.record
     }
 
-    /// The quorum size, q.
+    /// Returns the quorum size, q.
     pub fn quorum(&self) -> usize {
         self.0.quorums.quorum
     }
 
-    /// The number of tolerated faults, f.
+    /// Returns the number of faulty members that the committee tolerates, f.
     pub fn faults(&self) -> usize {
         self.0.quorums.faults
     }
 
-    /// The number of members, n.
+    /// Returns the number of members, n.
     pub fn len(&self) -> usize {
         self.0.quorums.members
     }
@@ -96,29 +97,29 @@ impl Committee {
         usize::from(member.0) < self.len()
     }
 
-    /// All members.
+    /// Returns the indexes of all members.
     pub fn indexes(&self) -> impl Iterator<Item = MemberIndex> + use<> {
         (0..self.len() as u8).map(MemberIndex)
     }
 
-    /// The member with this driver's number.
+    /// Returns the member with the given peer ID, or `None` if the peer is not a member.
     pub fn member(&self, peer: Peer) -> Option<MemberIndex> {
         u8::try_from(peer.0).ok().map(MemberIndex).filter(|member| self.has(*member))
     }
 
-    /// The member with this key.
+    /// Returns the index of the member with the given public key.
     pub fn find(&self, key: &PublicKey) -> Option<MemberIndex> {
         let at = self.0.record.find(key)?;
         Some(MemberIndex(at as u8))
     }
 
-    /// The bytes that a statement is signed over (CRY-4).
+    /// Returns the bytes to sign for a statement: the domain tag, genesis hash, epoch and content (CRY-4).
     pub fn signed_bytes(&self, tag: &'static [u8], content: &[u8]) -> Vec<u8> {
         let epoch = if mutant!("cry-4-no-epoch") { Epoch(0) } else { self.epoch() };
         statement_bytes(tag, self.0.genesis, epoch, content)
     }
 
-    /// Whether `member` signed this.
+    /// True if `signature` is a valid signature by `member` over the tagged content.
     pub fn verify(
         &self,
         member: MemberIndex,
@@ -139,12 +140,12 @@ pub struct Signer {
 }
 
 impl Signer {
-    /// The signer of the member with this key; `None` if the committee has no such member.
+    /// Creates the signer for the member that owns `key`. Returns `None` if the key is not in the committee.
     pub fn new(committee: &Committee, key: SecretKey) -> Option<Self> {
         committee.find(&key.public()).map(|index| Self { index, key })
     }
 
-    /// The member's index.
+    /// Returns the signing member's index in the committee.
     pub fn index(&self) -> MemberIndex {
         self.index
     }

@@ -1,16 +1,18 @@
-//! The parts that all orderings by a committee share: members, quorums, epochs, attestations, certificates.
+//! Contains the parts that all committee-based protocols share: members, quorums, epochs, attestations and
+//! certificates.
 //!
-//! A committee decides payloads, slot by slot. The ledger turns each payload into a block, which depends only
-//! on the parent and the payload. Once the block is durable at a member, the member signs an [`Attestation`].
-//! A quorum of attestations is a [`Certificate`], which anyone can check offline. "Final" means certified.
-//! Under PBFT, the attestation is also the CHECKPOINT message.
+//! A committee (validator set) decides one payload per slot. The ledger turns each payload into a block,
+//! which depends only on the parent block and the payload. Once a member has stored the block durably, it
+//! signs an [`Attestation`]. A quorum of attestations forms a [`Certificate`], which anyone can verify
+//! offline. A block is *final* once it is certified. Under PBFT, the attestation also serves as the
+//! CHECKPOINT message.
 //!
-//! Everything that a member signs is `tag ‖ genesis ‖ epoch ‖ content` (CRY-4). So a signature is valid only
-//! for one network, one epoch and one kind of statement. The epoch's record also fixes every member's
-//! incarnation.
+//! Every signed statement has the form `tag ‖ genesis ‖ epoch ‖ content` (CRY-4). A signature is therefore
+//! valid only for one network, one epoch and one kind of statement. The epoch's record also fixes every
+//! member's incarnation.
 //!
-//! All orderings have the same driver. [`CommitteeProtocol`] defines the jobs, outcomes and events between
-//! the two.
+//! All protocols use the same driver. [`CommitteeProtocol`] defines the jobs, outcomes and events that a
+//! protocol and the driver exchange.
 
 pub(crate) mod attestations;
 pub(crate) mod bodies;

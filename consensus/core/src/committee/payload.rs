@@ -1,7 +1,8 @@
-//! A committee's payload: bytes that begin with a time, identified by their hash.
+//! Defines the payload, the value on which a committee agrees: opaque bytes that begin with a timestamp and
+//! are identified by their hash.
 //!
 //! Only the ledger interprets the bytes ([`super::Validity`]). They are the canonical encoding of
-//! [`synod_types::Payload`], whose first field is the block's time.
+//! [`synod_types::Payload`], whose first field is the block's timestamp.
 
 use std::fmt;
 
@@ -15,7 +16,7 @@ use synod_types::hash::sha256;
 /// The domain tag of a payload's digest.
 const PAYLOAD_TAG: &[u8] = b"synod/payload/v1";
 
-/// The bytes and their digest; a clone shares them.
+/// An encoded batch of transactions with its digest. Clones share the bytes.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Payload {
     bytes: Bytes,
@@ -23,19 +24,19 @@ pub struct Payload {
     time: UnixMillis,
 }
 
-/// Why bytes are no payload.
+/// The reason why a byte string is not a valid payload.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PayloadError {
-    /// The bytes are too few for a time.
-    #[error("{0} bytes are too few for a payload's time")]
+    /// The payload is too short to contain a timestamp.
+    #[error("a payload of {0} bytes is too short to contain a timestamp")]
     TooShort(usize),
-    /// The bytes are more than a block holds.
-    #[error("{0} bytes are more than a block holds")]
+    /// The payload exceeds the maximum block size.
+    #[error("a payload of {0} bytes exceeds the maximum block size")]
     TooLong(usize),
 }
 
 impl Payload {
-    /// The payload of these bytes.
+    /// Checks the length of the bytes, and wraps them as a payload.
     pub fn new(bytes: Bytes) -> Result<Self, PayloadError> {
         if bytes.len() > BLOCK_LIMIT {
             return Err(PayloadError::TooLong(bytes.len()));
@@ -45,17 +46,17 @@ impl Payload {
         Ok(Self { digest: sha256(&[PAYLOAD_TAG, &bytes]), time, bytes })
     }
 
-    /// The bytes.
+    /// Returns the encoded payload.
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
     }
 
-    /// The digest, on which members vote.
+    /// Returns the payload's digest, which is the value that members vote on.
     pub fn digest(&self) -> B256 {
         self.digest
     }
 
-    /// The time that its block gets, unless the parent's is later.
+    /// Returns the payload's timestamp. The block uses this timestamp unless its parent's timestamp is later.
     pub fn time(&self) -> UnixMillis {
         self.time
     }

@@ -1,12 +1,15 @@
-//! Since when the leader owes progress, and whether this member's own ledger is stuck (GEN-18, GEN-19).
+//! Detects a leader that makes no progress, and a local ledger that is stuck (GEN-18, GEN-19).
 //!
-//! Progress is owed for a runnable transaction, an open proposal, or an overdue heartbeat. Only a decision, a block or
-//! a new leader restarts that wait: signs of life do not. Each ordering decides how long it waits, and what it does then.
+//! Progress is expected from the leader while there is an executable transaction, an undecided proposal, or
+//! an overdue heartbeat block. Only a decision, a block or a new leader restarts the wait; keep-alive
+//! messages do not. Each protocol decides how long to wait and how to react.
 //!
-//! Members may have different heartbeats, or none. So an overdue one counts only against a leader that does not answer.
+//! Members may configure different heartbeat intervals, or none. An overdue heartbeat block therefore counts
+//! only against a leader that is also unresponsive.
 //!
-//! Time alone cannot tell a hung disk from a heavy block. But a heavy block is heavy for all members. So a ledger is
-//! stuck only if a quorum has certified its blocks long ago. That also shows that the others can go on without it.
+//! Elapsed time alone cannot distinguish a hung disk from an expensive block, but an expensive block is slow
+//! on all members. A ledger therefore counts as stuck only if a quorum certified its pending blocks long ago.
+//! This also shows that the committee can continue without this member.
 
 use std::collections::BTreeMap;
 
@@ -16,15 +19,15 @@ use super::MemberIndex;
 use super::common::Common;
 use crate::time::Time;
 
-/// An elected leader that shows signs of life may owe progress for this many timeouts.
+/// The number of timeouts for which an elected leader may be alive without making progress.
 const PATIENCE: u64 = 8;
 
-/// The times from which progress is owed.
+/// The timestamps used to detect a stalled leader or a stuck ledger.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Progress {
-    /// When the present leader began, or this member started.
+    /// When the current leader took over, or when this member started.
     leader_began: Time,
-    /// Since when a proposal of the present leader is undecided here.
+    /// The time since which a proposal of the current leader has been undecided at this member.
     pub(crate) open_since: Option<Time>,
     /// When each member last reported that it has all of this member's blocks.
     answered_at: BTreeMap<MemberIndex, Time>,
@@ -38,7 +41,7 @@ impl Progress {
         Self { leader_began: now, ..Self::default() }
     }
 
-    /// A new leader owes nothing for the time before it.
+    /// Restarts the progress timer for a new leader, which is not blamed for earlier delays.
     pub(crate) fn note_new_leader(&mut self, now: Time) {
         self.leader_began = now;
     }
@@ -47,7 +50,7 @@ impl Progress {
         self.leader_began
     }
 
-    /// Notes whether a proposal is undecided, for orderings that do not time each one.
+    /// Records whether any proposal is undecided, for protocols that do not time each proposal.
     pub(crate) fn note_open(&mut self, is_open: bool, now: Time) {
         self.open_since = is_open.then(|| self.open_since.unwrap_or(now));
     }
@@ -58,15 +61,16 @@ impl Progress {
         self.is_stuck = false;
     }
 
-    /// Whether this member's ledger is stuck. It then neither leads nor stands for election.
+    /// True if this member's ledger is stuck. Such a member neither leads nor stands for election.
     pub(crate) fn is_stuck(&self) -> bool {
         self.is_stuck
     }
 }
 
 impl Common {
-    /// The time from which the leader owes progress. For a heartbeat it may lie ahead. A proposal has a timeout of its
-    /// own, because its transactions may have reached the leader late.
+    /// Returns the time from which progress is expected from the leader. For a heartbeat block, that time may
+    /// be in the future. A proposal restarts the wait, because its transactions may have reached the leader
+    /// late.
     pub(crate) fn owed_since(&self) -> Option<Time> {
         let waiting = self.progress.open_since.or(self.proposing.demand.oldest_since);
         let waiting = waiting.or_else(|| self.heartbeat_owed_since(self.watch.leader()?));
@@ -75,28 +79,32 @@ impl Common {
         Some(waiting.max(self.progress_at()))
     }
 
-    /// When progress will have been owed for `ms`. After heavy blocks the leader's ledger gets some more time.
+    /// Returns the time at which expected progress will be `ms` overdue. After expensive blocks, the deadline
+    /// includes extra time for the leader's ledger.
     pub(crate) fn progress_deadline(&self, ms: u64) -> Option<Time> {
         Some(self.owed_since()?.plus_ms(ms).plus_ms(self.execution_ms() / 2))
     }
 
-    /// When this member gives up an elected leader that still shows signs of life.
+    /// Returns the time at which this member gives up on an elected leader that is alive but makes no
+    /// progress.
     pub(crate) fn live_leader_deadline(&self, timeout_ms: u64) -> Option<Time> {
         let deadline = self.progress_deadline(timeout_ms.saturating_mul(PATIENCE));
         deadline.filter(|_| self.fetching.is_none() && !mutant!("gen-18-alive-is-enough"))
     }
 
-    /// When a slot was last passed to the ledger or executed, or the leader began.
+    /// Returns the time of the last progress: a slot delivered or executed, or a change of leader.
     pub(crate) fn progress_at(&self) -> Time {
         self.watch.moved_at.max(self.progress.leader_began)
     }
 
-    /// Whether a wait can be the leader's fault: this member votes, has all certified blocks, and the epoch goes on.
+    /// True if a delay can be blamed on the leader: this member votes, has all certified blocks, and the
+    /// epoch has not ended.
     pub(crate) fn may_blame_leader(&self) -> bool {
         self.votes() && self.certified() <= self.executed && self.ended_at.is_none()
     }
 
-    /// When a heartbeat is overdue, and two standings of its proposer are missing as well.
+    /// Returns the time at which a heartbeat block is overdue and its proposer has also missed two progress
+    /// reports.
     pub(super) fn heartbeat_owed_since(&self, proposer: MemberIndex) -> Option<Time> {
         let idle_ms = self.limits().idle_block_ms.filter(|_| !mutant!("gen-18-no-heartbeat-owed"))?;
         let answered_at = self.progress.answered_at.get(&proposer).copied().unwrap_or_default();
@@ -105,14 +113,16 @@ impl Common {
         Some(self.proposing.block_at.plus_ms(idle_ms).max(silent_at))
     }
 
-    /// Notes a member's standing. One that lacks blocks is no answer, because its sender cannot make the next one.
+    /// Records a member's progress report as a sign of life. The report is ignored if the sender lacks
+    /// blocks, because such a sender cannot produce the next block.
     pub(super) fn note_answer(&mut self, member: MemberIndex, executed: Slot, now: Time) {
         if executed >= self.executed && !mutant!("gen-18-answers-ignored") {
             self.progress.answered_at.insert(member, now);
         }
     }
 
-    /// Finds out whether the ledger is stuck. It may take three times as long as the quorum, and two timeouts.
+    /// Checks whether the local ledger is stuck. The ledger may take three times as long as the quorum did,
+    /// plus two timeouts.
     pub(super) fn watch_ledger(&mut self, now: Time) {
         // The ledger may sync all of its blocks together, so the quorum must have finished them all.
         let last = self.delivered.min(Slot(self.executed.0.saturating_add(self.limits().in_flight)));

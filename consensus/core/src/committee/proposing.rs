@@ -1,15 +1,16 @@
-//! Requests payloads from the pool, and tracks this member's proposals until they are executed.
+//! Requests payloads from the mempool, and tracks this member's proposals until they are executed.
 //!
-//! A lone transaction is proposed at once. While instances are in flight, another one begins only when a good
-//! part of a batch waits, so that batches fill up. Between members that are far apart, a smaller one also begins a
-//! few times in each round trip. A proposal that is not decided in its slot is given up, and its transactions return
-//! to the pool.
+//! A single transaction is proposed immediately. While instances are in flight, another instance begins only
+//! when a substantial batch is pending, so that batches fill up. On a high-latency network, smaller payloads
+//! are also proposed a few times per round trip. A proposal that is not decided in its slot is abandoned, and
+//! its transactions return to the mempool.
 //!
-//! After a large payload a leader lingers, so that the next one fills up, too. Otherwise the votes for small blocks take
-//! the processors from the transactions. Members that are so busy also seem far apart, which makes blocks smaller still.
+//! After a large payload, the leader *lingers*: it waits briefly so that the next payload also fills up.
+//! Otherwise, voting on many small blocks takes CPU time away from transactions. Busy members also appear to
+//! have high latency, which would make blocks smaller still.
 //!
-//! The least time between proposals, and empty blocks on an idle chain, are the proposer's policy. No member checks
-//! them.
+//! The minimum interval between proposals and the empty blocks on an idle chain are the proposer's policy.
+//! Other members do not enforce them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,45 +22,46 @@ use super::{CommitteeProtocol, Event, Job, Limits, MemberIndex, Payload};
 use crate::effects::{Context, Effect};
 use crate::time::Time;
 
-/// How many small payloads may begin within one round trip, if the members are far apart.
+/// The number of small payloads that may be proposed per round trip on a high-latency network.
 const SMALL_PAYLOADS: u64 = 6;
-/// A lingering leader's proposals are apart by so many times what the first one took to be decided, up to a limit.
+/// After a large payload, the leader delays its next proposal by this multiple of the time that the payload
+/// took to be decided, up to `LONGEST_LINGER_MS`.
 const LINGER_FACTOR: u64 = 2;
 const LONGEST_LINGER_MS: u64 = 150;
 
-/// The pool's demand, as last reported.
+/// The mempool's latest report on its pending transactions.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Demand {
-    /// The time since which the oldest transaction waits.
+    /// The time since which the oldest executable transaction has been pending.
     pub(crate) oldest_since: Option<Time>,
-    /// The time since which the first sender in line waits for its turn.
+    /// The time since which the next sender in the mempool's queue has been waiting to be served.
     pub(crate) turn_since: Option<Time>,
-    /// The bytes that are in no open proposal of this member.
+    /// The size in bytes of the pending transactions that are not in an open proposal of this member.
     pub(crate) bytes: u64,
-    /// Whether this report came after the last request to the pool. Then it may or may not include the payload
-    /// that the pool returns.
+    /// True if this report arrived after the last payload request. The report then may or may not count the
+    /// payload that the mempool returns.
     pub(super) is_newer: bool,
 }
 
-/// This member's proposals.
+/// The state of this member as a proposer.
 #[derive(Debug, Clone)]
 pub(crate) struct Proposing {
     pub(crate) demand: Demand,
     /// The slot of the next proposal.
     pub(crate) next: Slot,
-    /// A request to the pool is open.
+    /// True while a payload request to the mempool is outstanding.
     is_assembling: bool,
     /// This member's proposals that are not executed yet.
     own: BTreeMap<Slot, B256>,
-    /// When it last got a payload from the pool.
+    /// When this member last received a payload from the mempool.
     proposed_at: Option<Time>,
-    /// When it last got a large one.
+    /// When this member last received a payload of at least `linger_after_bytes` from the mempool.
     large_at: Option<Time>,
-    /// The end of the lingering after that payload, once it is decided.
+    /// The end of the batching delay after the last large payload. It is set once that payload is decided.
     lingers_until: Option<Time>,
     /// When the last block became durable, or this member started.
     pub(super) block_at: Time,
-    /// When a proposal that waits for its time is due.
+    /// The wake-up time for a delayed proposal.
     pub(super) due: Option<Time>,
 }
 
@@ -80,7 +82,7 @@ impl Proposing {
         }
     }
 
-    /// Whether the time has come. If not, the member wakes then.
+    /// True if `at` has been reached. Otherwise schedules a wake-up for that time.
     fn is_due(&mut self, at: Time, now: Time) -> bool {
         if at > now {
             self.due = Some(self.due.map_or(at, |due| due.min(at)));
@@ -88,7 +90,7 @@ impl Proposing {
         at <= now
     }
 
-    /// Takes the pool's answer to a request.
+    /// Handles the mempool's response to a payload request.
     pub(super) fn assembled(&mut self, payload: Option<&Payload>, limits: &Limits, now: Time) {
         self.is_assembling = false;
         self.proposed_at = payload.map(|_| now).or(self.proposed_at);
@@ -96,7 +98,8 @@ impl Proposing {
             self.large_at = Some(now);
             self.lingers_until = None;
         }
-        // One request too many costs little. One too few leaves a payload waiting.
+        // If in doubt, overestimate the pending bytes: an extra request is cheap, but a missed request leaves
+        // transactions waiting.
         if !self.demand.is_newer || mutant!("demand-newer-word-lost") {
             let given = payload.map_or(u64::MAX, |payload| payload.bytes().len() as u64);
             self.demand.bytes = self.demand.bytes.saturating_sub(given);
@@ -108,7 +111,8 @@ impl Proposing {
         !self.own.is_empty()
     }
 
-    /// Skips the slots up to this one, whose blocks were fetched. Returns this member's payloads for them.
+    /// Skips the slots up to `slot`, whose blocks were fetched from peers. Returns the digests of this
+    /// member's proposals for those slots.
     pub(super) fn skipped(&mut self, slot: Slot) -> Vec<B256> {
         self.next = self.next.max(Slot(slot.0 + 1));
         self.retain(|own, _| own > slot)
@@ -120,9 +124,11 @@ impl Proposing {
         lost.map(|(_, digest)| digest).collect()
     }
 
-    /// Notes an executed slot. Returns this member's payload for it if another one was decided. The next
-    /// proposal goes above the slot. In an executed slot it would be neither decided nor given up, and its
-    /// transactions would never return to the pool.
+    /// Records an executed slot. Returns the digest of this member's proposal for the slot if a different
+    /// payload was decided.
+    ///
+    /// The next proposal must use a higher slot. A proposal in an executed slot would be neither decided nor
+    /// abandoned, so its transactions would never return to the mempool.
     pub(super) fn executed(&mut self, slot: Slot, decided: Option<B256>) -> Option<B256> {
         self.next = self.next.max(Slot(slot.0 + 1));
         self.own.remove(&slot).filter(|digest| Some(*digest) != decided)
@@ -130,15 +136,15 @@ impl Proposing {
 }
 
 impl Common {
-    /// Whether one more instance may begin (PBFT-5, PBFT-22).
+    /// True if the in-flight limit and the window allow a proposal in slot `next` (PBFT-5, PBFT-22).
     pub(crate) fn has_room_at(&self, next: Slot) -> bool {
         let limits = &self.config.limits;
         next.0 <= self.executed.0.saturating_add(limits.in_flight)
             && next.0 <= self.certified().0.saturating_add(limits.window)
     }
 
-    /// Requests a payload for the next slot from the pool, if enough bytes wait and one more instance may
-    /// begin.
+    /// Requests a payload for the next slot from the mempool, if enough bytes are pending and another
+    /// instance may begin.
     pub(crate) fn ask_pool<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
         let is_busy = next.0 > self.delivered.0 + 1;
         if !is_busy {
@@ -157,7 +163,8 @@ impl Common {
         }
     }
 
-    /// The milliseconds from the last proposal to the next; `None` if too little waits, or too much is in flight.
+    /// Returns the delay in milliseconds between the last proposal and the next, or `None` if too few bytes
+    /// are pending or too many are in flight.
     fn pause_before_proposal(&self, is_busy: bool) -> Option<u64> {
         let limits = &self.config.limits;
         let waiting = self.proposing.demand.bytes;
@@ -173,13 +180,13 @@ impl Common {
         Some(interval_ms.max(distance_ms / SMALL_PAYLOADS))
     }
 
-    /// Whether a good part of a batch waits.
+    /// True if enough bytes are pending to justify a proposal without waiting for more.
     fn has_batch(&self) -> bool {
         let limits = &self.config.limits;
         self.proposing.demand.bytes >= limits.eager_bytes.min(self.in_flight.payload_bytes(limits) as u64)
     }
 
-    /// Whether the leader's next payload may still fill up (GEN-15).
+    /// True if the leader should delay its next proposal so that the payload can fill up (GEN-15).
     fn lingers(&mut self, next: Slot, now: Time) -> bool {
         let Some(since) = self.proposing.large_at else { return false };
         let latest = since.plus_ms(LONGEST_LINGER_MS.min(self.config.limits.shortest_timeout_ms / 2));
@@ -192,7 +199,7 @@ impl Common {
         !self.has_batch() && !self.proposing.is_due(until, now) && !mutant!("gen-15-no-linger")
     }
 
-    /// Requests an empty payload if no block came for the time of a heartbeat (GEN-17).
+    /// Requests an empty payload if no block has been produced for the heartbeat interval (GEN-17).
     pub(crate) fn keep_time<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
         let is_idle =
             next.0 == self.executed.0 + 1 && self.has_room_at(next) && !self.proposing.is_assembling;
@@ -203,8 +210,8 @@ impl Common {
         }
     }
 
-    /// Makes the heartbeat that `proposer` owes, where every member may propose (GEN-18). Members wait for different
-    /// times, so that one block is made.
+    /// Proposes the heartbeat block that `proposer` has failed to produce, in protocols where every member
+    /// may propose (GEN-18). Members use staggered delays, so that only one block is produced.
     pub(crate) fn keep_time_for<P: CommitteeProtocol>(
         &mut self,
         proposer: MemberIndex,
@@ -218,8 +225,9 @@ impl Common {
         }
     }
 
-    /// Requests the next payload of the only proposer. It first waits for the slots that it has taken over from an
-    /// earlier leader, because its pool does not know their transactions to be in flight.
+    /// Requests the next payload when this member is the only proposer. The request waits until the slots
+    /// inherited from an earlier leader are executed, because the mempool does not know that their
+    /// transactions are in flight.
     pub(crate) fn ask_pool_as_leader<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
         let open = next.0.saturating_sub(self.executed.0 + 1);
         if open <= self.proposing.own.len() as u64 || mutant!("gen-15-proposes-beside-carried") {
@@ -236,13 +244,14 @@ impl Common {
         cx.effect(Effect::Start(job));
     }
 
-    /// Notes that a quorum has a payload. If it is this member's, its time sizes the next ones.
+    /// Records that a quorum has received a payload. If this member proposed the payload, the elapsed time
+    /// adjusts the size of later payloads.
     pub(crate) fn payload_arrived(&mut self, digest: B256, now: Time) {
         let target_ms = self.timeout.measured_ms(now) * 3 / 4;
         self.in_flight.decided(digest, target_ms, &self.config.limits, now);
     }
 
-    /// Notes this member's proposal for a slot. Returns the slots that waited for its body.
+    /// Records this member's proposal for a slot. Returns the slots that were waiting for the same payload.
     pub(crate) fn place<P: CommitteeProtocol>(
         &mut self,
         payload: &Payload,
@@ -254,7 +263,8 @@ impl Common {
         self.bodies.hold(payload.clone(), slot)
     }
 
-    /// Gives up payloads of this member that will not be decided in their slots.
+    /// Abandons payloads of this member that will not be decided in their slots, so that their transactions
+    /// return to the mempool.
     pub(crate) fn give_up<P: CommitteeProtocol>(
         &mut self,
         digests: impl IntoIterator<Item = B256>,

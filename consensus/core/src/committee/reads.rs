@@ -1,19 +1,20 @@
-//! Reads that miss nothing: finds the height from which a member's state includes everything that was final
-//! when the read began (A3).
+//! Implements linearisable reads: finds a height at which a member's state includes every block that was
+//! final when the read began (A3).
 //!
-//! A committee acknowledges only certified blocks: a quorum has signed that the block is durable. A reader
-//! asks every member for its height, and waits for a quorum of answers. Two quorums share an honest member
-//! (PBFT-1). So the reader sorts the answers and takes the q-th lowest height: among the q members at or
-//! below it, at least one is an honest signer. A lying member cannot delay a read. A height that is too high
-//! is not among the lowest, and an honest quorum alone is enough.
+//! A committee acknowledges only certified blocks, which a quorum has attested. A reader queries every member
+//! for its height, waits for a quorum of responses, and takes the q-th lowest height. Any two quorums share
+//! an honest member (PBFT-1), so at least one of the q members at or below that height is an honest signer of
+//! the newest certificate. A Byzantine member cannot delay a read: an honest quorum is enough, and an
+//! inflated height is then not among the q lowest.
 //!
-//! Departures: MPX-11 and ZAB-11 send reads through the leader (ReadIndex, `sync`), because there only the
-//! leader may know that a value was acknowledged. Here the certificate proves that, under every ordering, so
-//! no leader is asked. The ordering machines have no input for reads, and there are no leases.
+//! Departures from the papers: MPX-11 and ZAB-11 send reads through the leader (ReadIndex, `sync`), because
+//! there only the leader may know that a value was acknowledged. Here the certificate proves acknowledgement
+//! under every protocol, so the leader is not needed. The state machines have no input for reads, and there
+//! are no leases.
 //!
-//! An answer counts only if it belongs to the epoch of the request, and its member votes. A member that lost
-//! its disk does not know what it signed (GEN-3). If a member's log was cut after it signed a block, it
-//! reports the height of the newest certificate that it knows.
+//! A response counts only if it belongs to the epoch of the request and comes from a voting member. A member
+//! that has lost its disk does not know what it signed (GEN-3). If a member's log was truncated after it
+//! signed a block, the member reports the height of the newest certificate that it knows.
 
 use std::collections::BTreeMap;
 
@@ -22,18 +23,19 @@ use synod_types::{Epoch, Height, mutant};
 
 use super::{Committee, MemberIndex};
 
-/// A member's answer to a read: its state after the request arrived.
+/// A member's response to a quorum read: its state after the request arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stand {
-    /// Its epoch.
+    /// The responding member's current epoch.
     pub epoch: Epoch,
-    /// Whether it votes in that epoch, and so remembers everything that it signed.
+    /// True if the member votes in its current epoch, and therefore remembers everything that it has signed.
     pub votes: bool,
     /// The member has signed no block above this height. It may not have this block itself yet.
     pub height: Height,
 }
 
-/// The answers to one request. It is sent after all reads that it serves have begun.
+/// Collects the responses to one quorum read request. The request must be sent after all the reads that it
+/// serves have begun.
 #[derive(Debug)]
 pub struct ReadRound {
     committee: Committee,
@@ -41,12 +43,12 @@ pub struct ReadRound {
 }
 
 impl ReadRound {
-    /// Begins a round. The caller then asks every member.
+    /// Begins a read round. The caller must then query every member.
     pub fn new(committee: Committee) -> Self {
         Self { committee, heights: BTreeMap::new() }
     }
 
-    /// Takes a member's answer.
+    /// Records a member's response, unless it is from another epoch or from a non-voting node.
     pub fn count(&mut self, member: MemberIndex, stand: Stand) {
         let epoch = self.committee.epoch();
         let counts = self.committee.has(member)
@@ -57,8 +59,8 @@ impl ReadRound {
         }
     }
 
-    /// The height from which a read misses nothing; `None` until a quorum has answered. More answers may
-    /// lower it.
+    /// Returns the height that the local state must reach for the read to be linearisable, or `None` until a
+    /// quorum has responded. Further responses may lower the height.
     pub fn height(&self) -> Option<Height> {
         let quorum = if mutant!("read-of-fewer") { self.committee.faults() } else { self.committee.quorum() };
         let mut heights: Vec<Height> = self.heights.values().copied().collect();
@@ -66,7 +68,7 @@ impl ReadRound {
         heights.get(quorum.max(1) - 1).copied()
     }
 
-    /// The number of members whose answers count.
+    /// Returns the number of members that have sent a usable response.
     pub fn answers(&self) -> usize {
         self.heights.len()
     }
@@ -104,8 +106,9 @@ mod tests {
         (0_u32..1 << members).map(move |bits| (0..members).filter(|one| bits & (1 << one) != 0).collect())
     }
 
-    /// Tries every quorum of signers, every set of members that answer, and every set of liars, which report
-    /// each height in `lies`. Honest signers report the signed height.
+    /// Tests every quorum of signers, every set of responding members, and every set of Byzantine members,
+    /// which report each height in `lies`. Honest signers report the signed height. Returns the number of
+    /// cases.
     fn every_case(members: u8, model: FaultModel, lies: &[u64]) -> u64 {
         let committee = committee(members, model);
         let quorum = committee.quorum();

@@ -1,7 +1,9 @@
-//! The interface that an ordering implements ([`Rules`]), and the machine that is the same for all orderings.
+//! Defines the trait that each committee protocol implements ([`Rules`]), and the step function that all
+//! these protocols share.
 //!
-//! [`Common`] handles each input first, and the ordering handles the rest. After each step, the ordering may
-//! propose and announce, the machine plans the repetition of pending messages, and a long journal is compacted.
+//! [`Common`] handles each input first, and then passes it to the protocol. After each input, the protocol
+//! may propose and announce decisions, retransmissions are scheduled, and the journal is compacted if it has
+//! grown too long.
 
 use std::fmt::Debug;
 
@@ -21,11 +23,11 @@ use crate::effects::Context;
 use crate::protocol::{Input, Peer, Protocol, Status, Verified};
 use crate::time::Time;
 
-/// An ordering's own part of a member.
+/// The protocol-specific behaviour of a committee member.
 pub trait Rules: Sized + Debug {
-    /// Its name in a committee's record and on the command line.
+    /// The protocol's name in epoch records and on the command line.
     const NAME: &'static str;
-    /// The fault model: members only crash, or they may also lie.
+    /// The fault model that the protocol tolerates: crash faults or Byzantine faults.
     const MODEL: FaultModel;
     type Message: CommitteeMessage + Clone + Debug + PartialEq + Serialize + DeserializeOwned;
     type Record: Clone + Debug + PartialEq + Serialize + DeserializeOwned;
@@ -34,73 +36,79 @@ pub trait Rules: Sized + Debug {
     fn configure(config: Config) -> Config {
         config
     }
-    /// Whether the message may be useful to this node. Useless ones are dropped before they are checked
+    /// True if the message may be useful to this node. Other messages are dropped before verification
     /// (PBFT-17).
     fn awaits(_config: &Config, _message: &Self::Message) -> bool {
         true
     }
-    /// Checks a member's message without any state. Certificates and attestations are checked before, payloads after.
+    /// Performs the stateless, protocol-specific checks of a message. The caller verifies certificates and
+    /// attestations beforehand, and payloads afterwards.
     fn check(config: &Config, from: MemberIndex, message: &Self::Message) -> Result<(), Fault>;
-    /// Whether the message promises nothing that a power cut could break.
+    /// True if the message does not depend on durable voting state, and may therefore be sent before the
+    /// journal is synced.
     fn is_promise_free(message: &Self::Message) -> bool;
 
-    /// The state after a start: a new one, or the one that the journal and the block log describe.
+    /// Creates the member's state at startup from the journal records and the block log, both of which may be
+    /// empty.
     fn start(
         config: Config,
         records: Vec<Self::Record>,
         history: &History,
         cx: &mut Context<'_, Self>,
     ) -> Self;
-    /// The records that a compacted journal keeps: everything that this member must remember (GEN-13).
+    /// Returns the records for a compacted journal, which describe this member's entire durable voting state
+    /// (GEN-13).
     fn whole_memory(&mut self) -> Vec<Self::Record>;
 
     fn common(&self) -> &Common;
     fn common_mut(&mut self) -> &mut Common;
-    /// The number of slots with state in memory (A7).
+    /// Returns the number of slots with state in memory, which must stay bounded (A7).
     fn slots(&self) -> usize;
     fn describe(&self) -> Status;
 
     /// Handles a member's message.
     fn hear(&mut self, from: MemberIndex, message: Self::Message, cx: &mut Context<'_, Self>);
-    /// Proposes a payload from the pool.
+    /// Proposes a payload built from the mempool.
     fn propose(&mut self, payload: Payload, cx: &mut Context<'_, Self>);
-    /// Handles blocks that became durable here. `has_settled`: this completed a newer certificate.
+    /// Handles blocks that have become locally durable. `has_settled` is true if attesting them completed a
+    /// newer certificate.
     fn on_moved(&mut self, has_settled: bool, cx: &mut Context<'_, Self>);
-    /// Handles a newer certificate.
+    /// Handles a block certificate that is higher than any known before.
     fn on_settled(&mut self, cx: &mut Context<'_, Self>);
     /// Handles a member that connected or disconnected.
     fn on_link(&mut self, _peer: Peer, _is_there: bool, _cx: &mut Context<'_, Self>) {}
-    /// Runs after every step: proposes, and announces what is decided.
+    /// Runs after every input, to request new proposals and announce decisions.
     fn pursue(&mut self, cx: &mut Context<'_, Self>);
 
-    /// The only member that proposes now, if there is one.
+    /// Returns the current leader if it is the only member that may propose.
     fn proposer(&self) -> Option<MemberIndex> {
         None
     }
 
-    /// The ordering's own next deadline.
+    /// Returns the next protocol-specific deadline.
     fn deadline(&self) -> Option<Time>;
-    /// Acts on the ordering's own deadline, if it has passed and `pursue` does not see to it.
+    /// Handles an expired protocol-specific deadline, for protocols that do not handle it in `pursue`.
     fn on_wake(&mut self, _cx: &mut Context<'_, Self>) {}
     /// Fetches certified blocks that did not arrive in time.
     fn fetch(&mut self, cx: &mut Context<'_, Self>) {
         self.common_mut().fetch_certified(cx);
     }
 
-    /// Whether this member still waits for answers.
+    /// True if this member is still waiting for responses, and so has messages to retransmit.
     fn is_pending(&self) -> bool;
-    /// The unanswered messages, to be repeated to `to` or to all members.
+    /// Returns the unacknowledged messages to retransmit to `to`, or to all members if `to` is `None`.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) -> Vec<Self::Message>;
-    /// Repeats the pending messages when that is due.
+    /// Retransmits the pending messages when the retransmission timer expires.
     fn repeat(&mut self, cx: &mut Context<'_, Self>) {
         self.say_again(None, cx);
     }
-    /// The members that should have a missing payload. They are asked first.
+    /// Returns the members that should have a missing payload. They are queried first.
     fn holders(&self, _digest: B256) -> Vec<MemberIndex> {
         Vec::new()
     }
 
-    /// Repeats the unanswered messages and this member's uncertified attestations to `to`, or to all members.
+    /// Retransmits the unacknowledged messages and this member's uncertified attestations to `to`, or to all
+    /// members.
     fn say_again(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) {
         for (slot, digest) in self.common().lacking() {
             self.want_body(digest, slot, cx);
@@ -122,7 +130,7 @@ pub trait Rules: Sized + Debug {
         }
     }
 
-    /// Asks for a payload, unless it was asked for already. The next repetition asks again.
+    /// Requests a payload, unless it has already been requested. Later retransmissions repeat the request.
     fn want_body(&mut self, digest: B256, slot: Slot, cx: &mut Context<'_, Self>) {
         if self.common_mut().bodies.want(digest, slot) {
             self.ask_for_body(digest, cx);
@@ -147,7 +155,7 @@ pub trait Rules: Sized + Debug {
                     }
                     self.hear(member, message, cx);
                 } else if let Some(certificate) = message.as_certified() {
-                    // A certificate proves itself, so any node may send it.
+                    // A certificate is self-authenticating, so any node may send it.
                     self.adopt_certificate(certificate.clone(), cx);
                 }
             }
@@ -209,7 +217,7 @@ pub trait Rules: Sized + Debug {
         }
     }
 
-    /// Takes a certificate from any sender.
+    /// Handles a verified block certificate from any sender.
     fn adopt_certificate(&mut self, certificate: Certificate, cx: &mut Context<'_, Self>) {
         if self.common_mut().adopt(certificate, cx) {
             self.on_settled(cx);
@@ -242,7 +250,7 @@ impl<R: Rules> Protocol for R {
     ) -> Result<Verified<<R as Rules>::Message>, Fault> {
         let committee = &config.committee;
         if let Some(certificate) = message.as_certified() {
-            // A certificate proves itself, so any node may send it.
+            // A certificate is self-authenticating, so any node may send it.
             certificate.verify(committee)?;
             return Ok(Verified::new(message));
         }
@@ -284,7 +292,7 @@ impl<R: Rules> Protocol for R {
         member
     }
 
-    /// A halted member ignores all inputs.
+    /// Processes one input, and then updates the timers and the journal. A halted member ignores all inputs.
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if self.common().halted().is_none() {
             self.take(input, cx);

@@ -1,5 +1,5 @@
-//! Drives one member of a committee by hand, for tests and drills. Each ordering adds its own methods in its
-//! `stage` module.
+//! A test harness that drives a single committee member step by step. Each protocol adds its own helper
+//! methods in its `stage` module.
 #![allow(clippy::unwrap_used)]
 #![cfg_attr(not(test), allow(dead_code))]
 
@@ -57,7 +57,7 @@ pub(crate) fn committee<P: CommitteeProtocol>(members: u8) -> (Committee, Vec<Si
     (committee, signers)
 }
 
-/// One member, and the effects that it has requested.
+/// A test harness that holds one member and records the effects that the member requests.
 pub(crate) struct Stage<P: CommitteeProtocol> {
     pub(crate) committee: Committee,
     pub(crate) signers: Vec<Signer>,
@@ -66,7 +66,7 @@ pub(crate) struct Stage<P: CommitteeProtocol> {
     journal: InstantJournal,
     pub(crate) records: Vec<P::Record>,
     pub(crate) now: Time,
-    /// The sent messages, each to one member or to all.
+    /// The messages that the member has sent, with their recipients. `None` means a broadcast.
     pub(crate) said: Vec<(Option<Peer>, P::Message)>,
     pub(crate) appended: Vec<(Position, Bytes)>,
     pub(crate) jobs: Vec<Job>,
@@ -75,7 +75,7 @@ pub(crate) struct Stage<P: CommitteeProtocol> {
 }
 
 impl<P: CommitteeProtocol> Stage<P> {
-    /// Member `me` of a committee with this number of members.
+    /// Creates a harness for member `me` in a committee of size `members`.
     pub(crate) fn of(members: u8, me: usize, limits: Limits) -> Self {
         let (committee, signers) = committee::<P>(members);
         let config = P::configure(Config {
@@ -185,7 +185,7 @@ impl<P: CommitteeProtocol> Stage<P> {
         facts.into_iter().find(|(known, _)| *known == name).unwrap().1
     }
 
-    /// Delivers a payload from the pool.
+    /// Gives the member a payload to propose, as the mempool would.
     pub(crate) fn offer(&mut self, payload: &Payload) {
         self.step(Input::Demand { oldest_since: Some(self.now), turn_since: Some(self.now), bytes: 10 });
         self.step(Input::Done(Outcome::Assembled(Some(payload.clone()))));
@@ -196,8 +196,8 @@ impl<P: CommitteeProtocol> Stage<P> {
         self.step(Input::Executed { position, block_hash: hash(slot) });
     }
 
-    /// Lets ten idle seconds pass after the first block. It may end the epoch, and its certificate may come
-    /// after one second.
+    /// Simulates ten idle seconds after the first block. If `has_ended`, the block ends the epoch. If
+    /// `is_certified`, its certificate arrives after one second.
     pub(crate) fn wait_after_block_one(&mut self, has_ended: bool, is_certified: bool) {
         if has_ended {
             self.step(Input::Done(Outcome::Ended { position: Position { epoch: Epoch(0), slot: Slot(1) } }));
@@ -209,7 +209,7 @@ impl<P: CommitteeProtocol> Stage<P> {
         self.pass_ms(9_000);
     }
 
-    /// A quorum's certificate for the block that [`Stage::execute`] makes.
+    /// Builds a certificate for the block that [`Stage::execute`] produces for `slot`.
     pub(crate) fn certificate(&self, slot: u64) -> Certificate {
         let statement = Attested {
             position: Position { epoch: Epoch(0), slot: Slot(slot) },

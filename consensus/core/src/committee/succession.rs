@@ -1,8 +1,8 @@
-//! Proofs that one committee follows another, for anyone who knows the genesis.
+//! Defines proofs of committee changes, which anyone who knows the genesis can verify offline.
 //!
-//! The last block of an epoch contains the hash of the next epoch's record, and the epoch's committee
-//! certifies that block. So the first committee, known from the genesis, proves the second one, the second
-//! one proves the third, and so on. All this can be checked offline.
+//! The last block of an epoch contains the hash of the next epoch's record, and the outgoing committee
+//! certifies that block. The genesis committee thus authenticates the second committee, the second
+//! authenticates the third, and so on.
 
 use alloy_primitives::B256;
 use serde::{Deserialize, Serialize};
@@ -13,23 +13,24 @@ use synod_types::{Commitment, Epoch, Header};
 use super::certificate::{CERTIFICATE_LIMIT, Certificate, CertificateError};
 use super::members::Committee;
 
-/// The largest encoding: a header and its commitment, a record, a certificate.
+/// The maximum size of an encoded `Succession`, in bytes: a header, its commitment, an epoch record and a
+/// certificate.
 pub const SUCCESSION_LIMIT: usize = synod_types::committee::RECORD_LIMIT + CERTIFICATE_LIMIT + 1024;
 
-/// The end of an epoch, with the proof of the next epoch's committee.
+/// Proof of a committee change: the certified last block of an epoch, and the next epoch's record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Succession {
     /// The header of the epoch's last block.
     pub header: Header,
     /// The header's commitment, which contains the hash of `next`.
     pub commitment: Commitment,
-    /// The certificate of that block, by the committee whose epoch ends.
+    /// The outgoing committee's certificate for the epoch's last block.
     pub certificate: Certificate,
     /// The next epoch's record.
     pub next: EpochRecord,
 }
 
-/// Why a succession proves nothing.
+/// The reason why a proof of a committee change is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SuccessionError {
     /// The bytes do not decode.
@@ -40,30 +41,30 @@ pub enum SuccessionError {
     Certificate {
         /// The epoch that ends.
         epoch: Epoch,
-        /// The error.
+        /// The reason why the certificate is invalid.
         error: CertificateError,
     },
-    /// The certificate is of another block.
+    /// The certificate is for a different block than the header.
     #[error("the certificate of the last block of epoch {0} is of another block")]
     OtherBlock(Epoch),
-    /// The header has another commitment.
+    /// The commitment does not match the digest in the header.
     #[error("the header of the last block of epoch {0} binds another commitment")]
     Commitment(Epoch),
-    /// The block does not name this record.
+    /// The next epoch's record does not match the block's commitment, epoch or height.
     #[error("the last block of epoch {0} names another next committee")]
     Record(Epoch),
-    /// The record makes no committee.
+    /// The next epoch's record does not describe a valid committee.
     #[error("the committee after epoch {epoch}: {error}")]
     Committee {
         /// The epoch that ends.
         epoch: Epoch,
-        /// The error.
+        /// The reason why the record is invalid.
         error: RecordError,
     },
 }
 
 impl Succession {
-    /// The committee that follows `current`.
+    /// Verifies the proof against the `current` committee, and returns the next committee.
     pub fn follow(&self, current: &Committee) -> Result<Committee, SuccessionError> {
         let epoch = current.epoch();
         self.certificate.verify(current).map_err(|error| SuccessionError::Certificate { epoch, error })?;
@@ -83,24 +84,25 @@ impl Succession {
             .map_err(|error| SuccessionError::Committee { epoch, error })
     }
 
-    /// The canonical bytes.
+    /// Returns the proof's canonical encoding.
     pub fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// Reads canonical bytes, at most [`SUCCESSION_LIMIT`] of them.
+    /// Decodes a proof from at most [`SUCCESSION_LIMIT`] bytes.
     ///
     /// # Errors
-    /// [`SuccessionError::Decode`].
+    /// Returns [`SuccessionError::Decode`] if the bytes are not a canonical encoding.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, SuccessionError> {
         Ok(codec::decode::<Self, SUCCESSION_LIMIT>(bytes)?)
     }
 }
 
-/// The committee after all these epochs' ends, beginning with the first one.
+/// Verifies a chain of committee changes starting at the `first` epoch record, and returns the last
+/// committee.
 ///
 /// # Errors
-/// The first [`SuccessionError`].
+/// Returns the [`SuccessionError`] of the first invalid record or proof.
 pub fn follow_all(
     genesis: B256,
     first: EpochRecord,

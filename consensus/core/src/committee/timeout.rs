@@ -1,23 +1,25 @@
-//! Fits the timeout to the network (GEN-14).
+//! Adapts the leader timeout to the network (GEN-14).
 //!
-//! The driver measures the links and the disks ([`Measurements`]). They give the *measured* timeout, on which the
-//! leader has no influence. If decisions have recently taken longer than half of it, the timeout follows them, up to
-//! twice the measured one. It rises at once, and shrinks over a minute.
+//! The driver measures round-trip times and disk syncs ([`Measurements`]). They determine the *measured*
+//! timeout, which the leader cannot influence. If recent decisions took longer than half of the measured
+//! timeout, the timeout grows with them, up to twice the measured value. The timeout rises immediately, and
+//! decays over a minute.
 
 use synod_types::mutant;
 
 use super::{Limits, MemberIndex};
 use crate::time::Time;
 
-/// The time in which a peak fades, in milliseconds.
+/// The time in which a recorded peak latency decays to zero, in milliseconds.
 const FADING_MS: u64 = 60_000;
-/// A decision takes up to three round trips and five syncs, and a sync may wait for an earlier one.
+/// The number of round trips that the timeout allows for. A decision takes up to three round trips and five
+/// syncs, and a sync may have to wait for an earlier sync.
 const ROUND_TRIPS: u64 = 4;
 const SYNCS: u64 = 8;
-/// Members are far apart from this round trip on, in milliseconds.
+/// The round-trip time from which a network counts as high-latency, in milliseconds.
 const FAR_MS: u64 = 20;
 
-/// The links and disks of a committee, as one member's driver has measured them.
+/// The network and disk latencies of a committee, as measured by one member's driver.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Measurements {
     /// How long a sync of this member's journal takes, in milliseconds.
@@ -26,32 +28,33 @@ pub struct Measurements {
     pub members: Vec<Reach>,
 }
 
-/// A connected member. Apart from the round trip and the release, these are its own claims.
+/// What is known about a connected member. All values except the round-trip time and `is_old` are
+/// self-reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reach {
-    /// The member.
+    /// The index of the connected member.
     pub member: MemberIndex,
-    /// The recent round trip to it, in milliseconds.
+    /// The recent round-trip time to the member, in milliseconds.
     pub round_trip_ms: u64,
-    /// How long a sync takes there, in milliseconds.
+    /// The duration of a journal sync at the member, in milliseconds.
     pub sync_ms: u64,
-    /// Its shortest timeout, in milliseconds.
+    /// The member's minimum timeout, in milliseconds.
     pub timeout_ms: u64,
-    /// Whether it is connected to a quorum.
+    /// True if the member is connected to a quorum.
     pub has_quorum: bool,
-    /// Whether its release knows no complaints (PBFT-25).
+    /// True if the member runs an old release that does not support complaint messages (PBFT-25).
     pub is_old: bool,
 }
 
 impl Reach {
-    /// A member that has said nothing about itself.
+    /// Creates an entry with default values, for a member that has not reported anything about itself.
     pub fn new(member: MemberIndex, round_trip_ms: u64) -> Self {
         let timeout_ms = Limits::USUAL_TIMEOUT_MS;
         Self { member, round_trip_ms, sync_ms: 0, timeout_ms, has_quorum: true, is_old: false }
     }
 }
 
-/// The highest recent value.
+/// The highest recent value of a measurement, which decays linearly over time.
 #[derive(Debug, Clone, Copy, Default)]
 struct Peak {
     value: u64,
@@ -71,18 +74,18 @@ impl Peak {
     }
 }
 
-/// One member's knowledge of how fast its committee can be.
+/// Computes a member's timeout from measured latencies and recent decision times.
 #[derive(Debug, Clone)]
 pub(crate) struct AdaptiveTimeout {
-    /// The timeout is never shorter, nor longer before a back-off.
+    /// The configured minimum timeout. `ceiling_ms` is the maximum before any back-off.
     floor_ms: u64,
     ceiling_ms: u64,
     measurements: Measurements,
     /// The time that the links and disks of a quorum need for a decision.
     needed: Peak,
-    /// The round trip in which a quorum answers.
+    /// The round-trip time within which a quorum responds, in milliseconds.
     round_trip_ms: u64,
-    /// The time that decisions have taken.
+    /// The longest time that a recent decision has taken.
     taken: Peak,
 }
 
@@ -98,7 +101,8 @@ impl AdaptiveTimeout {
         }
     }
 
-    /// Takes the driver's measurements. Only the fastest quorum counts, so f members cannot stretch the timeout.
+    /// Records the driver's measurements. Only the fastest quorum counts, so f faulty members cannot inflate
+    /// the timeout.
     pub(crate) fn measured(&mut self, measurements: Measurements, quorum: usize, now: Time) {
         let of_quorum = |of: fn(&Reach) -> u64| {
             let mut all: Vec<u64> = measurements.members.iter().map(of).chain([0]).collect();
@@ -118,17 +122,17 @@ impl AdaptiveTimeout {
         self.taken.note(waited_ms.min(self.ceiling_ms).min(self.stretched_ms(now) / 2), now);
     }
 
-    /// The timeout that the links and disks justify.
+    /// Returns the timeout that follows from the measured network and disk latencies alone.
     pub(crate) fn measured_ms(&self, now: Time) -> u64 {
         (self.floor_ms / 2).saturating_add(self.needed.value(now)).clamp(self.floor_ms, self.ceiling_ms)
     }
 
-    /// The timeout that slow decisions can cause.
+    /// Returns the maximum to which slow decisions can raise the timeout.
     fn stretched_ms(&self, now: Time) -> u64 {
         if mutant!("gen-14-leader-stretches") { u64::MAX } else { self.measured_ms(now).saturating_mul(2) }
     }
 
-    /// The timeout before any back-off.
+    /// Returns the current timeout before any back-off.
     pub(crate) fn timeout_ms(&self, now: Time) -> u64 {
         if mutant!("gen-14-fixed-timeout") {
             return self.floor_ms;
@@ -136,12 +140,14 @@ impl AdaptiveTimeout {
         self.measured_ms(now).max(2 * self.taken.value(now)).min(self.ceiling_ms)
     }
 
-    /// By how much the timeout exceeds its floor. It is 0 on a fast network.
+    /// Returns the amount by which the timeout exceeds its configured minimum. The result is 0 on a fast
+    /// network.
     pub(crate) fn slack_ms(&self, now: Time) -> u64 {
         self.timeout_ms(now) - self.floor_ms
     }
 
-    /// The shortest timeout among the members. Until the first measurement, they may all have the usual one.
+    /// Returns the shortest timeout of any member. Until the first measurement, the other members are assumed
+    /// to use the default.
     pub(crate) fn shortest_ms(&self, members: usize) -> u64 {
         if members == 1 && !mutant!("gen-17-never-alone") {
             return self.floor_ms;
@@ -151,18 +157,19 @@ impl AdaptiveTimeout {
         self.floor_ms.min(others.max(Limits::LEAST_TIMEOUT_MS))
     }
 
-    /// The round trip in which a quorum answers, if the members are far apart.
+    /// Returns the round-trip time to a quorum on a high-latency network, and `None` on a fast network.
     pub(crate) fn distance_ms(&self) -> Option<u64> {
         Some(self.round_trip_ms).filter(|ms| *ms >= FAR_MS)
     }
 
-    /// The longest round trip. A liar can stretch it, so only orderings that trust their members use it.
+    /// Returns the longest round-trip time to any member. A Byzantine member can inflate this value, so only
+    /// crash-fault-tolerant protocols use it.
     pub(crate) fn farthest_ms(&self) -> u64 {
         let all = self.measurements.members.iter().map(|reach| reach.round_trip_ms);
         all.max().unwrap_or(0).min(self.ceiling_ms)
     }
 
-    /// What is known about a connected member.
+    /// Returns the measurements for a connected member.
     pub(crate) fn reach(&self, member: MemberIndex) -> Option<&Reach> {
         self.measurements.members.iter().find(|reach| reach.member == member)
     }

@@ -1,8 +1,9 @@
-//! Watches whether the leader serves the sender whose turn it is in this member's pool (PBFT-18, GEN-16).
+//! Detects censorship: checks that the leader serves the sender that is next in this member's mempool queue
+//! (PBFT-18, GEN-16).
 //!
-//! Pools differ, in their order and in their content. So a member that has waited for half a timeout sends the leader
-//! that sender's transaction, and the leader proposes it next. Only then can a longer wait be blamed on the leader.
-//! The wait pauses while this member executes a heavy block.
+//! Mempools differ in order and content. A member that has waited for half a timeout therefore *urges* the
+//! leader: it forwards that sender's transaction, which the leader proposes next. Only then can a longer wait
+//! be blamed on the leader. The wait pauses while this member executes an expensive block.
 
 use synod_types::mutant;
 
@@ -11,26 +12,28 @@ use super::{CommitteeProtocol, Event, MemberIndex};
 use crate::effects::Context;
 use crate::time::Time;
 
-/// The times of this member's ledger, and of its requests to the leader.
+/// The timing of local block execution, and of the overdue transactions that this member forwards to the
+/// leader.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Watch {
     /// When a slot was last passed to the ledger, or executed.
     pub(super) moved_at: Time,
-    /// Since when the ledger works on its present blocks.
+    /// When the ledger began executing its current blocks.
     pub(super) busy_since: Time,
-    /// How long it took for the last ones, in milliseconds.
+    /// How long the ledger took to execute its last blocks, in milliseconds, or 0 if they were cheap.
     busy_ms: u64,
-    /// No wait counts from before this time. Heavy blocks move it.
+    /// The earliest time from which a sender's wait is counted. Executing an expensive block moves this time
+    /// forward.
     excused_until: Time,
-    /// The leader, and since when this member knows it.
+    /// The current leader, and when this member learned of it.
     leader: Option<(MemberIndex, Time)>,
     urged_at: Option<Time>,
-    /// When the leader is urged next.
+    /// When this member next forwards an overdue transaction to the leader.
     pub(super) due: Option<Time>,
 }
 
 impl Watch {
-    /// The only proposer, if that is another member.
+    /// Returns the leader, if another member is the only proposer.
     pub(super) fn leader(&self) -> Option<MemberIndex> {
         self.leader.map(|(leader, _)| leader)
     }
@@ -42,7 +45,8 @@ impl Common {
         self.delivered > self.executed && !mutant!("gen-14-timers-run-on")
     }
 
-    /// How long the ledger took for its last blocks. The leader's needs about as long, and only then proposes again.
+    /// Returns how long the ledger took to execute its last blocks. The leader needs about as long before it
+    /// can propose again.
     pub(crate) fn execution_ms(&self) -> u64 {
         self.watch.busy_ms
     }
@@ -71,7 +75,8 @@ impl Common {
         self.watch.moved_at = now;
     }
 
-    /// Blocks that take this long are heavy. Lighter ones excuse nothing, because a liar can make empty blocks for free.
+    /// Returns the execution time from which a block counts as expensive. Cheaper blocks do not extend the
+    /// leader's deadline, because a Byzantine leader can produce empty blocks for free.
     fn heavy_ms(&self) -> u64 {
         (self.limits().base_timeout_ms / 4).max(1)
     }
@@ -80,15 +85,17 @@ impl Common {
         self.proposing.demand.turn_since.map(|since| since.max(self.watch.excused_until))
     }
 
-    /// When the first sender in line will have waited for `ms` under a leader that began at `began`. `None` if no
-    /// sender waits, or if a heavy block pauses the wait before then.
+    /// Returns the time at which the next sender in the mempool queue will have waited `ms` under a leader
+    /// that took over at `began`. Returns `None` if no sender is waiting, or if an expensive block pauses the
+    /// wait before then.
     pub(crate) fn turn_has_waited(&self, ms: u64, began: Time) -> Option<Time> {
         let due = self.turn_since()?.max(began).plus_ms(ms);
         let is_paused = self.is_executing() && self.watch.busy_since.plus_ms(self.heavy_ms()) <= due;
         (!is_paused).then_some(due)
     }
 
-    /// Urges the leader after half a timeout, and again after each whole one.
+    /// Asks the driver to forward the overdue transaction to the leader, first after half a timeout and then
+    /// once per timeout.
     pub(super) fn urge<P: CommitteeProtocol>(
         &mut self,
         leader: Option<MemberIndex>,

@@ -1,5 +1,5 @@
-//! Drills of BPCon: short tests of one member, for deliberate bugs that runs do not show. Each returns
-//! whether its rule holds.
+//! Drills for BPCon: fixed single-member scenarios that detect mutants (deliberate bugs) which random
+//! simulations miss. Each drill returns true if its rule holds.
 
 use crate::bpcon::messages::{Choice, Message, NewBallot, Phase, Promise, Proof};
 use crate::bpcon::stage::{Stage, choice, null};
@@ -7,7 +7,7 @@ use crate::bpcon::{Ballot, Limits};
 use crate::committee::stage::body;
 use crate::committee::{History, MemberIndex, Signatures};
 
-/// A member echoes only one of two proposals for the same ballot and slot.
+/// Checks that a member echoes only one of two proposals for the same ballot and slot.
 pub fn one_echo_for_each_slot() -> bool {
     let mut stage = Stage::new(1);
     for text in ["one", "two"] {
@@ -16,7 +16,7 @@ pub fn one_echo_for_each_slot() -> bool {
     stage.votes(Phase::Echo).len() == 1
 }
 
-/// A proposal without its body gets no echo.
+/// Checks that a member does not echo a proposal whose payload is missing.
 pub fn echoes_stand_on_bodies() -> bool {
     let mut stage = Stage::new(1);
     let vote = stage.pre_prepare(choice(0, 1, &body("one")));
@@ -29,26 +29,27 @@ fn refuses_echoes(stage: &Stage, echoes: Signatures) -> bool {
     stage.is_refused(0, Message::Prepare(Proof { echoes, ..proof }))
 }
 
-/// Fewer echoes than a quorum prove nothing.
+/// Checks that a PREPARE with fewer echoes than a quorum is rejected.
 pub fn nothing_is_accepted_without_proof() -> bool {
     let stage = Stage::new(1);
     refuses_echoes(&stage, stage.signed(Phase::Echo, choice(0, 1, &body("one")), 1))
 }
 
-/// One member's echo counts only once, even if it is repeated three times.
+/// Checks that one member's echo counts only once, even if a proof repeats it three times.
 pub fn one_signer_proves_nothing() -> bool {
     let stage = Stage::new(1);
     let once = stage.signed(Phase::Echo, choice(0, 1, &body("one")), 1);
     refuses_echoes(&stage, Signatures::from_parts(1, vec![once.parts().1[0]; 3]))
 }
 
-/// Three of six members are not a quorum.
+/// Checks that three echoes are not a quorum in a committee of six.
 pub fn proofs_of_six_need_four() -> bool {
     let stage = Stage::of(6, 1, Limits::default());
     refuses_echoes(&stage, stage.signed(Phase::Echo, choice(0, 1, &body("one")), 3))
 }
 
-/// A primary whose own payload is proven, and accepted by itself and by `others`.
+/// Returns a primary whose proposal has a quorum of echoes, and has been accepted by the primary and by
+/// `others`.
 fn accepted_by(others: &[u8]) -> Stage {
     let mut stage = Stage::new(0);
     let payload = body("one");
@@ -63,17 +64,17 @@ fn accepted_by(others: &[u8]) -> Stage {
     stage
 }
 
-/// Two acceptances among four members do not decide.
+/// Checks that two acceptances do not decide a slot in a committee of four, but three do.
 pub fn f_plus_one_decide_nothing() -> bool {
     accepted_by(&[1]).appended.is_empty() && accepted_by(&[1, 2]).appended.len() == 1
 }
 
-/// The primary sends every decision to all members.
+/// Checks that the primary sends the commit certificate of a decided slot.
 pub fn the_primary_tells_what_is_decided() -> bool {
     accepted_by(&[1, 2]).has_said(|said| matches!(said, Message::Committed(_)))
 }
 
-/// Members reject a new ballot if its primary proposes nothing for a slot where a value was accepted.
+/// Checks that a NEW-BALLOT is rejected if it proposes a no-op for a slot in which a value was accepted.
 pub fn a_new_primary_cannot_choose() -> bool {
     let stage = Stage::new(3);
     let honest = stage.new_ballot(1, &[stage.proof(choice(0, 1, &body("accepted")))]);
@@ -83,7 +84,8 @@ pub fn a_new_primary_cannot_choose() -> bool {
     !stage.is_refused(1, Message::NewBallot(honest)) && stage.is_refused(1, Message::NewBallot(lying))
 }
 
-/// If a slot has two proofs, the one of the higher ballot wins.
+/// Checks that if promises report two proofs for a slot, the new primary proposes the value from the higher
+/// ballot.
 pub fn the_highest_ballot_wins() -> bool {
     let mut stage = Stage::new(2);
     let old = choice(0, 1, &body("old"));
@@ -112,7 +114,8 @@ pub fn forged_proofs_are_not_carried_over() -> bool {
     stage.is_refused(2, Message::Promise(stage.promise(2, 1, vec![forged])))
 }
 
-/// After a restart with an old certificate, a member still reports a value that it accepted far above it.
+/// Checks that a member that restarts without its newest certificate still reports the values that it
+/// accepted above that certificate.
 pub fn a_lost_certificate_loses_no_vote() -> bool {
     let mut stage = Stage::new(1);
     stage.hear(2, Message::Certified(stage.certificate(10)));
@@ -159,7 +162,7 @@ pub fn a_silent_collector_is_passed_over() -> bool {
     stage.said.iter().any(|(to, said)| to.is_none() && matches!(said, Message::Accepted(_)))
 }
 
-/// A member follows two of four members that want another ballot.
+/// Checks that a member joins a ballot change once f + 1 members (two of four) have requested it.
 pub fn f_plus_one_take_one_along() -> bool {
     let mut stage = Stage::new(0);
     for member in [2, 3] {
@@ -169,7 +172,8 @@ pub fn f_plus_one_take_one_along() -> bool {
         && stage.said.iter().filter(|(_, said)| matches!(said, Message::Promise(_))).count() == 1
 }
 
-/// If only one member leaves its ballot, it waits in the next one for a quorum, and does not complain about that one.
+/// Checks that a member that leaves a ballot alone waits for a quorum in the next ballot, and does not
+/// complain about that ballot.
 pub fn a_lone_wish_goes_no_further() -> bool {
     let mut stage = Stage::new(2);
     for member in [0, 3] {
@@ -188,8 +192,8 @@ pub fn whoever_is_behind_is_shown_the_ballot() -> bool {
     stage.has_said(|said| matches!(said, Message::NewBallot(_)))
 }
 
-/// A member complains about the ballot if its last block gets no certificate, whether or not that block ends the epoch.
-/// With the certificate it stays.
+/// Checks that a member requests a ballot change only if the last block gets no certificate, whether or not
+/// that block ends the epoch.
 pub fn a_ballot_without_certificates_is_left() -> bool {
     let leaves = |has_ended: bool, is_certified: bool| {
         let mut stage = Stage::new(1);
@@ -203,7 +207,7 @@ pub fn a_ballot_without_certificates_is_left() -> bool {
     [false, true].into_iter().all(|has_ended| leaves(has_ended, false) && !leaves(has_ended, true))
 }
 
-/// An unanswered vote is sent again.
+/// Checks that an unacknowledged vote is retransmitted.
 pub fn what_is_pending_is_said_again() -> bool {
     let mut stage = Stage::new(1);
     stage.propose(choice(0, 1, &body("one")), &body("one"));
@@ -212,8 +216,8 @@ pub fn what_is_pending_is_said_again() -> bool {
     !stage.votes(Phase::Echo).is_empty()
 }
 
-/// A primary that restarts from a compacted journal proposes for the first free slot of its ballot, although it had
-/// echoed a later one in an earlier ballot.
+/// Checks that a primary that restarts from a compacted journal proposes in the first free slot of its
+/// ballot, even if it echoed a higher slot in an earlier ballot.
 pub fn a_restart_leaves_no_gap() -> bool {
     let mut stage = Stage::with(1, Limits { journal_bytes: 1, ..Limits::default() });
     stage.propose(choice(0, 3, &body("three")), &body("three"));

@@ -1,4 +1,5 @@
-//! Drills of EPaxos: short tests for deliberate bugs that only a rare sequence of events would show in a run.
+//! Drills for EPaxos: fixed scenarios that detect mutants (deliberate bugs) which random simulations rarely
+//! expose. Each drill returns true if its rule holds.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use crate::epaxos::recover::{Verdict, conclude};
 use crate::epaxos::stage::{Members, Stage, ballot, payload, reach, value};
 use crate::epaxos::{Quorums, Vertex};
 
-/// EPX-5.
+/// Checks that promising a recovery ballot does not change the ballot in which a value was accepted (EPX-5).
 pub fn what_was_accepted_keeps_its_ballot() -> bool {
     let mut stage = Stage::with(3, 1);
     let id = payload(1, 0);
@@ -23,7 +24,7 @@ pub fn what_was_accepted_keeps_its_ballot() -> bool {
     stage.has_said(|said| matches!(said, Message::Report { state, .. } if state.accepted == ballot(1, 2)))
 }
 
-/// EPX-5.
+/// Checks that an ACCEPT does not overwrite the stored initial proposal of an instance (EPX-5).
 pub fn what_was_proposed_stays() -> bool {
     let mut stage = Stage::with(3, 1);
     let id = payload(1, 0);
@@ -33,7 +34,7 @@ pub fn what_was_proposed_stays() -> bool {
     stage.remembered(id).initial == Some(value(&one, vec![0, 0, 0]))
 }
 
-/// EPX-6: three of five members are a quorum, but too few to commit after one exchange.
+/// Checks that three of five members, although a classic quorum, cannot commit on the fast path (EPX-6).
 pub fn a_quorum_does_not_commit_at_once() -> bool {
     let mut stage = Stage::with(5, 0);
     stage.offer(&body("one"));
@@ -43,7 +44,8 @@ pub fn a_quorum_does_not_commit_at_once() -> bool {
     stage.commits().is_empty()
 }
 
-/// EPX-6: the answers must match the coordinator's proposal, not only each other.
+/// Checks that the fast path requires the responses to match the coordinator's proposal, not only each other
+/// (EPX-6).
 pub fn answers_are_compared_with_the_proposal() -> bool {
     let mut stage = Stage::with(3, 0);
     stage.offer(&body("one"));
@@ -51,7 +53,8 @@ pub fn answers_are_compared_with_the_proposal() -> bool {
     stage.commits().is_empty()
 }
 
-/// EPX-11.
+/// Checks that a member does not report an executed and garbage-collected instance as unknown during recovery
+/// (EPX-11).
 pub fn a_covered_instance_is_not_unknown() -> bool {
     let mut all = Members::new(3);
     all.0[0].offer(&body("one"));
@@ -68,20 +71,23 @@ fn reported(deps: Vec<u64>) -> State {
     State { phase: Phase::PreAccepted, value, initial, ..State::default() }
 }
 
-/// EPX-20.
+/// Checks that recovery does not adopt a pre-accepted value whose dependencies differ from the initial
+/// proposal (EPX-20).
 pub fn what_one_member_added_is_not_adopted() -> bool {
     let reports =
         BTreeMap::from([(MemberIndex(1), reported(vec![0, 0, 4])), (MemberIndex(2), State::default())]);
     conclude(payload(1, 0), &reports, Quorums::new(3, 1)) == Verdict::Accept(Value::nop(3))
 }
 
-/// EPX-20.
+/// Checks that recovery rules out a fast-path commit if the coordinator itself reports the instance as only
+/// pre-accepted (EPX-20).
 pub fn a_coordinator_that_reports_did_not_commit() -> bool {
     let reports = [0, 1].map(|member| (MemberIndex(member), reported(vec![0; 3])));
     conclude(payload(1, 0), &reports.into(), Quorums::new(3, 1)) == Verdict::Accept(Value::nop(3))
 }
 
-/// EPX-32.
+/// Checks that a cut (a batch of instances to execute) never includes an instance without its dependencies
+/// (EPX-32).
 pub fn a_cut_depends_on_nothing_above_it() -> bool {
     let at = Vertex { number: 1, member: MemberIndex(0) };
     let from = reach(vec![0, 0]);

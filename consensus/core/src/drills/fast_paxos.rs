@@ -1,5 +1,5 @@
-//! Drills of Fast Paxos: short tests for deliberate bugs that only a rare sequence of events would show in a
-//! run.
+//! Drills for Fast Paxos: fixed scenarios that detect mutants (deliberate bugs) which random simulations
+//! rarely expose. Each drill returns true if its rule holds.
 
 use synod_types::Slot;
 
@@ -21,7 +21,7 @@ pub fn two_of_three_decide_nothing() -> bool {
     !is_early && stage.appended.len() == 1
 }
 
-/// FPX-3.
+/// Checks that a new leader opens fast rounds only above the slots that the promises report (FPX-3).
 pub fn only_what_nobody_reports_is_open() -> bool {
     let mut stage = Stage::new(0);
     stage.hear(1, Message::Heartbeat { ballot: ballot(1, 1) });
@@ -29,7 +29,7 @@ pub fn only_what_nobody_reports_is_open() -> bool {
     stage.has_said(|said| *said == Message::AnyUncoordinated { ballot: ours, from: Slot(3) })
 }
 
-/// FPX-4.
+/// Checks that a member votes at most once in each round of a slot (FPX-4).
 pub fn one_vote_for_each_round() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
@@ -40,7 +40,8 @@ pub fn one_vote_for_each_round() -> bool {
     stage.votes().len() == 2
 }
 
-/// FPX-5: two of three reported votes are for one value, and the fourth member may have voted for it, too.
+/// Checks that recovery picks a value with two of three reported votes, because the fourth member's vote may
+/// have chosen that value (FPX-5).
 pub fn what_may_be_chosen_is_proposed_again() -> bool {
     let first = ballot(1, 0);
     let one = body("one");
@@ -48,7 +49,7 @@ pub fn what_may_be_chosen_is_proposed_again() -> bool {
     pick(&[fast(first, 1, &other), fast(first, 1, &one), fast(first, 1, &one)]) == Some(Some(one.digest()))
 }
 
-/// FPX-6.
+/// Checks that votes from a fast round and a classic round do not add up to a quorum (FPX-6).
 pub fn rounds_do_not_add_up() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
@@ -60,7 +61,8 @@ pub fn rounds_do_not_add_up() -> bool {
     stage.appended.is_empty()
 }
 
-/// FPX-8: three different votes are a collision, but members with three other votes would pick another value.
+/// Checks that uncoordinated recovery waits for all members' votes (FPX-8). Three different votes already
+/// show a collision, but a member that saw another three could pick a different value.
 pub fn members_pick_from_all_votes() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
@@ -76,7 +78,8 @@ pub fn members_pick_from_all_votes() -> bool {
     !is_early && stage.votes().last() == Some(&classic(first, 1, &body("two")))
 }
 
-/// FPX-12: the no-op replaces a payload that is missing, but not one that is here and waits for its round.
+/// Checks that a member votes for a no-op when a slot's payload is missing, but not when it holds a payload
+/// that is waiting for the round to open (FPX-12).
 pub fn the_no_op_replaces_a_missing_payload() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);

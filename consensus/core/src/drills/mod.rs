@@ -1,5 +1,8 @@
-//! Drills: short tests of one member, for deliberate bugs that a simulated run would rarely show. Each returns
-//! whether its rule holds. The simulator's table of mutants runs each with and without its bug.
+//! Contains the drills: short, fixed scenarios that detect mutants (deliberate bugs) which random simulations
+//! rarely expose.
+//!
+//! Each drill returns true if its rule holds. The simulator's mutation tests run each drill with and without
+//! its mutant.
 
 pub mod bpcon;
 pub mod epaxos;

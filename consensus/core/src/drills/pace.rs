@@ -1,5 +1,5 @@
-//! Drills of the timeout, of payloads in transit, and of complaints. The member runs PBFT. Each returns whether its
-//! rule holds.
+//! Drills for the adaptive timeout, payloads in transit, and complaints about the primary. The member under
+//! test runs PBFT. Each drill returns true if its rule holds.
 
 use crate::committee::stage::body;
 use crate::committee::{Measurements, MemberIndex, Outcome, Reach};
@@ -8,7 +8,7 @@ use crate::pbft::stage::{Stage, choice};
 use crate::pbft::{Message, View};
 use crate::protocol::Input;
 
-/// Member 1, whose driver has measured the members 0, 2 and 3.
+/// Creates member 1 with the given latency measurements for members 0, 2 and 3.
 fn among(others: [fn(MemberIndex) -> Reach; 3]) -> Stage {
     let mut stage = Stage::new(1);
     let members =
@@ -33,14 +33,16 @@ fn wait_for_a_block(stage: &mut Stage) {
     stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 10 });
 }
 
-/// The timeout follows a quorum's links. One member that answers late, or claims a slow disk, does not stretch it.
+/// Checks that the timeout depends on the fastest quorum, so that one member cannot inflate it by responding
+/// late or claiming a slow disk.
 pub fn one_slow_member_stretches_nothing() -> bool {
     let slow = |member| Reach { sync_ms: u64::MAX, ..Reach::new(member, u64::MAX) };
     among([slow, near, near]).fact("timeout_ms") == "400"
         && among([slow, far, near]).fact("timeout_ms") == "1400"
 }
 
-/// A primary that always decides just in time doubles the timeout, and no more. It shrinks again afterwards.
+/// Checks that a primary that always decides just in time can at most double the timeout, and that the
+/// timeout shrinks again afterwards.
 pub fn a_slow_leader_doubles_the_timeout_at_most() -> bool {
     let mut stage = among([near; 3]);
     for slot in 1..=8 {
@@ -56,7 +58,8 @@ pub fn a_slow_leader_doubles_the_timeout_at_most() -> bool {
     stretched == "800" && (700..800).contains(&soon) && stage.fact("timeout_ms") == "400"
 }
 
-/// On a slow network, a member does not ask at once for a payload that the others have decided: it is on its way.
+/// Checks that on a slow network, a member waits before it requests a decided payload, which may still be in
+/// transit.
 pub fn a_payload_in_transit_is_not_asked_for() -> bool {
     let mut stage = among([far; 3]);
     for member in [0, 2, 3] {
@@ -69,7 +72,8 @@ pub fn a_payload_in_transit_is_not_asked_for() -> bool {
     (asked_within(400), asked_within(400)) == (0, 1)
 }
 
-/// A new primary takes nothing from its pool until the slot that it has carried over is executed.
+/// Checks that a new primary takes nothing from its mempool until the slot carried over from the previous
+/// view is executed.
 pub fn carried_slots_come_first() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
@@ -87,7 +91,8 @@ pub fn carried_slots_come_first() -> bool {
     (early, stage.jobs.len()) == (0, 1)
 }
 
-/// After a large payload, a primary lets the next one fill up for a bounded time. A lone payment and a batch never wait.
+/// Checks that after a large payload, a primary waits a bounded time for the next payload to fill up. A
+/// single payment on a quiet chain and a full batch do not get this delay.
 pub fn a_loaded_primary_lingers() -> bool {
     let linger_ms = |payload_bytes: usize, decision_ms: Option<u64>, waiting_bytes: u64| {
         let mut stage = Stage::new(0);
@@ -120,8 +125,8 @@ pub fn a_loaded_primary_lingers() -> bool {
         && linger_ms(20_000, Some(30), 1 << 20) == Some(0)
 }
 
-/// A primary that restarts from a compacted journal proposes for the first free slot of its view, although it had
-/// accepted a later one in an earlier view.
+/// Checks that a primary that restarts from a compacted journal proposes in the first free slot of its view,
+/// even if it accepted a higher slot in an earlier view.
 pub fn a_restart_leaves_no_gap() -> bool {
     let mut stage = Stage::with(1, crate::pbft::Limits { journal_bytes: 1, ..Default::default() });
     stage.propose(choice(0, 3, &body("three")), body("three"));
@@ -133,7 +138,8 @@ pub fn a_restart_leaves_no_gap() -> bool {
     stage.has_said(|said| matches!(said, Message::PrePrepare { vote, .. } if vote.choice.slot.0 == 1))
 }
 
-/// One complaint moves nobody. A member joins two, and then a quorum of four complains.
+/// Checks that a member ignores a single complaint about the primary but joins f + 1 complaints, which
+/// completes a quorum and starts a view change.
 pub fn f_plus_one_complaints_are_joined() -> bool {
     let mut stage = among([near; 3]);
     stage.hear(2, Message::Complaint(View(0)));
@@ -142,7 +148,8 @@ pub fn f_plus_one_complaints_are_joined() -> bool {
     is_calm && stage.fact("view") == "1"
 }
 
-/// Two members of an older release depose nobody by being old. They complete the quorum of a member that complains.
+/// Checks that members whose release cannot send complaints count towards another member's complaint, but
+/// never cause a view change by themselves.
 pub fn old_members_count_as_complaining() -> bool {
     let mut stage = among([near, old, old]);
     stage.pass_ms(5_000);
@@ -152,7 +159,7 @@ pub fn old_members_count_as_complaining() -> bool {
     idle == "0" && stage.fact("view") == "1"
 }
 
-/// Fetches that bring nothing become rare, but a new connection is tried at once.
+/// Checks that failed block fetches back off, and that a new connection triggers an immediate retry.
 pub fn failed_fetches_back_off() -> bool {
     let mut stage = Stage::new(1);
     stage.hear(2, Message::Certified(stage.certificate(1)));

@@ -1,5 +1,5 @@
-//! Drills of Multi-Paxos: short tests for deliberate bugs that only a rare sequence of events would show in a
-//! run.
+//! Drills for Multi-Paxos: fixed scenarios that detect mutants (deliberate bugs) which random simulations
+//! rarely expose. Each drill returns true if its rule holds.
 
 use synod_types::{Epoch, Position, Slot};
 
@@ -10,7 +10,7 @@ use crate::paxos::messages::{Message, Promise, Vote};
 use crate::paxos::stage::{Stage, ballot, vote};
 use crate::protocol::Input;
 
-/// A leader of three members, elected after one acceptor reported these votes.
+/// Returns the leader of a committee of three, elected after one acceptor reported the `accepted` votes.
 fn leading_over(accepted: Vec<Vote>) -> Stage {
     let mut stage = Stage::new(0);
     stage.hear(1, Message::Heartbeat { ballot: ballot(5, 1) });
@@ -18,7 +18,7 @@ fn leading_over(accepted: Vec<Vote>) -> Stage {
     stage
 }
 
-/// MPX-1.
+/// Checks that a member does not reuse a ballot after a restart (MPX-1).
 pub fn no_ballot_is_used_twice() -> bool {
     let mut stage = Stage::new(0);
     stage.prepare([1].into_iter());
@@ -29,8 +29,8 @@ pub fn no_ballot_is_used_twice() -> bool {
     first.is_some() && stage.preparing() > first
 }
 
-/// MPX-8: a member learns that a slot is chosen before it gets the proposal. The proposal then brings the
-/// body.
+/// Checks that if a member learns of a chosen slot before it receives the proposal, it delivers the slot when
+/// the proposal brings the payload (MPX-8).
 pub fn a_body_that_comes_with_its_proposal_is_delivered() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
@@ -40,7 +40,7 @@ pub fn a_body_that_comes_with_its_proposal_is_delivered() -> bool {
     !is_early && stage.appended.len() == 1
 }
 
-/// MPX-2.
+/// Checks that accepting a proposal raises the promised ballot, so that lower ballots are rejected (MPX-2).
 pub fn the_promise_rises_on_accept() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
@@ -51,7 +51,7 @@ pub fn the_promise_rises_on_accept() -> bool {
     !stage.has_said(|said| *said == Message::Accepted(lower))
 }
 
-/// MPX-3.
+/// Checks that a promise reports all accepted values, even if it needs several parts (MPX-3).
 pub fn a_promise_reports_everything() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
@@ -66,7 +66,7 @@ pub fn a_promise_reports_everything() -> bool {
     promised.sum::<usize>() == 5
 }
 
-/// MPX-4.
+/// Checks that a promise includes the certificate for the slots that its sender has trimmed (MPX-4).
 pub fn trimming_is_told() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
@@ -79,7 +79,7 @@ pub fn trimming_is_told() -> bool {
     stage.has_said(tells)
 }
 
-/// MPX-5.
+/// Checks that a new leader proposes the reported value with the highest ballot (MPX-5).
 pub fn the_highest_ballot_wins() -> bool {
     let mut stage = Stage::with(5, 0, Limits::default());
     stage.hear(1, Message::Heartbeat { ballot: ballot(5, 1) });
@@ -90,14 +90,14 @@ pub fn the_highest_ballot_wins() -> bool {
     stage.has_said(|said| matches!(said, Message::Accept { vote, .. } if *vote == expected))
 }
 
-/// MPX-5.
+/// Checks that a new leader fills gaps between the reported slots with no-ops (MPX-5).
 pub fn gaps_are_filled() -> bool {
     let stage = leading_over(vec![vote(1, 1, 2, &body("two"))]);
     let is_noop = |said: &Message| matches!(said, Message::Accept { vote, .. } if vote.slot == Slot(1) && vote.digest.is_none());
     stage.has_said(is_noop)
 }
 
-/// MPX-5.
+/// Checks that a leader that cannot obtain a reported payload retries with a higher ballot (MPX-5).
 pub fn a_lost_body_stops_no_leader() -> bool {
     let mut stage = leading_over(vec![vote(1, 1, 1, &body("lost"))]);
     let Some(first) = stage.preparing() else { return false };
@@ -123,7 +123,8 @@ pub fn votes_of_two_ballots_do_not_add_up() -> bool {
     stage.appended.is_empty()
 }
 
-/// MPX-6.
+/// Checks that a value reported in phase 1 is not delivered before a quorum accepts it in the new ballot
+/// (MPX-6).
 pub fn a_recovered_value_is_not_chosen_yet() -> bool {
     let payload = body("one");
     let mut stage = leading_over(vec![vote(1, 1, 1, &payload)]);
@@ -131,7 +132,7 @@ pub fn a_recovered_value_is_not_chosen_yet() -> bool {
     stage.appended.is_empty()
 }
 
-/// MPX-7.
+/// Checks that a commit index applies only to values accepted in the same ballot (MPX-7).
 pub fn an_index_counts_within_its_ballot() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("old");
@@ -140,7 +141,7 @@ pub fn an_index_counts_within_its_ballot() -> bool {
     stage.appended.is_empty()
 }
 
-/// MPX-10.
+/// Checks that slots after the epoch's last block are not delivered (MPX-10).
 pub fn slots_after_the_last_are_void() -> bool {
     let mut stage = Stage::new(1);
     stage.hear(0, Message::Chosen { slot: Slot(1), digest: None });
@@ -150,14 +151,15 @@ pub fn slots_after_the_last_are_void() -> bool {
     stage.appended.len() == 1
 }
 
-/// MPX-12.
+/// Checks that a member that receives no messages never starts phase 1, and so cannot depose the leader
+/// (MPX-12).
 pub fn a_deaf_member_deposes_nobody() -> bool {
     let mut stage = Stage::new(2);
     stage.pass_ms(30_000);
     stage.preparing().is_none()
 }
 
-/// MPX-12.
+/// Checks that a leader steps down when it loses its followers (MPX-12).
 pub fn a_leader_without_followers_steps_down() -> bool {
     let mut stage = leading_over(Vec::new());
     stage.pass_ms(3_000);

@@ -1,5 +1,5 @@
-//! Drills of PBFT: short tests of one member, for deliberate bugs that runs do not show. Each returns whether
-//! its rule holds.
+//! Drills for PBFT: fixed single-member scenarios that detect mutants (deliberate bugs) which random
+//! simulations miss. Each drill returns true if its rule holds.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::pbft::stage::{Stage, choice, null};
 use crate::pbft::{Limits, Message, Pbft, View};
 use crate::protocol::Input;
 
-/// Any two quorums of six members share at least two members.
+/// Checks that in a committee of six, any two quorums share at least two members.
 pub fn quorums_share_an_honest_member() -> bool {
     Quorums::new(6, FaultModel::Byzantine).is_ok_and(|sizes| 2 * sizes.quorum > 6 + sizes.faults)
 }
@@ -36,8 +36,8 @@ fn sign(committee: &Committee, signer: &Signer, content: &[u8]) -> (MemberIndex,
     (signer.index(), signer.sign(committee, b"synod/drill/v1", content))
 }
 
-/// A read in a committee of three, after two members signed a block at height 5. Member 2 lacks the block,
-/// and member 1 answers `third`. The read must not take place below height 5.
+/// Returns the height of a quorum read in a committee of three, after two members signed a block at height 5.
+/// Member 2 lacks the block, and member 1 responds with `third`. The result must not be below height 5.
 fn reads_at(third: Stand) -> Option<Height> {
     let (committee, _) = committee::<Paxos>(3);
     let mut round = ReadRound::new(committee);
@@ -48,17 +48,17 @@ fn reads_at(third: Stand) -> Option<Height> {
 
 const STAND: Stand = Stand { epoch: Epoch(0), votes: true, height: Height(5) };
 
-/// A read waits for a quorum's answers, and takes place at the highest height among them.
+/// Checks that a linearisable read waits for a quorum of responses, and uses the highest height among them.
 pub fn reads_hear_a_quorum() -> bool {
     reads_at(STAND) == Some(Height(5))
 }
 
-/// The answer of a member without a vote does not count, because it may have forgotten what it signed.
+/// Checks that a linearisable read ignores a non-voting member, which may have forgotten what it signed.
 pub fn reads_hear_only_those_who_vote() -> bool {
     reads_at(Stand { votes: false, height: Height(0), ..STAND }).is_none()
 }
 
-/// An answer from another epoch does not count.
+/// Checks that a linearisable read ignores responses from another epoch.
 pub fn reads_hear_only_their_own_epoch() -> bool {
     reads_at(Stand { epoch: Epoch(1), height: Height(0), ..STAND }).is_none()
 }
@@ -107,7 +107,7 @@ pub fn a_laggard_keeps_little() -> bool {
     slots <= 36 && bodies <= 36
 }
 
-/// If a slot has two certificates, the one of the higher view is carried over.
+/// Checks that if a slot has two prepared certificates, the new view proposes the value from the higher view.
 pub fn highest_view_wins() -> bool {
     let mut stage = Stage::new(2);
     let old = body("old");
@@ -122,7 +122,7 @@ pub fn highest_view_wins() -> bool {
     })
 }
 
-/// A member follows two of four members that want another view, in one step.
+/// Checks that a member moves directly to a higher view once f + 1 members (two of four) have requested it.
 pub fn f_plus_one_take_one_along() -> bool {
     let mut stage = Stage::new(0);
     for member in [2, 3] {
@@ -174,7 +174,8 @@ pub fn forged_certificates_are_refused() -> bool {
     stage.is_refused(2, Message::ViewChange(stage.change(2, 1, vec![forged])))
 }
 
-/// After a restart with an old checkpoint, a member still carries over a value that it prepared far above it.
+/// Checks that a member that restarts with an old checkpoint in its block log still reports a value that it
+/// prepared far above that checkpoint.
 pub fn a_lost_certificate_loses_no_vote() -> bool {
     let mut stage = Stage::new(1);
     stage.hear(2, Message::Certified(stage.certificate(10)));
@@ -192,7 +193,7 @@ pub fn a_lost_certificate_loses_no_vote() -> bool {
     })
 }
 
-/// The NEW-VIEW of view 1, in which member 2 carries over `prepared`.
+/// Builds the NEW-VIEW for view 1, in which member 2's VIEW-CHANGE reports `prepared`.
 fn beginning_with(prepared: Option<Choice>) -> Message {
     let mut primary = Stage::new(1);
     let prepared = prepared.map(|choice| primary.prepared(choice)).into_iter().collect();
@@ -214,7 +215,7 @@ pub fn a_restart_keeps_what_a_view_proposes() -> bool {
     !stage.has_said(|said| matches!(said, Message::Prepare(vote) if vote.choice == other))
 }
 
-/// Members reject a new view if its primary proposes nothing for a slot where a value was prepared.
+/// Checks that a NEW-VIEW is rejected if it proposes a null request for a slot in which a value was prepared.
 pub fn new_views_follow_from_their_view_changes() -> bool {
     let stage = Stage::new(3);
     let Message::NewView(honest) = beginning_with(Some(choice(0, 1, &body("prepared")))) else {
@@ -234,7 +235,7 @@ pub fn a_restart_knows_the_view() -> bool {
     stage.fact("view") == "1" && stage.fact("view_active") == "true"
 }
 
-/// An unanswered vote is repeated, but not too often.
+/// Checks that an unacknowledged vote is retransmitted at a bounded rate.
 pub fn what_is_pending_is_said_again() -> bool {
     let mut stage = Stage::new(1);
     stage.propose(choice(0, 1, &body("one")), body("one"));
@@ -289,8 +290,8 @@ pub fn the_last_copy_of_a_body_is_kept() -> bool {
     stage.has_said(|said| matches!(said, Message::Body(known) if *known == payload))
 }
 
-/// If a compacted journal no longer has a body, the next vote for that body writes it again. This happens
-/// when a liar proposes a decided payload once more.
+/// Checks that a payload dropped by journal compaction is journalled again on the next vote for it. This
+/// happens when a Byzantine primary proposes a decided payload again.
 pub fn a_body_left_out_is_written_again() -> bool {
     let mut bodies = Bodies::default();
     let payload = body("one");
@@ -308,7 +309,8 @@ pub fn a_body_left_out_is_written_again() -> bool {
         && bodies.begin_journalling(payload.digest()).is_none()
 }
 
-/// PBFT-10: the commits arrive before the proposal, which brings the body. The slot is executed then.
+/// Checks that if the COMMITs arrive before the proposal, the slot is executed when the proposal brings the
+/// payload (PBFT-10).
 pub fn a_body_that_comes_after_the_commits_is_delivered() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
@@ -321,8 +323,8 @@ pub fn a_body_that_comes_after_the_commits_is_delivered() -> bool {
     !is_early && stage.appended.len() == 1
 }
 
-/// A report from the pool that arrives while a payload is being assembled is newer than that payload, which
-/// is therefore not subtracted from it.
+/// Checks that a payload's size is not subtracted from a count of pending bytes that the mempool reported
+/// while the payload was being assembled.
 pub fn a_word_of_the_pool_stands() -> bool {
     let mut stage = Stage::new(0);
     let payload = body("one");
@@ -338,7 +340,8 @@ pub fn a_word_of_the_pool_stands() -> bool {
     stage.appended.len() == 1 && stage.jobs.len() == 2
 }
 
-/// If only one member leaves its view, it waits in the next one for a quorum, and does not complain about that one.
+/// Checks that a member that leaves a view alone waits for a quorum in the next view, and does not complain
+/// about that view.
 pub fn a_lone_wish_goes_no_further() -> bool {
     let mut stage = Stage::new(2);
     for member in [0, 3] {
@@ -371,8 +374,8 @@ pub fn lulls_are_excused() -> bool {
     !stage.has_said(|said| matches!(said, Message::Complaint(_)))
 }
 
-/// A member complains about the view if its last block gets no certificate, whether or not that block ends the epoch.
-/// With the certificate it stays.
+/// Checks that a member requests a view change only if the last block gets no certificate, whether or not
+/// that block ends the epoch.
 pub fn a_view_without_certificates_is_left() -> bool {
     let leaves = |has_ended: bool, is_certified: bool| {
         let mut stage = Stage::new(1);

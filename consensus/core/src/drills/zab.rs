@@ -1,5 +1,6 @@
-//! Drills of Zab: short tests for deliberate bugs that only a rare sequence of events would show in a run.
-//! Drills with a ZOOKEEPER number repeat that bug of ZooKeeper.
+//! Drills for Zab: fixed scenarios that detect mutants (deliberate bugs) which random simulations rarely
+//! expose. Each drill returns true if its rule holds. A ZOOKEEPER number names the ZooKeeper bug that a drill
+//! reproduces.
 
 use synod_types::{Epoch, Position, Slot};
 
@@ -10,7 +11,7 @@ use crate::zab::messages::{Basis, Message, Record, State, Vote};
 use crate::zab::stage::{Stage, entry, point};
 use crate::zab::{Limits, Point, Zab, ZabEpoch};
 
-/// A follower of member 0 in epoch 1, with one committed transaction.
+/// Returns a member that follows member 0 in Zab epoch 1 and has committed one transaction.
 fn with_one_committed() -> Stage {
     let mut stage = following();
     let payload = body("one");
@@ -19,7 +20,7 @@ fn with_one_committed() -> Stage {
     stage
 }
 
-/// A follower of member 0 in epoch 1, in broadcast, with nothing in its log.
+/// Returns a member with an empty log that follows member 0 in the broadcast phase of Zab epoch 1.
 fn following() -> Stage {
     let mut stage = Stage::new(1);
     stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
@@ -27,7 +28,7 @@ fn following() -> Stage {
     stage
 }
 
-/// The history that the member reports in its votes after it has lost its leader.
+/// Lets the member lose its leader, and returns the log state that it reports in its election vote.
 fn voted_by(stage: &mut Stage) -> Option<State> {
     stage.take_said();
     stage.pass_ms(5_000);
@@ -37,7 +38,7 @@ fn voted_by(stage: &mut Stage) -> Option<State> {
     })
 }
 
-/// ZAB-2.
+/// Checks that a prospective leader does not send NEWLEADER if a follower has a newer history (ZAB-2).
 pub fn a_leader_that_is_behind_gives_way() -> bool {
     let mut stage = Stage::new(2);
     let epoch = stage.gather(&[0, 1]);
@@ -54,7 +55,7 @@ pub fn a_vote_speaks_of_the_log() -> bool {
     voted_by(&mut stage).is_some_and(|state| state.last == point(1, 1, 1))
 }
 
-/// ZAB-3.
+/// Checks that a member's ACKEPOCH counts for only one prospective leader per Zab epoch (ZAB-3).
 pub fn an_epoch_is_promised_once() -> bool {
     let mut stage = Stage::new(1);
     stage.follow(0, 4);
@@ -83,7 +84,7 @@ pub fn the_log_comes_before_the_epoch() -> bool {
     before == ZabEpoch(0) && kinds.collect::<String>().ends_with("blc")
 }
 
-/// ZAB-4, ZOOKEEPER-3911 and 4646: acknowledgements wait for the journal.
+/// Checks that acknowledgements are sent only after the journal is synced (ZAB-4, ZOOKEEPER-3911 and 4646).
 pub fn acknowledgements_wait_for_the_journal() -> bool {
     let epoch = ZabEpoch(1);
     let through = Slot(1);
@@ -91,8 +92,8 @@ pub fn acknowledgements_wait_for_the_journal() -> bool {
     !acknowledged.iter().any(Zab::is_promise_free)
 }
 
-/// ZAB-4, ZOOKEEPER-4685: proposals that arrive while a member takes over the history are acknowledged after
-/// the history.
+/// Checks that proposals received during synchronisation are acknowledged only after NEWLEADER is
+/// acknowledged (ZAB-4, ZOOKEEPER-4685).
 pub fn no_proposal_is_acknowledged_before_the_history() -> bool {
     let mut stage = Stage::new(1);
     let one = body("one");
@@ -109,7 +110,7 @@ pub fn no_proposal_is_acknowledged_before_the_history() -> bool {
     !is_early && of(&leader).is_some() && of(&leader) < of(&proposal)
 }
 
-/// ZAB-5.
+/// Checks that a leader's current epoch survives a restart (ZAB-5).
 pub fn a_leader_remembers_its_epoch() -> bool {
     let mut stage = Stage::new(2);
     let epoch = stage.lead(&[0, 1]);
@@ -117,7 +118,8 @@ pub fn a_leader_remembers_its_epoch() -> bool {
     stage.replica.protocol().promises().current == epoch
 }
 
-/// ZAB-6: a follower that was sent NEWLEADER also gets the proposals made while it takes over the history.
+/// Checks that a follower that was sent NEWLEADER also receives the proposals made while it synchronises
+/// (ZAB-6).
 pub fn who_was_sent_the_history_is_sent_what_follows() -> bool {
     let mut stage = Stage::new(2);
     let epoch = stage.gather(&[0, 1]);
@@ -173,8 +175,8 @@ pub fn what_is_committed_stays() -> bool {
     stage.told.iter().any(|event| matches!(event, Event::Diverged { .. })) && stage.last() == point(1, 1, 1)
 }
 
-/// ZAB-8: a member that follows the same leader again may get an outdated TRUNC. It removes nothing, because
-/// the member has acknowledged the later transactions.
+/// Checks that a stale TRUNC from the same leader does not remove transactions that the follower has
+/// acknowledged since (ZAB-8).
 pub fn a_late_truncation_cuts_nothing() -> bool {
     let mut stage = Stage::new(1);
     let one = body("one");
@@ -191,7 +193,8 @@ pub fn a_late_truncation_cuts_nothing() -> bool {
     stage.last() == point(2, 1, 2)
 }
 
-/// ZAB-8, ZOOKEEPER-5094: a history that was only partly taken over leaves nothing in memory.
+/// Checks that an interrupted synchronisation leaves the follower's history unchanged (ZAB-8,
+/// ZOOKEEPER-5094).
 pub fn half_a_history_is_dropped() -> bool {
     let mut stage = with_one_committed();
     stage.pass_ms(5_000);
@@ -217,12 +220,13 @@ pub fn a_role_that_was_left_logs_nothing() -> bool {
     stage.last() == point(1, 1, 1)
 }
 
-/// ZAB-9, ZOOKEEPER-4712: a vote describes the log, so it waits until the log is durable.
+/// Checks that an election vote, which describes the log, is sent only after the log is durable (ZAB-9,
+/// ZOOKEEPER-4712).
 pub fn a_vote_waits_for_the_writer() -> bool {
     !Zab::is_promise_free(&Message::Vote(Vote::default()))
 }
 
-/// ZAB-10.
+/// Checks that a leader steps down when it loses its followers (ZAB-10).
 pub fn a_leader_without_followers_steps_down() -> bool {
     let mut stage = Stage::new(2);
     stage.lead(&[0, 1]);
@@ -231,8 +235,8 @@ pub fn a_leader_without_followers_steps_down() -> bool {
     did_lead && !stage.replica.protocol().is_leading()
 }
 
-/// One of five members gets votes only from the member that gathers its followers. The other supporters
-/// already follow that member, and no longer vote.
+/// Checks that a member that joins an election late follows a prospective leader that is already in
+/// discovery. That leader's other supporters no longer send votes.
 pub fn whoever_looks_late_follows_who_gathers() -> bool {
     let mut stage = Stage::of(5, 3, Limits::default());
     let supports = Some(MemberIndex(4));
@@ -244,7 +248,8 @@ pub fn whoever_looks_late_follows_who_gathers() -> bool {
     counts && informs(&stage)
 }
 
-/// After many failed attempts, a member follows a leader that then stays silent. The member gives it up soon.
+/// Checks that a follower abandons a silent leader quickly, even after many failed attempts have lengthened
+/// the timeout.
 pub fn a_silent_leader_is_given_up_soon() -> bool {
     let limits = Limits { timeout_cap_ms: 6_400, ..Limits::default() };
     let base = limits.base_timeout_ms;
@@ -261,8 +266,8 @@ pub fn a_silent_leader_is_given_up_soon() -> bool {
     is_patient && stage.fact("phase") == "election"
 }
 
-/// A member repeatedly follows a leader with an old epoch, and rejects it at once. These attempts do not
-/// lengthen the timeout for a leader that then stays silent.
+/// Checks that attempts which fail immediately, because the leader offers an old epoch, do not keep doubling
+/// the timeout.
 pub fn what_ends_early_doubles_nothing() -> bool {
     let mut stage = Stage::new(1);
     stage.follow(0, 9);
@@ -278,8 +283,8 @@ pub fn what_ends_early_doubles_nothing() -> bool {
     follows && stage.fact("phase") == "election"
 }
 
-/// A leader's proposal reaches no other member, and the next leader's history lacks it. Its transactions can
-/// then be proposed again (seed 70006848 of three).
+/// Checks that when a former leader's proposal is truncated from its log, the transactions return to the
+/// mempool. The simulator reaches this case with seed 70006848 and three members.
 pub fn what_is_cut_off_is_free_again() -> bool {
     let mut stage = Stage::new(1);
     let epoch = stage.lead(&[0]);
@@ -292,8 +297,8 @@ pub fn what_is_cut_off_is_free_again() -> bool {
     is_logged && stage.last() == Point::default() && stage.told.contains(&free)
 }
 
-/// One of five members gathers promises for an epoch. The last member that it needs has already promised a
-/// later epoch, so it gives up.
+/// Checks that a prospective leader returns to election when a member that it needs has already promised a
+/// later Zab epoch.
 pub fn an_outdated_epoch_is_given_up() -> bool {
     let mut stage = Stage::of(5, 3, Limits::default());
     let epoch = stage.gather(&[0, 1]);
@@ -303,8 +308,8 @@ pub fn an_outdated_epoch_is_given_up() -> bool {
     gathers && stage.fact("phase") == "election"
 }
 
-/// All other members are in another epoch of the committee, so this one has no leader. The lagging member
-/// fetches the decided blocks.
+/// Checks that a member without a leader fetches the certified blocks, as it must when all other members have
+/// moved to the next committee epoch.
 pub fn whoever_is_left_behind_fetches() -> bool {
     let mut stage = Stage::new(1);
     let certificate = stage.certificate(3);
@@ -315,7 +320,7 @@ pub fn whoever_is_left_behind_fetches() -> bool {
     is_patient && stage.jobs.iter().any(|job| matches!(job, Job::Fetch { .. }))
 }
 
-/// Slots after the epoch's last block are void.
+/// Checks that slots after the epoch's last block are not delivered.
 pub fn slots_after_the_last_are_void() -> bool {
     let mut stage = with_one_committed();
     let two = body("two");

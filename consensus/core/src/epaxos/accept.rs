@@ -1,4 +1,5 @@
-//! The second exchange, commits, and the checks that all votes share (EPX-5, EPX-7).
+//! Implements EPaxos's Accept phase (the slow path), commits, and the checks that precede every vote (EPX-5,
+//! EPX-7).
 
 use std::collections::BTreeSet;
 
@@ -8,12 +9,12 @@ use super::messages::{Ballot, Command, Id, Message, Phase, Record, State, Value}
 use super::{Cx, EPaxos, Instance, Lead, Touched};
 use crate::committee::{Footprint, MemberIndex, Payload};
 
-/// The slot of payloads that have none yet.
+/// The placeholder slot for payloads that have not been assigned a slot yet.
 pub(super) const NO_SLOT: Slot = Slot(u64::MAX);
 
 impl EPaxos {
-    /// Whether this member may vote for an instance in a ballot. If a cut, a commit or a higher ballot
-    /// prevents it, the sender gets that as the answer.
+    /// True if this member may vote on an instance in `ballot`. If the instance is already executed,
+    /// committed or promised to a higher ballot, responds to the sender with that information instead.
     pub(super) fn may_vote(&mut self, from: MemberIndex, id: Id, ballot: Ballot, cx: &mut Cx<'_>) -> bool {
         if !self.common.votes() {
             return false;
@@ -37,7 +38,8 @@ impl EPaxos {
         true
     }
 
-    /// Opens the instance here, unless it is more than a window ahead. Returns whether it is open.
+    /// Creates the local state for an instance, unless the instance is more than a window ahead. Returns
+    /// whether the state exists.
     pub(super) fn hear_of(&mut self, id: Id, cx: &mut Cx<'_>) -> bool {
         let reach = self.covered(id.kind).of(id.at.member).saturating_add(self.common.limits().window);
         if id.at.number > reach {
@@ -47,7 +49,7 @@ impl EPaxos {
             let recover_at = self.patience(id.at.member, cx);
             self.open.insert(id, Instance::new(State::default(), recover_at, cx.now()));
             if self.is_gone(id.at.member, cx.now()) {
-                // Its commit will not come by itself, but another member may have it.
+                // The coordinator is gone and will send no commit, but another member may have the commit.
                 self.common.repeats.hurry(cx.now());
             }
         }
@@ -104,8 +106,8 @@ impl EPaxos {
         self.common.bodies.get(*digest)
     }
 
-    /// Whether the command's payload is missing here. If so, this member asks the sender for it and does not
-    /// vote. The sender repeats its message later.
+    /// True if the command's payload is missing. In that case, this member requests the payload from the
+    /// sender and does not vote. The sender retransmits its message later.
     pub(super) fn lacks_body(&mut self, command: &Command, from: MemberIndex, cx: &mut Cx<'_>) -> bool {
         let Command::Payload(digest) = command else { return false };
         let lacks = self.common.bodies.get(*digest).is_none();
@@ -115,7 +117,7 @@ impl EPaxos {
         lacks
     }
 
-    /// Begins the second exchange with this member's own vote.
+    /// Starts the Accept phase for an instance, and counts this member's own vote.
     pub(super) fn begin_accept(&mut self, id: Id, ballot: Ballot, value: Value, cx: &mut Cx<'_>) {
         let Some(me) = self.common.me() else { return };
         self.accept(id, ballot, value.clone(), cx);

@@ -1,4 +1,4 @@
-//! Helps members that lag (GEN-8): sends them commits and cuts.
+//! Helps lagging members catch up by sending them commits and cuts (GEN-8).
 
 use std::collections::BTreeSet;
 
@@ -31,8 +31,8 @@ impl EPaxos {
 }
 
 impl Instance {
-    /// The message whose answers this member needs to finish the instance, and the members that have answered
-    /// it.
+    /// Returns the outstanding request for an instance that this member leads, and the members that have
+    /// already responded.
     pub(super) fn question(&self, id: Id) -> Option<(Message, BTreeSet<MemberIndex>)> {
         Some(match self.lead.as_ref()? {
             Lead::PreAccepting { replies } => {

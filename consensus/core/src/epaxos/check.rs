@@ -1,4 +1,5 @@
-//! Checks of a message that need no state: the sender, bounds, digests. They run outside the ordering thread.
+//! Stateless validation of EPaxos messages: the sender, bounds and digests. The checks run outside the
+//! ordering thread.
 
 use super::Ballot;
 use super::messages::{Command, Cut, Id, Kind, Message, State, Value};
@@ -6,19 +7,23 @@ use super::vector::Vector;
 use crate::committee::fault::check_speaker;
 use crate::committee::{Committee, Fault, MemberIndex, Payload};
 
-/// The highest valid number. No member reaches it by counting.
+/// The highest valid instance or slot number. It is too large to be reached by incrementing.
 const NUMBER_LIMIT: u64 = 1 << 62;
-/// The most payloads in a cut: the windows of the largest committee.
+/// The maximum number of payloads in a cut, which allows for a full window from each member of the largest
+/// committee.
 const PAYLOADS: usize = 1 << 14;
 
-/// Checks one message.
+/// Validates a message received from member `from`.
 pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message) -> Result<(), Fault> {
     match message {
         Message::PreAccept { id, initial, body } => {
             check_speaker(from, id.at.member)?;
             check_value(*id, initial, committee)?;
             if initial.command == Command::Nop || initial.deps.of(id.at.member) != id.at.number - 1 {
-                return Err(Fault::wrong("proposal", "it is not a coordinator's"));
+                return Err(Fault::wrong(
+                    "proposal",
+                    "it is a no-op, or does not follow the sender's previous instance",
+                ));
             }
             let is_other = |body: &Payload| initial.command != Command::Payload(body.digest());
             if body.as_ref().is_some_and(is_other) { Err(Fault::WrongBody) } else { Ok(()) }
@@ -58,12 +63,16 @@ pub(super) fn check(committee: &Committee, from: MemberIndex, message: &Message)
 
 fn check_id(id: Id, committee: &Committee) -> Result<(), Fault> {
     let is_one = committee.has(id.at.member) && (1..=NUMBER_LIMIT).contains(&id.at.number);
-    if is_one { Ok(()) } else { Err(Fault::wrong("message", "its instance is none")) }
+    if is_one { Ok(()) } else { Err(Fault::wrong("message", "its instance ID is invalid")) }
 }
 
 fn check_vector(vector: &Vector, committee: &Committee) -> Result<(), Fault> {
     let is_one = vector.rows() == committee.len() && vector.iter().all(|(_, reach)| reach <= NUMBER_LIMIT);
-    if is_one { Ok(()) } else { Err(Fault::wrong("message", "it does not reach into each member's row")) }
+    if is_one {
+        Ok(())
+    } else {
+        Err(Fault::wrong("message", "its vector does not have one valid entry per member"))
+    }
 }
 
 fn check_value(id: Id, value: &Value, committee: &Committee) -> Result<(), Fault> {
@@ -72,7 +81,7 @@ fn check_value(id: Id, value: &Value, committee: &Committee) -> Result<(), Fault
     match (&value.command, id.kind) {
         (Command::Nop, _) | (Command::Payload(_), Kind::Payload) => Ok(()),
         (Command::Seal(cut), Kind::Seal) => check_vector(cut, committee),
-        _ => Err(Fault::wrong("value", "it is not of its instance's kind")),
+        _ => Err(Fault::wrong("value", "its command does not match the kind of its instance")),
     }
 }
 

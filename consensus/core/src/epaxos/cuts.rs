@@ -1,5 +1,7 @@
-//! Cuts: the instances that they cover, the slots of their payloads, and help for members that missed one
-//! (EPX-11).
+//! Applies cuts, and sends them to members that missed them (EPX-11).
+//!
+//! A cut is an agreed set of committed instances whose payloads become the next blocks. Applying a cut
+//! assigns slots to the payloads and drops the state of the instances.
 
 use alloy_primitives::B256;
 use synod_types::Slot;
@@ -10,7 +12,7 @@ use super::{Cx, EPaxos, Instance};
 use crate::committee::rules::Rules as _;
 use crate::protocol::Peer;
 
-/// The most cuts in one answer.
+/// The maximum number of cuts (batches of executed instances) in one response to a lagging member.
 const CUTS: usize = 8;
 
 impl EPaxos {
@@ -18,7 +20,8 @@ impl EPaxos {
         self.cuts.last_key_value().map(|(_, cut)| cut).expect("there is always one")
     }
 
-    /// The instances of a kind that the newest cut covers.
+    /// Returns, for each member, the highest instance of the given kind that has been executed as part of a
+    /// cut.
     pub(super) fn covered(&self, kind: Kind) -> &Vector {
         match kind {
             Kind::Payload => &self.newest().covered,
@@ -26,13 +29,13 @@ impl EPaxos {
         }
     }
 
-    /// Whether this member fetched blocks beyond its newest cut. Then it does not know which instances they
-    /// cover. A node without a vote does not need to know.
+    /// True if this member has fetched blocks beyond its newest cut, and so does not know which instances
+    /// those blocks executed. A non-voting node does not need to know.
     pub(super) fn is_lost(&self) -> bool {
         self.common.votes() && self.newest().last() < self.common.delivered
     }
 
-    /// Applies the next cut. The cut is durable before its first block.
+    /// Applies the next cut (batch of instances to execute). The cut is made durable before its first block.
     pub(super) fn apply(&mut self, cut: Cut, cx: &mut Cx<'_>) {
         self.persist(Record::Cut(cut.clone()), cx);
         let own = self.take_in(cut.clone());
@@ -51,8 +54,8 @@ impl EPaxos {
         }
     }
 
-    /// Stores the cut, and drops the instances that it covers. Returns this member's payloads among them,
-    /// except those that were given up.
+    /// Stores a cut, and drops the state of the instances that it includes. Returns the digests of this
+    /// member's payloads among those instances, except payloads that were replaced by no-ops.
     pub(super) fn take_in(&mut self, mut cut: Cut) -> Vec<B256> {
         let last = cut.last();
         for (slot, digest) in cut.slots() {
@@ -88,8 +91,8 @@ impl EPaxos {
         own
     }
 
-    /// Tracks this member's payloads on their way to the ledger. If a payload's block was fetched, the
-    /// payload goes back to the pool, which knows what is executed.
+    /// Tracks this member's payloads in a cut until they are executed. If a payload's block was fetched from
+    /// peers instead, its transactions return to the mempool, which knows which of them have been executed.
     fn claim(&mut self, own: Vec<B256>, cut: &Cut, cx: &mut Cx<'_>) {
         for digest in own {
             let slot =
@@ -101,7 +104,7 @@ impl EPaxos {
         }
     }
 
-    /// Gives slots to the payloads of all cuts that wait for delivery, and asks for those that are missing.
+    /// Assigns slots to the payloads of all undelivered cuts, and requests the missing payloads.
     pub(super) fn give_all_slots(&mut self, cx: &mut Cx<'_>) {
         let waiting = self.cuts.range(Slot(self.common.delivered.0 + 1)..).map(|(_, cut)| cut.clone());
         for cut in waiting.collect::<Vec<Cut>>() {
@@ -109,7 +112,7 @@ impl EPaxos {
         }
     }
 
-    /// Gives each payload of the cut its slot.
+    /// Assigns a slot to each undelivered payload of the cut, and requests the missing payloads.
     fn give_slots(&mut self, cut: &Cut, cx: &mut Cx<'_>) {
         let delivered = self.common.delivered;
         for (slot, digest) in cut.slots().filter(|(slot, _)| *slot > delivered) {
@@ -119,7 +122,8 @@ impl EPaxos {
         }
     }
 
-    /// Receives a cut that this member may lack.
+    /// Handles a cut (batch of instances to execute) from a peer: applies the cut if it is next, or buffers
+    /// it if earlier cuts are missing.
     pub(super) fn on_cut(&mut self, cut: Cut, cx: &mut Cx<'_>) {
         let newest = self.newest();
         let last = newest.last();
@@ -132,13 +136,14 @@ impl EPaxos {
             self.apply(cut, cx);
         } else if self.ahead.as_ref().is_none_or(|ahead| ahead.last() < cut.last()) {
             self.ahead = Some(cut);
-            // The next repetition asks for the cuts below it.
+            // The next retransmission requests the earlier cuts.
             self.common.repeats.hurry(cx.now());
         }
     }
 
-    /// Sends a member the cut that ends at its last slot, and later ones. A member that lags further gets a
-    /// certificate and the cut that ends there, and fetches the blocks.
+    /// Sends a lagging member the cuts from its last slot, `here`, onwards. If those cuts are no longer
+    /// retained, sends the newest certificate and the cut that ends there, so that the member can fetch the
+    /// blocks.
     pub(super) fn show_cuts(&self, to: Peer, here: Slot, cx: &mut Cx<'_>) {
         let mut later = self.cuts.range(here..).map(|(_, cut)| cut).peekable();
         if later.peek().is_some_and(|next| next.first.0 <= here.0.saturating_add(1)) {
@@ -153,7 +158,8 @@ impl EPaxos {
 }
 
 impl Instance {
-    /// The payload that was proposed in it, or else the one that its value has.
+    /// Returns the digest of the payload initially proposed in this instance, or of its current value if the
+    /// initial proposal is unknown.
     fn payload(&self) -> Option<B256> {
         let value = self.state.initial.as_ref().or(self.state.value.as_ref())?;
         if let Command::Payload(digest) = value.command { Some(digest) } else { None }

@@ -1,15 +1,16 @@
-//! Explores every state that two interfering payloads can reach, within bounds. This is a stateright model
-//! whose members are the shipped machine.
+//! Model-checks EPaxos with two interfering payloads. The stateright model runs the production state machine,
+//! and explores every reachable state within bounds.
 //!
-//! Two members propose one payload each. Messages arrive at any time, in any order, repeatedly, or never. At
-//! any time, a member may take over an instance, or lose power and restart from its journal; the bounds limit
-//! how often. Seals are left out, because payloads do not depend on them. So are messages that only repeat or
-//! refuse something.
+//! Two members propose one payload each. Messages may be delayed, reordered, duplicated or lost. At any time,
+//! a member may recover an instance, or lose power and restart from its journal; the bounds limit how often.
+//! Seals are omitted, because payloads do not depend on them. Retransmissions and rejections are also
+//! omitted.
 //!
-//! Five members have too many states for that. There, an answer arrives as soon as it is sent, no member hears of
-//! another's commit, all hold both payloads, and only the last member takes over, and only the first payload.
+//! A committee of five has too many states, so its model is narrower: responses arrive immediately, commits
+//! are not delivered, all members hold both payloads, and the only recovery is of the first payload by the
+//! last member.
 //!
-//! SYNOD_EXPLORE_RECOVERIES and SYNOD_EXPLORE_RESTARTS set other bounds.
+//! Set `SYNOD_EXPLORE_RECOVERIES` and `SYNOD_EXPLORE_RESTARTS` to change the bounds.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
@@ -42,7 +43,7 @@ struct Bounds {
 }
 
 impl Bounds {
-    /// Whether the further bounds for five members apply.
+    /// True if the model uses the tighter restrictions for committees of five.
     fn are_narrow(self) -> bool {
         self.members > 3
     }
@@ -50,9 +51,9 @@ impl Bounds {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Whole {
-    /// Each member, by its number in the table.
+    /// Each member's state, as an index into the table of interned states.
     members: Vec<u32>,
-    /// The messages in the network, as sorted numbers.
+    /// The messages in the network, as sorted indexes into the table of interned messages.
     said: Vec<u32>,
     recoveries: u8,
     restarts: u8,
@@ -62,9 +63,9 @@ struct Whole {
 enum Action {
     Propose(u8),
     Deliver(u32),
-    /// A proposer waits no longer for the remaining answers.
+    /// A proposer stops waiting for the remaining PreAccept responses.
     Hurry(u8),
-    /// A member takes over the payload of another.
+    /// The first member starts recovery of the second member's instance.
     Recover(u8, u8),
     Restart(u8),
 }
@@ -98,7 +99,7 @@ struct System {
 }
 
 impl Explored {
-    /// All state that affects how it handles payloads.
+    /// Returns a deduplication key with all of the member's state that affects how it handles payloads.
     fn identity(&self, me: u8) -> String {
         let open = self.machine.open.iter().filter(|(id, _)| id.kind == Kind::Payload);
         let open = open.map(|(id, Instance { state, lead, seen, .. })| (id, state, lead, seen));
@@ -219,7 +220,7 @@ impl System {
         (me, next, said)
     }
 
-    /// The values that members have committed for one payload.
+    /// Returns the values that members have committed for the instance that member `of` proposed.
     fn values(&self, whole: &Whole, of: u8) -> Vec<Value> {
         let tables = self.tables();
         let committed = |number: &u32| tables.members[*number as usize].committed(payload(1, of)).cloned();
@@ -416,7 +417,7 @@ fn epx_3_three_members_agree_however_two_payloads_go() {
     checker.assert_properties();
 }
 
-/// The search ends after SYNOD_EXPLORE_MILLIONS million steps.
+/// Model-checks five members. The search ends after `SYNOD_EXPLORE_MILLIONS` million steps.
 #[test]
 fn epx_3_five_members_agree_within_narrower_bounds() {
     let bounds = Bounds { members: 5, recoveries: 1, restarts: 0 };

@@ -1,8 +1,10 @@
-//! The graph of committed instances (EPX-8, EPX-32, EPX-34): its largest cut, and the order of execution.
-//! These are pure functions of the committed instances, which neither block nor recurse.
+//! Computes the largest cut and the execution order in the dependency graph of committed instances (EPX-8,
+//! EPX-32, EPX-34). The functions are pure, and neither block nor recurse.
 //!
-//! An instance depends on the one before it in its row, and on all instances that its dependencies cover.
-//! `deps_of` returns the dependencies of a committed instance, and `None` for any other.
+//! A *row* is the sequence of one member's instances. A *cut* is a set of committed instances that is closed
+//! under dependencies. An instance depends on its predecessor in its row, and on all instances that its
+//! dependency vector covers. `deps_of` returns the dependencies of a committed instance, and `None` for any
+//! other instance.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +12,10 @@ use synod_types::mutant;
 
 use super::vector::{Vector, Vertex};
 
-/// The largest cut above `from`, which is a cut, too. All instances in a cut are committed, and depend on
-/// none above it.
+/// Returns the largest cut that extends the cut `from`. A cut is a set of committed instances that includes
+/// all their dependencies.
 ///
-/// The union of two cuts is a cut, so there is one largest cut.
+/// The union of two cuts is a cut, so the largest cut is unique.
 pub(crate) fn largest_cut<'a>(from: &Vector, deps_of: impl Fn(Vertex) -> Option<&'a Vector>) -> Vector {
     let mut cut = from.clone();
     for (member, low) in from.iter() {
@@ -27,7 +29,7 @@ pub(crate) fn largest_cut<'a>(from: &Vector, deps_of: impl Fn(Vertex) -> Option<
     cut
 }
 
-/// An instance in the cut that depends on one above it.
+/// Finds an instance in `cut` that has a dependency outside `cut`.
 fn first_open<'a>(
     from: &Vector,
     cut: &Vector,
@@ -39,9 +41,9 @@ fn first_open<'a>(
     })
 }
 
-/// The strongly connected components between two cuts. Each component comes after all components that it
-/// depends on. If several can be next, the one with the smallest id is. Within a component, instances are
-/// sorted by id.
+/// Returns the strongly connected components of the instances between two cuts, in execution order. Each
+/// component follows all components that it depends on, and ties go to the smallest instance ID. Within a
+/// component, instances are sorted by ID.
 pub(crate) fn components<'a>(
     from: &Vector,
     to: &Vector,
@@ -54,7 +56,8 @@ pub(crate) fn components<'a>(
 
 struct Graph {
     vertices: Vec<Vertex>,
-    /// The direct dependencies of each vertex: the last one in each row, which depends on those before it.
+    /// The direct dependencies of each vertex. Only the highest dependency per member is listed, because it
+    /// depends on that member's earlier instances.
     edges: Vec<Vec<usize>>,
 }
 
@@ -135,7 +138,7 @@ impl Graph {
         (component_of, count)
     }
 
-    /// Kahn's algorithm over the components.
+    /// Sorts the strongly connected components topologically with Kahn's algorithm.
     fn sort(&self, component_of: &[usize], count: usize) -> Vec<Vec<Vertex>> {
         let mut components = vec![Vec::new(); count];
         let mut waits_for = vec![0_usize; count];

@@ -23,8 +23,8 @@ impl EPaxos {
         }
     }
 
-    /// Continues after a start. A coordinator has lost its answers, so it asks again. Payloads of cuts get
-    /// their slots again if their blocks are not durable.
+    /// Resumes open instances after a restart. A coordinator has lost the responses that it received, so it
+    /// repeats its requests. Ordered payloads whose blocks are not durable get their slots again.
     pub(super) fn go_on_after_start(&mut self, cx: &mut Cx<'_>) {
         for id in self.open.keys().copied().collect::<Vec<Id>>() {
             let Some(state) = self.state(id).cloned() else { continue };
@@ -53,7 +53,7 @@ impl EPaxos {
         }
     }
 
-    /// Stores a payload. Without a vote for it, it is kept for one window of slots.
+    /// Stores a payload. Unless this member votes for the payload, it is kept for only one window of slots.
     pub(super) fn hold(&mut self, body: Payload, cx: &mut Cx<'_>) {
         let slot = Slot(self.common.delivered.0.saturating_add(self.common.limits().window));
         // The cuts of a member that lags may reach further than its window.

@@ -1,4 +1,4 @@
-//! Messages between members, and records of the journal.
+//! Defines EPaxos's messages and vote journal records.
 
 use std::fmt;
 
@@ -11,24 +11,25 @@ use super::vector::{Vector, Vertex};
 pub use crate::ballots::Ballot;
 use crate::committee::{Attestation, Certificate, Payload, Standing, committee_message};
 
-/// The largest encoding of a message: a proposal with its body.
+/// The maximum size of an encoded message, in bytes. The largest message is a proposal with its payload.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
 
 /// The kind of an instance. Instances depend only on instances of the same kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Kind {
-    /// A payload.
+    /// An instance that decides a payload (a batch of transactions).
     Payload,
-    /// A cut.
+    /// An instance that decides a cut: the set of committed payloads that become the next blocks.
     Seal,
 }
 
-/// The id of an instance. Its member is the coordinator, and uses no id twice.
+/// The ID of an EPaxos instance. The member in the ID is the instance's coordinator (command leader), and
+/// never reuses an ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Id {
-    /// The kind of the instance.
+    /// Whether the instance decides a payload or a cut of the dependency graph.
     pub kind: Kind,
-    /// Its position among the instances of its kind.
+    /// The instance's coordinator and sequence number.
     pub at: Vertex,
 }
 
@@ -42,25 +43,26 @@ impl fmt::Display for Id {
 /// The command that an instance decides.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// No command: the instance was given up.
+    /// The no-op, which recovery commits in place of an abandoned command.
     Nop,
     /// The payload with this digest.
     Payload(#[serde(with = "fixed")] B256),
-    /// A cut: all payloads up to it are committed, and none depends on a payload above it.
+    /// A cut of the dependency graph: all payloads that the vector covers are committed, and none of them
+    /// depends on a payload outside the cut.
     Seal(Vector),
 }
 
 /// A command with its dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Value {
-    /// The command.
+    /// The proposed command.
     pub command: Command,
-    /// The dependencies: all instances of its kind up to these numbers (EPX-2).
+    /// The dependencies: for each member, all instances of the same kind up to the given number (EPX-2).
     pub deps: Vector,
 }
 
 impl Value {
-    /// The value of an instance that is given up.
+    /// Returns the no-op value, which has no dependencies.
     pub fn nop(members: usize) -> Self {
         Self { command: Command::Nop, deps: Vector::none(members) }
     }
@@ -69,10 +71,10 @@ impl Value {
 /// The phase of an instance at one member.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Phase {
-    /// Its command is not known.
+    /// The instance's command is not known yet.
     #[default]
     Unknown,
-    /// The coordinator's command is known, with this member's dependencies.
+    /// This member has pre-accepted the coordinator's command, and added the dependencies that it knows.
     PreAccepted,
     /// A value was accepted in a ballot.
     Accepted,
@@ -83,103 +85,105 @@ pub enum Phase {
 /// The durable state of an instance. A member reports it to the member that recovers the instance (EPX-5).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
-    /// The promised ballot; lower ones are refused. The coordinator's own ballot is the lowest.
+    /// The highest promised ballot. Lower ballots are rejected. The coordinator starts with the lowest
+    /// ballot.
     pub promised: Ballot,
     /// The ballot in which `value` was accepted.
     pub accepted: Ballot,
-    /// The phase.
+    /// The phase that the instance has reached at this member.
     pub phase: Phase,
-    /// The value at this member.
+    /// The command and dependencies that this member currently has for the instance.
     pub value: Option<Value>,
     /// The value that the coordinator proposed.
     pub initial: Option<Value>,
 }
 
-/// A cut that a seal decided, with the payloads that it releases. Each payload gets the next slot.
+/// An agreed cut of the dependency graph, with the payloads that it releases for execution. The payloads get
+/// consecutive slots.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cut {
     /// The slot of the first payload.
     pub first: Slot,
-    /// The released payloads, in the order of their slots.
+    /// The digests of the payloads to execute, in slot order.
     #[serde(with = "fixed::list")]
     pub payloads: Vec<B256>,
-    /// The payloads that this cut and earlier ones cover.
+    /// For each member, the highest payload instance that this cut or an earlier cut includes.
     pub covered: Vector,
-    /// The seals that were executed up to this cut.
+    /// For each member, the highest seal (an instance that decides a cut) executed up to this cut.
     pub seals: Vector,
 }
 
 impl Cut {
-    /// The cut before all others, which covers nothing.
+    /// Returns the initial cut, which includes no instances.
     pub(super) fn start(members: usize) -> Self {
         let none = Vector::none(members);
         Self { first: Slot(1), payloads: Vec::new(), covered: none.clone(), seals: none }
     }
 
-    /// The slot of its last payload. If it has none, the last slot before it.
+    /// Returns the slot of the cut's last payload, or the preceding slot if the cut has no payloads.
     pub fn last(&self) -> Slot {
         Slot(self.first.0.saturating_add(self.payloads.len() as u64).saturating_sub(1))
     }
 
-    /// Its payloads with their slots.
+    /// Returns the slot and digest of each payload in the cut.
     pub fn slots(&self) -> impl Iterator<Item = (Slot, B256)> + '_ {
         (self.first.0..).map(Slot).zip(self.payloads.iter().copied())
     }
 }
 
-/// Messages between members. Only attestations are signed, because links are authenticated and members do not
-/// lie.
+/// An EPaxos message between committee members. Only attestations are signed, because links are authenticated
+/// and the protocol assumes only crash faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Message {
     /// PRE-ACCEPT: a coordinator proposes a value.
     PreAccept {
-        /// The instance.
+        /// The instance in which the value is proposed.
         id: Id,
         /// The value, with the dependencies that the coordinator knows.
         initial: Value,
-        /// The payload, only in the first message.
+        /// The payload, which is omitted from retransmissions.
         body: Option<Payload>,
     },
-    /// The answer, with the dependencies that the sender added.
+    /// PRE-ACCEPT-OK: the response to PRE-ACCEPT, with the dependencies that the sender added.
     PreAccepted {
-        /// The instance.
+        /// The pre-accepted instance.
         id: Id,
-        /// The sender's dependencies.
+        /// The proposed dependencies, plus the interfering instances that the sender knows.
         deps: Vector,
     },
-    /// ACCEPT: a value for an instance, in a ballot.
+    /// ACCEPT: asks members to accept a value for an instance, on the slow path or during recovery.
     Accept {
-        /// The instance.
+        /// The instance for which the value is to be accepted.
         id: Id,
         /// The sender's ballot.
         ballot: Ballot,
-        /// The value.
+        /// The command and dependencies to accept.
         value: Value,
     },
     /// The sender accepted the value.
     Accepted {
-        /// The instance.
+        /// The instance whose value was accepted.
         id: Id,
-        /// The ballot.
+        /// The ballot in which the value was accepted.
         ballot: Ballot,
     },
-    /// The value is decided.
+    /// COMMIT: announces the decided value of an instance.
     Commit {
-        /// The instance.
+        /// The committed instance.
         id: Id,
-        /// The value.
+        /// The committed command and dependencies.
         value: Value,
     },
-    /// The sender takes over an instance.
+    /// Starts the recovery of an instance (the paper's explicit Prepare).
     Recover {
-        /// The instance.
+        /// The instance that is being recovered.
         id: Id,
         /// The sender's ballot.
         ballot: Ballot,
     },
-    /// The answer to a recovery.
+    /// The response to `Recover`, with the sender's state of the instance.
     Report {
-        /// The instance.
+        /// The instance that is being recovered.
         id: Id,
         /// The ballot of the recovery.
         ballot: Ballot,
@@ -188,54 +192,55 @@ pub enum Message {
     },
     /// The sender has promised a higher ballot.
     Refused {
-        /// The instance.
+        /// The instance of the rejected request.
         id: Id,
-        /// The promised ballot.
+        /// The higher ballot that the sender has promised.
         promised: Ballot,
     },
-    /// Asks whether these instances are committed.
+    /// Requests the commits of the given instances.
     Ask(Vec<Id>),
-    /// Asks for the cut that ends at this slot, and those after it.
+    /// Requests the cut (batch of executed instances) that ends at the given slot, and the later cuts.
     AskCut {
-        /// The slot.
+        /// The last slot that the requester has.
         last: Slot,
     },
-    /// A cut, for a member that missed its seal or its payloads.
+    /// A decided cut (batch of instances to execute), sent to a member that missed the commits.
     Cut(Cut),
-    /// Asks for a payload.
+    /// Requests a missing payload.
     AskBody {
-        /// Its digest.
+        /// The digest of the requested payload.
         #[serde(with = "fixed")]
         digest: B256,
     },
-    /// A payload.
+    /// A payload that the receiver is missing.
     Body(Payload),
-    /// A cut's last block is durable at the sender.
+    /// The sender's signed statement that it has stored the last block of a cut durably.
     Attestation(Attestation),
-    /// A certificate, for a member that lags behind it.
+    /// A block certificate, sent to a lagging member.
     Certified(Certificate),
-    /// How far the sender is.
+    /// The sender's progress report, so that peers can help it catch up.
     Standing(Standing),
 }
 
-/// Records of the journal. Each is durable before any message that depends on it leaves.
+/// A vote journal record. Each record is durable before any message that depends on it is sent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Record {
-    /// The payload that a vote is for.
+    /// A payload that this member has voted for.
     Body {
-        /// Its slot, or the highest number while it has none.
+        /// The payload's slot, or `u64::MAX` if no slot has been assigned yet.
         slot: Slot,
-        /// The payload.
+        /// The proposed batch of transactions.
         payload: Payload,
     },
     /// The new state of an instance.
     Instance {
-        /// The instance.
+        /// The instance whose state changed.
         id: Id,
-        /// The state.
+        /// The instance's complete durable state.
         state: State,
     },
-    /// A cut. It is durable before its first block is made.
+    /// A decided cut (batch of instances to execute). The record is durable before the cut's first block is
+    /// built.
     Cut(Cut),
     /// The newest certificate when the journal was last rewritten.
     Stable(Certificate),

@@ -1,65 +1,72 @@
-//! EPaxos, an ordering without a leader (Moraru et al. 2013, with the corrections of Ryabinin, Gotsman and
-//! Sutra 2025).
+//! Implements EPaxos, a leaderless consensus protocol (Moraru et al. 2013, with the corrections of Ryabinin,
+//! Gotsman and Sutra 2025).
 //!
-//! A committee of n members tolerates f = ⌊(n − 1) / 2⌋ that crash and return with their durable state. Each
-//! member proposes the payloads of its own clients, in instances of its own. It sends a payload with its
-//! dependencies: the interfering instances that it knows (PRE-ACCEPT). The other members add those that they
-//! know. If n − 1 members, including the coordinator, have the same dependencies, the payload is committed
-//! after one exchange. Otherwise the coordinator needs a second exchange with a quorum (ACCEPT). Payloads
-//! that do not interfere never wait for each other.
+//! A committee of n members tolerates f = ⌊(n − 1) / 2⌋ members that crash and recover with their durable
+//! state. Each member is the *coordinator* (command leader) for its own clients' payloads, and proposes them
+//! in its own *row* of instances. It sends a payload with its dependencies, which are the interfering
+//! instances that it knows (PRE-ACCEPT). The other members add the dependencies that they know. If n − 1
+//! members, including the coordinator, have the same dependencies, the payload commits after one round trip
+//! (the fast path). Otherwise the coordinator needs a second round trip to a quorum (ACCEPT, the slow path).
+//! Payloads that do not interfere never wait for each other.
 //!
-//! A chain needs one order. So members cut the graph of committed payloads. A *seal* is an instance that
-//! decides a cut: n numbers, which say how far each member's row of instances is covered. Seals are ordered
-//! like payloads, and every two seals interfere. The payloads that a cut releases are sorted by their
-//! dependencies. Each payload gets the next slot and makes one block. The last block of a cut is attested, as
-//! in all committees ([`crate::committee`]), and vouches for the others.
+//! A blockchain needs a total order, so the members agree on *cuts* through the graph of committed payloads.
+//! A cut is a vector of n numbers, which say how much of each member's row it covers. A *seal* is an instance
+//! that decides a cut. Seals are ordered like payloads, and any two seals interfere. The payloads that a cut
+//! releases are sorted by their dependencies, and each gets the next slot and becomes one block. The last
+//! block of a cut is attested as in every committee ([`crate::committee`]), and its certificate also covers
+//! the earlier blocks.
 //!
-//! The rules, by number:
-//! - EPX-1 [`Quorums`]: n − f members decide. To decide after one exchange, n − 1 must agree, including the
+//! The numbered rules, and where they are implemented:
+//! - EPX-1 [`Quorums`]: a classic quorum is n − f members. A fast quorum is n − 1 members, including the
 //!   coordinator.
-//! - EPX-2 [`messages::Value`]: dependencies are one number for each row, and include all instances up to it.
+//! - EPX-2 [`messages::Value`]: dependencies are one number per row, and include all instances up to that
+//!   number.
 //! - EPX-3: of two committed payloads that interfere, one depends on the other, unless a cut separates them.
 //! - EPX-5 [`messages::State`]: the promised ballot and the accepted ballot are stored separately. Both are
-//!   durable before any answer leaves.
-//! - EPX-6 `propose`: only the coordinator commits after one exchange, when n − 1 members have exactly the
-//!   dependencies that it sent. It begins the second exchange once too few connected members can still agree.
-//! - EPX-7 `accept`: when an instance is given up, its payload goes back to the pool.
-//! - EPX-8 `graph`: execution never blocks. `recover`: a missing instance is taken over after a random delay.
-//! - EPX-9 `propose`: all members together have at most one window of open payloads, so every chain of
-//!   dependencies ends.
-//! - EPX-10 [`Footprint`]: the accounts that two payloads touch decide whether they interfere.
-//! - EPX-11 `cuts`: a member that sends a message about a covered instance gets the cut as the answer.
-//! - EPX-20 `recover`: a value that may be committed already is proposed again. Otherwise the instance is
-//!   given up.
-//! - EPX-32 `seal`: all instances in a cut are committed, and none depends on an instance above it.
-//! - EPX-33 `seal`: each member has at most one open seal. The member whose turn it is seals at once, the
-//!   others after a delay.
+//!   durable before any response is sent.
+//! - EPX-6 `propose`: only the coordinator commits on the fast path, and only if n − 1 members have exactly
+//!   the dependencies that it sent. It takes the slow path once too few connected members can still agree.
+//! - EPX-7 `accept`: when an instance commits a no-op, its payload returns to the mempool.
+//! - EPX-8 `graph`: execution never blocks. `recover`: a missing instance is recovered after a random delay.
+//! - EPX-9 `propose`: all members together have at most one window of open payloads, so every dependency
+//!   chain is finite.
+//! - EPX-10 [`Footprint`]: the accounts that two payloads touch determine whether they interfere.
+//! - EPX-11 `cuts`: a member that sends a message about an instance that a cut covers receives the cut in
+//!   response.
+//! - EPX-20 `recover`: recovery proposes a value again if it may already be committed, and a no-op otherwise.
+//! - EPX-32 `seal`: all instances in a cut are committed, and none depends on an instance above the cut.
+//! - EPX-33 `seal`: each member has at most one open seal. The member whose turn it is seals immediately, and
+//!   other members seal after a delay.
 //! - EPX-34, EPX-35: the order of blocks depends only on the cut and the committed payloads. Blocks are
 //!   executed in this order.
-//! - EPX-36 `propose`: a member begins instances and recoveries only while it is connected to a quorum.
+//! - EPX-36 `propose`: a member starts instances and recoveries only while it is connected to a quorum.
 //!
-//! Why seals are enough (EPX-30): of any two seals, one depends on the other, so their components have a
-//! total order. All members execute seals in this order. Between two cuts, they find the same payloads with
-//! the same dependencies.
+//! Seals are sufficient for a total order (EPX-30). Of any two seals, one depends on the other, so their
+//! strongly connected components are totally ordered. All members execute seals in this order, and find the
+//! same payloads with the same dependencies between two cuts.
 //!
-//! Departures from the paper: a fast quorum is n − 1 members for every committee size. Dependencies carry no
-//! sequence number (EPX-4), because clients are answered after execution. Dependencies on payloads that a cut
-//! covers are left out, because cuts are ordered already. A member that missed a cut gets it from others, with
-//! its payloads or as blocks.
+//! Departures from the paper:
+//! - A fast quorum is n − 1 members for every committee size.
+//! - Dependencies carry no sequence number (EPX-4), because clients get a response only after execution.
+//! - Dependencies on payloads that a cut covers are omitted, because cuts are already ordered.
+//! - A member that missed a cut gets it from other members, with its payloads or as blocks.
 //!
-//! Why not n − 2: that needs the recovery rules Validate and Waiting, and they are unsafe beside cuts. They give
-//! up a payload A if an interfering B is committed and neither depends on the other, because then A cannot be
-//! committed. Here it can: the member that both quorums share has cut B already, and leaves it out.
+//! A fast quorum of n − 2 would need the recovery rules Validate and Waiting, which are unsafe in combination
+//! with cuts. Those rules abort a payload A if an interfering payload B is committed and neither depends on
+//! the other, on the grounds that A cannot have committed. With cuts, A can have committed: the member that
+//! both quorums share may already have B in a cut, and so omit the dependency.
 //!
-//! Each member proposes the transactions of its own clients at once, and those of other nodes' clients only
-//! after a while ([`Pickup`]). The lowest connected member with a quorum waits less, because many nodes follow without a
-//! vote, and somebody must propose what their clients submit. Just after a connection broke it does not wait at
-//! all: the transactions of a dead member's clients would hold up their senders' later ones.
+//! Each member proposes its own clients' transactions immediately, and transactions submitted to other nodes
+//! only after a delay ([`Pickup`]). The lowest-numbered connected member that reaches a quorum uses a shorter
+//! delay, because some member must propose the transactions submitted to non-voting nodes. Just after a
+//! connection breaks, that member does not wait at all, because transactions stranded at a dead member would
+//! block their senders' later transactions.
 //!
-//! A node without a vote takes no part in instances. It follows the certificates, and fetches the blocks.
+//! A non-voting node takes no part in instances. It follows the certificates and fetches the blocks.
 //!
-//! The journal holds the state of every instance, payloads and cuts ([`Record`]). Executed blocks are in the
-//! block log. An instance is durable before any message about it leaves, so no id is used twice.
+//! The vote journal holds the state of every instance, the payloads and the cuts ([`Record`]). Executed
+//! blocks are in the block log. An instance is durable before any message about it is sent, so no ID is used
+//! twice.
 
 mod accept;
 mod catch_up;
@@ -97,20 +104,20 @@ use crate::time::Time;
 
 type Cx<'a> = Context<'a, EPaxos>;
 
-/// An instance that no cut covers, as this member knows it.
+/// This member's state for an instance that has not yet been executed as part of a cut.
 #[derive(Debug, Clone)]
 struct Instance {
-    /// Durable.
+    /// The part of the instance's state that is stored in the vote journal.
     state: State,
-    /// The accounts that its command may touch.
+    /// The accounts that the instance's command may touch.
     touched: Touched,
     /// This member's own attempt to finish the instance.
     lead: Option<Lead>,
-    /// The highest ballot that a refusal named.
+    /// The highest ballot reported by a member that rejected one of this member's requests.
     seen: Ballot,
-    /// When this member takes the instance over, if it is not committed.
+    /// When this member starts recovery of the instance, if it is still uncommitted.
     recover_at: Time,
-    /// When this member first learned of it, since its last start.
+    /// When this member first learned of the instance, or restored it after a restart.
     since: Time,
 }
 
@@ -119,7 +126,8 @@ impl Instance {
         Self { state, touched: Touched::Nothing, lead: None, seen: Ballot::default(), recover_at, since }
     }
 
-    /// When this member takes the instance over; `None` if it is committed, or waits for this member's votes.
+    /// Returns when this member starts recovery of the instance. Returns `None` if the instance is committed,
+    /// or if this member is collecting votes for it.
     fn due(&self) -> Option<Time> {
         let is_led = matches!(self.lead, Some(Lead::PreAccepting { .. } | Lead::Accepting { .. }));
         (self.state.phase != Phase::Committed && !is_led).then_some(self.recover_at)
@@ -129,11 +137,11 @@ impl Instance {
 /// The accounts that an instance may touch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Touched {
-    /// No command is known, or the instance was given up.
+    /// The command is unknown or is a no-op, so it interferes with nothing.
     Nothing,
     /// The payload is missing here, so it may touch any account.
     Anything,
-    /// The footprint of its command.
+    /// The command touches the given accounts.
     These(Footprint),
 }
 
@@ -151,44 +159,47 @@ impl Touched {
 /// A member's attempt to finish an instance.
 #[derive(Debug, Clone)]
 enum Lead {
-    /// As coordinator, in the first exchange: the dependencies that members answered.
+    /// This member coordinates the PreAccept phase, and collects the dependencies in the responses.
     PreAccepting { replies: BTreeMap<MemberIndex, Vector> },
-    /// In the second exchange: the members that accepted the value.
+    /// This member runs the Accept phase, and tracks the members that have accepted the value.
     Accepting { ballot: Ballot, accepted: BTreeSet<MemberIndex> },
-    /// In a recovery: the states that members reported.
+    /// This member recovers the instance, and collects the states that members report.
     Recovering { ballot: Ballot, reports: BTreeMap<MemberIndex, State> },
 }
 
-/// One member's EPaxos, for one epoch.
+/// One member's EPaxos state machine for one epoch.
 #[derive(Debug, Clone)]
 pub struct EPaxos {
     common: Common,
     quorums: Quorums,
-    /// Instances that no cut covers.
+    /// The instances that have not yet been executed as part of a cut.
     open: BTreeMap<Id, Instance>,
-    /// Cuts by their last slots: the newest, and older ones that other members may need. Never empty.
+    /// The decided cuts (batches of instances to execute), keyed by their last slot. The map always contains
+    /// the newest cut, and retains older cuts for lagging members.
     cuts: BTreeMap<Slot, Cut>,
-    /// A cut that arrived before the blocks below it.
+    /// A cut (batch of instances to execute) that cannot be applied until earlier cuts or blocks arrive.
     ahead: Option<Cut>,
-    /// Whether each member is connected, as far as this was reported.
+    /// The connection state of each member, if the driver has reported it.
     links: BTreeMap<MemberIndex, bool>,
     /// When this member started.
     started: Time,
     /// The time of the last step.
     now: Time,
-    /// When this member proposes other nodes' transactions, as last reported.
+    /// The delay for proposing other nodes' transactions that was last reported to the driver.
     pickup: Pickup,
     /// When a connection last broke.
     broken_at: Option<Time>,
-    /// The member whose seal made the last cut that this member computed itself.
+    /// The member that proposed the last cut that this member computed locally. Members take turns to propose
+    /// cuts.
     last_sealer: Option<MemberIndex>,
-    /// Since when there are committed payloads that could be cut.
+    /// The time since which committed payloads have been waiting for inclusion in a cut.
     unsealed_since: Option<Time>,
-    /// Whether this member must look for cuts again.
+    /// True if the state has changed, so that this member must check again for executable instances.
     has_news: bool,
-    /// The number of recovery rounds, minus the cuts since then. It lengthens the timeout.
+    /// The exponent of the recovery back-off. Each round of recoveries increments it, and each applied cut
+    /// decrements it.
     failed: u32,
-    /// Recoveries before this time belong to the last round.
+    /// The earliest time at which a recovery doubles the timeout again.
     doubles_from: Time,
     figures: Figures,
 }

@@ -1,4 +1,5 @@
-//! Proposals: a coordinator's first exchange, and the dependencies that members add (EPX-6, EPX-9).
+//! Implements EPaxos's PreAccept phase: a coordinator's proposals, the dependencies that members add, and the
+//! choice between the fast and slow paths (EPX-6, EPX-9).
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use super::{Cx, EPaxos, Lead};
 use crate::committee::{Event, MemberIndex, Payload, Pickup};
 
 impl EPaxos {
-    /// The number of this member's instances that no cut covers.
+    /// Returns the number of this member's instances of the given kind that are not yet part of a cut.
     pub(super) fn own_open(&self, kind: Kind) -> usize {
         let me = self.common.me();
         self.open.keys().filter(|id| id.kind == kind && Some(id.at.member) == me).count()
@@ -24,8 +25,8 @@ impl EPaxos {
         self.takes_part() && (self.own_open(Kind::Payload) as u64) < share
     }
 
-    /// Whether this member begins instances and recoveries. Without a quorum it could not finish them, and they would
-    /// hold up the members that can (EPX-36).
+    /// True if this member may start instances and recoveries. A member without a quorum could not finish
+    /// them, and they would delay the members that have a quorum (EPX-36).
     pub(super) fn takes_part(&self) -> bool {
         self.common.votes() && self.common.ended_at.is_none() && !self.is_lost() && self.has_quorum()
     }
@@ -36,7 +37,7 @@ impl EPaxos {
         connected.count() >= self.quorums.classic || mutant!("epx-36-without-quorum")
     }
 
-    /// Reports when this member picks up other nodes' transactions, if this has changed.
+    /// Notifies the driver if this member's delay for proposing other nodes' transactions has changed.
     pub(super) fn tell_pickup(&mut self, cx: &mut Cx<'_>) {
         let moment_ms = self.common.limits().base_timeout_ms / 8;
         let has_just_broken = self.broken_at.is_some_and(|at| cx.now().ms_since(at) < moment_ms);
@@ -52,7 +53,7 @@ impl EPaxos {
         }
     }
 
-    /// Proposes a payload from the pool.
+    /// Proposes a payload built from the mempool.
     pub(super) fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let digest = payload.digest();
         if !self.may_propose() {
@@ -81,17 +82,18 @@ impl EPaxos {
         self.count_pre_accepted(id, false, cx);
     }
 
-    /// Extends the known dependencies by the last interfering instance that this member knows in each row.
+    /// Extends the `known` dependencies with each member's last interfering instance that is known locally.
     ///
-    /// Payloads that a cut covers are left out, because the new payload is in a later cut. Executed seals are
-    /// included, because only their dependencies order seals.
+    /// Payloads that a cut covers are omitted, because the new payload will be in a later cut. Executed seals
+    /// are included, because seals are ordered only by their dependencies.
     fn dependencies(&self, id: Id, known: Vector) -> Vector {
         let mut deps = known;
         if id.kind == Kind::Seal && !mutant!("epx-33-executed-seals-are-left-out") {
             deps.join(self.covered(Kind::Seal));
         }
         let Some(new) = self.open.get(&id) else { return deps };
-        // The last ones come first. They cover the others of their rows, whose accounts are then not compared.
+        // Visit the highest instances first. They cover the earlier instances of their rows, which saves
+        // comparing those instances' accounts.
         let others = self.open.iter().rev().filter(|(other, _)| other.kind == id.kind);
         for (other, instance) in others.filter(|(other, _)| other.at.member != id.at.member) {
             if !deps.covers(other.at) && instance.touched.meets(&new.touched) {
@@ -101,7 +103,7 @@ impl EPaxos {
         deps
     }
 
-    /// Whether a payload has dependencies that no cut covers in other members' rows.
+    /// True if a payload depends on another member's instance that has not been executed yet.
     fn meets_others(&self, id: Id, deps: &Vector) -> bool {
         let covered = self.covered(id.kind);
         deps.iter().any(|(member, number)| member != id.at.member && number > covered.of(member))
@@ -153,9 +155,9 @@ impl EPaxos {
         }
     }
 
-    /// Commits after one exchange if a fast quorum has exactly the coordinator's dependencies. Otherwise it
-    /// begins the second exchange with a classic quorum, once too few connected members can still agree, or
-    /// their answers are late.
+    /// Commits on the fast path if a fast quorum has exactly the coordinator's dependencies. Otherwise takes
+    /// the slow path with a classic quorum, once too few connected members can still agree or their responses
+    /// are late.
     pub(super) fn count_pre_accepted(&mut self, id: Id, is_late: bool, cx: &mut Cx<'_>) {
         let now = cx.now();
         let Some(instance) = self.open.get(&id) else { return };

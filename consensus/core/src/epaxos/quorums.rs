@@ -1,4 +1,4 @@
-//! The sizes of quorums (EPX-1).
+//! Computes EPaxos's classic and fast quorum sizes (EPX-1).
 
 use std::ops::RangeInclusive;
 
@@ -6,32 +6,33 @@ use synod_types::mutant;
 
 use crate::committee::Committee;
 
-/// The sizes of committees that the commands make. All members but one must agree to decide after one exchange,
-/// so the slowest members set the pace, and a larger committee is better led by one.
+/// The committee sizes that the CLI allows for EPaxos. The fast path needs all members but one, so slow
+/// members set the pace, and a leader-based protocol suits larger committees better.
 pub const SIZES: RangeInclusive<usize> = 3..=7;
 
 /// The sizes of a committee's quorums.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quorums {
-    /// n.
+    /// The number of members, n.
     pub members: usize,
-    /// n − f: the quorum for every step but the fast one.
+    /// The classic quorum size, n − f, which is used everywhere except on the fast path.
     pub classic: usize,
-    /// n − e: the members that must have the coordinator's dependencies for a commit after one exchange.
+    /// The fast quorum size, n − e: the number of members that must agree with the coordinator's dependencies
+    /// for a fast-path commit.
     pub fast: usize,
 }
 
 impl Quorums {
-    /// The quorums of `members` that tolerate `faults` crashes. An instance can be committed after one
-    /// exchange even if one member is silent.
+    /// Computes the quorum sizes for `members` members that tolerate `faults` crashes. The fast path works
+    /// even if one member is silent.
     ///
-    /// With e = 1, a recovery that may propose again finds n − f − 1 members with exactly the coordinator's
-    /// dependencies. Together with the coordinator, they form a classic quorum, which shares a member with
-    /// the quorum of every other instance. So of two instances that interfere, at least one depends on the
-    /// other, and the recovery needs no further questions.
+    /// With e = 1, a recovery proposes the original value again only if n − f − 1 members report exactly the
+    /// coordinator's dependencies. Together with the coordinator, they form a classic quorum, which
+    /// intersects the quorum of every other instance. Of two interfering instances, at least one therefore
+    /// depends on the other, and recovery needs no further validation round.
     ///
     /// # Panics
-    /// If two quorums might share no member.
+    /// Panics if `members <= 2 * faults`, because two quorums might then be disjoint.
     pub fn new(members: usize, faults: usize) -> Self {
         assert!(members > 2 * faults, "any two quorums share a member");
         let silent = faults.min(1);
@@ -40,13 +41,13 @@ impl Quorums {
         Self { members, classic, fast }
     }
 
-    /// The quorums of a committee.
+    /// Returns the quorum sizes for a committee.
     pub fn of(committee: &Committee) -> Self {
         Self::new(committee.len(), committee.faults())
     }
 
-    /// How many members of a quorum must report the coordinator's dependencies, if the instance may have been
-    /// committed after one exchange.
+    /// Returns how many members of a recovery quorum must report the coordinator's dependencies for a
+    /// fast-path commit to have been possible.
     pub fn recovering(&self) -> usize {
         (self.classic + self.fast).saturating_sub(self.members).max(1)
     }

@@ -13,22 +13,22 @@ use crate::committee::{Event, MemberIndex};
 use crate::protocol::Peer;
 use crate::time::Time;
 
-/// The conclusion from a quorum's reports.
+/// The outcome of recovering an instance from a quorum's reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// The value is committed.
     Commit(Value),
-    /// No other value can be committed, so this one is proposed.
+    /// No other value can have been committed, so the recovery proposes this value in the Accept phase.
     Accept(Value),
 }
 
-/// Concludes from a quorum's reports how to finish an instance.
+/// Decides from a quorum's reports how to finish an instance.
 ///
-/// A coordinator that reports has not committed after one exchange, and never will. A coordinator that does
-/// not report may have committed its proposal. If it did, all but one of the reporting members have exactly
-/// its dependencies. Then the same value is safe to propose even if it was not committed: these members and
-/// the coordinator form a quorum, so every interfering instance that is not among its dependencies depends on
-/// it.
+/// If the coordinator reports an uncommitted state, it has not committed on the fast path, and never will. A
+/// coordinator that does not report may have committed its proposal. In that case, all but one of the
+/// reporting members have exactly its dependencies. That value is then safe to propose even if it was not
+/// committed: those members and the coordinator form a quorum, so every interfering instance outside the
+/// value's dependencies depends on this instance.
 pub(crate) fn conclude(id: Id, reports: &BTreeMap<MemberIndex, State>, quorums: Quorums) -> Verdict {
     let of = |phase| reports.values().filter(move |state| state.phase == phase);
     if let Some(value) = of(Phase::Committed).find_map(|state| state.value.clone()) {
@@ -50,8 +50,8 @@ pub(crate) fn conclude(id: Id, reports: &BTreeMap<MemberIndex, State>, quorums: 
 }
 
 impl EPaxos {
-    /// When to take over an instance of `coordinator`. If its connection is broken, the lowest connected
-    /// member does so at once.
+    /// Returns when to start recovery of an instance of `coordinator`. If the coordinator is disconnected,
+    /// the lowest-numbered connected member starts immediately.
     pub(super) fn patience(&self, coordinator: MemberIndex, cx: &mut Cx<'_>) -> Time {
         let limits = self.common.limits();
         if self.is_gone(coordinator, cx.now()) {
@@ -62,10 +62,10 @@ impl EPaxos {
         self.after_timeout(cx)
     }
 
-    /// One timeout from now, and a random part. Every further attempt waits so long, or two members that each
-    /// believe to be the lowest could interrupt each other for ever.
+    /// Returns the time one timeout from now, plus random jitter. Every repeated recovery waits this long.
+    /// Otherwise two members that both expect to recover first could pre-empt each other for ever.
     fn after_timeout(&self, cx: &mut Cx<'_>) -> Time {
-        // An instance may wait for the farthest member, and then need a second exchange.
+        // An instance may wait for the most distant member, and then need the slow path.
         let timeout_ms = self
             .common
             .limits()
@@ -81,7 +81,8 @@ impl EPaxos {
         !is_there && Some(member) != self.common.me()
     }
 
-    /// The lowest connected member, apart from those that say that they reach no quorum.
+    /// Returns the lowest-numbered connected member, skipping members that report that they cannot reach a
+    /// quorum.
     pub(super) fn lowest(&self, now: Time) -> Option<MemberIndex> {
         let has_quorum =
             |member: &MemberIndex| self.common.timeout.reach(*member).is_none_or(|it| it.has_quorum);
@@ -104,20 +105,20 @@ impl EPaxos {
             }
         }
         self.broken_at = Some(cx.now());
-        // Its last commits may have reached only some members, so this one asks for them now.
+        // The disconnected member's last commits may have reached only some members, so request them now.
         self.say_again(None, cx);
         self.recover_late(cx);
-        // Its answers are no longer awaited.
+        // Stop waiting for the disconnected member's responses.
         for id in self.open.keys().copied().collect::<Vec<Id>>() {
             self.count_pre_accepted(id, false, cx);
         }
     }
 
-    /// Opens all instances that committed ones depend on, or that a committed cut covers. Those that are not
-    /// committed in time are taken over.
+    /// Starts tracking all instances that a committed instance depends on, or that a committed cut covers.
+    /// Instances that do not commit in time are recovered.
     ///
-    /// An instance that was only heard of is not in the journal. So this is also necessary after a start, and
-    /// when a cut makes room for more instances.
+    /// Instances known only as dependencies are not journalled, so this function must also run after a
+    /// restart. It also runs when a cut advances the window.
     pub(super) fn expect_dependencies(&mut self, cx: &mut Cx<'_>) {
         let mut payloads = self.covered(Kind::Payload).clone();
         let mut seals = self.covered(Kind::Seal).clone();
@@ -144,7 +145,7 @@ impl EPaxos {
         }
     }
 
-    /// Takes over all instances that are due.
+    /// Starts recovery of all instances whose timers have expired.
     pub(super) fn recover_late(&mut self, cx: &mut Cx<'_>) {
         if !self.takes_part() {
             return;
@@ -194,8 +195,8 @@ impl EPaxos {
         cx.send(from.peer(), Message::Report { id, ballot, state });
     }
 
-    /// Leaves the instance to another member. This member takes it over again if the other one does not
-    /// finish it.
+    /// Stops driving an instance because another member has taken it over. Restarts the recovery timer in
+    /// case that member does not finish.
     pub(super) fn yield_to(&mut self, id: Id, cx: &mut Cx<'_>) {
         let recover_at = self.after_timeout(cx);
         if let Some(instance) = self.open.get_mut(&id) {
@@ -245,7 +246,7 @@ impl EPaxos {
         }
     }
 
-    /// Finishes the instance once a quorum has reported and the payload is here.
+    /// Completes the recovery of an instance once a quorum has reported and the payload is available.
     fn judge(&mut self, id: Id, cx: &mut Cx<'_>) {
         let Some(Lead::Recovering { ballot, reports }) = self.lead_of(id) else { return };
         let ballot = *ballot;

@@ -1,5 +1,5 @@
-//! Handles the inputs that [`crate::committee`] passes on, and repeats messages until they are answered
-//! (GEN-8).
+//! Connects EPaxos to [`crate::committee`]: handles inputs, and retransmits messages until they get a
+//! response (GEN-8).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use crate::committee::{Fault, FaultModel, History, MemberIndex, Payload, Pickup}
 use crate::protocol::{Peer, Status};
 use crate::time::Time;
 
-/// The most instances in one question.
+/// The maximum number of instances in one `Ask` request.
 const ASKED: usize = 64;
 
 impl Rules for EPaxos {
@@ -28,8 +28,9 @@ impl Rules for EPaxos {
         check::check(&config.committee, from, message)
     }
 
-    /// Questions and self-proving messages. A proposal must wait for the journal like a vote, because its
-    /// coordinator must remember after a power cut what it proposed and committed.
+    /// True for requests and self-certifying messages, which may be sent before the journal is synced. A
+    /// proposal must wait like a vote, because after a power failure the coordinator must remember what it
+    /// proposed and committed.
     fn is_promise_free(message: &Message) -> bool {
         matches!(
             message,
@@ -74,7 +75,7 @@ impl Rules for EPaxos {
         machine
     }
 
-    /// Cuts follow the payloads that they give slots to.
+    /// Returns the records for a compacted journal. Payloads come before the cuts that assign slots to them.
     fn whole_memory(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let bodies = self.common.bodies.begin_anew_above(self.common.done());
@@ -93,7 +94,8 @@ impl Rules for EPaxos {
         &mut self.common
     }
 
-    /// The length of the longest row of open instances, or the number of cuts if that is larger.
+    /// Returns the largest number of open instances of one member and kind, or the number of retained cuts if
+    /// that is larger.
     fn slots(&self) -> usize {
         let mut rows: BTreeMap<_, usize> = BTreeMap::new();
         for id in self.open.keys() {
@@ -180,13 +182,14 @@ impl Rules for EPaxos {
         recoveries.chain(self.seal_waits_until(self.now)).min().filter(|_| self.takes_part())
     }
 
-    /// A seal or a recovery may be due.
+    /// Starts overdue recoveries, and triggers a check for whether to propose the next cut.
     fn on_wake(&mut self, cx: &mut Cx<'_>) {
         self.has_news = true;
         self.recover_late(cx);
     }
 
-    /// The connected members. A question to a dead one would cost a repetition.
+    /// Returns the connected members. Requesting a payload from a disconnected member would waste a
+    /// retransmission interval.
     fn holders(&self, _: B256) -> Vec<MemberIndex> {
         self.common.config.committee.indexes().filter(|member| !self.is_gone(*member, self.now)).collect()
     }
@@ -196,7 +199,8 @@ impl Rules for EPaxos {
         self.common.is_lagging() || self.common.holds_back() || (is_open && self.common.ended_at.is_none())
     }
 
-    /// Questions about open instances go only to members that have not answered them.
+    /// Resends the requests of open instances to the members that have not responded, and returns the other
+    /// messages to retransmit.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let me = self.common.me();
         for (id, instance) in &self.open {
@@ -221,9 +225,9 @@ impl Rules for EPaxos {
         messages
     }
 
-    /// Late instances get their second exchange.
+    /// Moves instances whose responses are overdue to the slow path, and retransmits pending messages.
     fn repeat(&mut self, cx: &mut Cx<'_>) {
-        // Between far continents, an answer takes a quarter of a second.
+        // Between distant continents, a response takes a quarter of a second.
         let now = cx.now();
         let late_ms = self.common.limits().base_timeout_ms * 5 / 8;
         let late = self.open.iter().filter(|(_, instance)| now.ms_since(instance.since) >= late_ms);

@@ -1,5 +1,7 @@
-//! Seals: when a member proposes a cut, and the cuts that follow from committed seals (EPX-8, EPX-32 to
-//! EPX-34).
+//! Proposes and executes seals (EPX-8, EPX-32 to EPX-34).
+//!
+//! A seal is an instance that decides a cut: the set of committed payloads that become the next blocks. This
+//! module decides when a member proposes a seal, and derives the cuts from the committed seals.
 
 use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
@@ -12,7 +14,7 @@ use crate::committee::MemberIndex;
 use crate::time::Time;
 
 impl EPaxos {
-    /// The dependencies of a committed instance.
+    /// Returns the dependencies of an instance, or `None` if the instance is not committed.
     fn deps_of(&self, kind: Kind, at: Vertex) -> Option<&Vector> {
         let state = self.state(Id { kind, at }).filter(|state| state.phase == Phase::Committed)?;
         state.value.as_ref().map(|value| &value.deps)
@@ -22,8 +24,8 @@ impl EPaxos {
         self.state(Id { kind, at })?.value.as_ref().map(|value| &value.command)
     }
 
-    /// Applies the cuts of committed seals without waiting for other instances, and proposes the next seal if
-    /// it is due.
+    /// Executes the committed seals (instances that select the payloads of the next blocks) whose
+    /// dependencies are committed. Then proposes the next seal if it is due.
     pub(super) fn execute(&mut self, cx: &mut Cx<'_>) {
         while std::mem::take(&mut self.has_news) && self.common.halted().is_none() && !self.is_lost() {
             while let Some(cut) = self.next_cut() {
@@ -34,8 +36,8 @@ impl EPaxos {
         self.common.deliver(cx);
     }
 
-    /// The next cut, from the committed seals in their order. Seals that depend on each other make one cut
-    /// together, which is the union of theirs.
+    /// Derives the next cut (batch of payloads to execute) from the committed seal instances, in dependency
+    /// order. Seals in a dependency cycle produce a single cut, the union of their proposals.
     fn next_cut(&mut self) -> Option<Cut> {
         let newest = self.newest();
         let first = Slot(newest.last().0 + 1);
@@ -63,7 +65,7 @@ impl EPaxos {
         None
     }
 
-    /// Drops executed seals that released no payload.
+    /// Drops the executed seal instances that added no new payloads to the chain.
     fn drop_seals(&mut self, seals: Vector) {
         self.open.retain(|id, _| id.kind != Kind::Seal || !seals.covers(id.at));
         if let Some(mut newest) = self.cuts.last_entry() {
@@ -71,7 +73,8 @@ impl EPaxos {
         }
     }
 
-    /// The payloads between two cuts, in order; `None` if an instance between them is not committed here.
+    /// Returns the payloads between two cuts in execution order, or `None` if an instance between the cuts is
+    /// not yet committed locally.
     fn released(&self, from: &Vector, to: &Vector) -> Option<Vec<B256>> {
         let deps_of = |at| self.deps_of(Kind::Payload, at);
         let is_here = |(member, low)| {
@@ -88,8 +91,8 @@ impl EPaxos {
         Some(order.filter_map(payload).collect())
     }
 
-    /// Proposes the largest cut when it is this member's turn, or when no other member has proposed one for a
-    /// while.
+    /// Proposes the largest dependency-closed set of committed payloads as the next cut. Does so only on this
+    /// member's turn, or if no other member has proposed a cut for a while.
     fn seal(&mut self, cx: &mut Cx<'_>) {
         let covered = self.covered(Kind::Payload);
         let cut = largest_cut(covered, |at| self.deps_of(Kind::Payload, at));
@@ -108,8 +111,11 @@ impl EPaxos {
         }
     }
 
-    /// The end of the seal's wait for this member's uncommitted payloads. It waits if all of them should be committed within
-    /// half a round trip, because they would wait longer for the next seal. So under steady load it never waits.
+    /// Returns until when this member delays proposing a cut, so that the cut can include its uncommitted
+    /// payloads.
+    ///
+    /// The member waits only if all those payloads should commit within half a round trip, which is sooner
+    /// than the following cut. Under steady load, it therefore never waits.
     pub(super) fn seal_waits_until(&self, now: Time) -> Option<Time> {
         let since = self.unsealed_since?;
         let half_ms = self.common.timeout.distance_ms()? / 2;
@@ -118,21 +124,23 @@ impl EPaxos {
             .filter(|until| is_close && now < *until && !mutant!("gen-15-seal-never-waits"))
     }
 
-    /// The members in turn, from the one after the last sealer.
+    /// Returns the members in round-robin order, starting after the member that proposed the last cut.
     fn turns(&self) -> impl Iterator<Item = MemberIndex> + use<> {
         let members = self.quorums.members as u8;
         let first = self.last_sealer.map_or(0, |last| last.0 + 1);
         (0..members).map(move |turn| MemberIndex((first + turn) % members))
     }
 
-    /// Whether it is this member's turn to seal. No connected member may have an open seal. The turn goes to
-    /// the next connected member with open payloads. If there is none, the lowest connected member seals.
+    /// True if it is this member's turn to propose a cut, and no connected member has such a proposal open.
+    /// The turn goes to the next connected member with open payloads, or otherwise to the lowest-numbered
+    /// connected member.
     fn is_next(&self, now: Time) -> bool {
         let has_open = |member: &MemberIndex| {
             let mut payloads = self.open.keys().filter(|id| id.kind == Kind::Payload);
             payloads.any(|id| id.at.member == *member) && !self.is_gone(*member, now)
         };
-        // Only this member may know of a dead one's seal. The next seal depends on it, so the lowest takes it over.
+        // Ignore the seals of disconnected members, which may be known only here. The next seal depends on
+        // such a seal, so the lowest member then recovers it.
         let is_sealed = self.open.keys().any(|id| id.kind == Kind::Seal && !self.is_gone(id.at.member, now));
         !is_sealed && self.turns().find(has_open).or_else(|| self.lowest(now)) == self.common.me()
     }

@@ -1,4 +1,4 @@
-//! Drives members under EPaxos by hand, for tests and drills.
+//! A test harness that drives EPaxos members step by step.
 #![allow(clippy::unwrap_used)]
 #![cfg_attr(not(test), allow(dead_code))]
 
@@ -17,12 +17,12 @@ impl Stage {
         Self::of(members, me, Limits { window: 12, in_flight: 6, ..Limits::default() })
     }
 
-    /// The member's state of an instance.
+    /// Returns the member's durable state of an instance.
     pub(crate) fn remembered(&self, id: Id) -> State {
         self.replica.protocol().remembered(id).cloned().unwrap_or_default()
     }
 
-    /// The instances that it announced as committed, with their values.
+    /// Returns the instances and values for which the member under test has sent a COMMIT.
     pub(crate) fn commits(&self) -> Vec<(Id, Value)> {
         let commits = self.said.iter().filter_map(|(_, said)| match said {
             Message::Commit { id, value } => Some((*id, value.clone())),
@@ -57,7 +57,7 @@ pub(crate) fn ballot(round: u64, member: u8) -> Ballot {
     Ballot { round, member: MemberIndex(member) }
 }
 
-/// Members that exchange messages.
+/// A whole committee of test members that exchange messages in memory.
 pub(crate) struct Members(pub(crate) Vec<Stage>);
 
 impl Members {
@@ -96,7 +96,7 @@ impl Members {
         }
     }
 
-    /// Does the same while time passes.
+    /// Advances time by `ms`, delivering the messages that `passes` allows along the way.
     pub(crate) fn talk_for_ms(&mut self, ms: u64, passes: impl Fn(u8, u8, &Message) -> bool) {
         for _ in 0..ms.div_ceil(20) {
             self.0.iter_mut().for_each(|stage| stage.pass_ms(20));
@@ -104,7 +104,7 @@ impl Members {
         }
     }
 
-    /// The payloads that each member passed to its ledger.
+    /// Returns the payloads that each member has passed to its ledger.
     pub(crate) fn chains(&self) -> Vec<Vec<alloy_primitives::Bytes>> {
         let bodies = |stage: &Stage| stage.appended.iter().map(|(_, body)| body.clone()).collect();
         self.0.iter().map(bodies).collect()

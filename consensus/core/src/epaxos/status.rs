@@ -1,24 +1,24 @@
-//! The status of a member under EPaxos, and its state, which the simulator checks.
+//! Reports an EPaxos member's status, and exposes its state for the simulator to check.
 
 use super::EPaxos;
 use super::messages::{Cut, Id, Kind, Phase, State};
 use crate::committee::MemberIndex;
 use crate::protocol::Status;
 
-/// Counters of instances at this member.
+/// Statistics on the instances that this member has coordinated or recovered.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Figures {
-    /// Its own payloads.
+    /// The fast-path and slow-path counts for this member's payloads.
     payloads: Exchanges,
-    /// Its own cuts.
+    /// The fast-path and slow-path counts for the cuts that this member proposed.
     cuts: Exchanges,
-    /// Its own payloads that depend on open payloads of other members.
+    /// The number of this member's payloads that depended on open payloads of other members.
     interfering: u64,
-    /// Instances that it took over.
+    /// The number of recoveries that this member has started.
     pub(super) recovered: u64,
 }
 
-/// How many instances were committed after one exchange, and how many needed a second one.
+/// The numbers of instances that took the fast path (one round trip) and the slow path (two round trips).
 #[derive(Debug, Clone, Copy, Default)]
 struct Exchanges {
     one: u64,
@@ -35,28 +35,27 @@ impl Figures {
 }
 
 impl EPaxos {
-    /// The state of an instance that no cut covers.
+    /// Returns the durable state of an instance, unless the instance is unknown or already executed.
     pub fn remembered(&self, id: Id) -> Option<&State> {
         self.state(id)
     }
 
-    /// Whether a cut covers the instance.
+    /// True if the instance has been executed as part of a cut, and its state has been dropped.
     pub fn is_covered(&self, id: Id) -> bool {
         self.covered(id.kind).covers(id.at)
     }
 
-    /// The cuts that are kept, oldest first.
+    /// Returns the retained cuts (batches of executed instances), oldest first.
     pub fn cuts(&self) -> impl Iterator<Item = &Cut> {
         self.cuts.values()
     }
 
-    /// The member whose seal made the last cut that this member computed itself.
+    /// Returns the member that proposed the last cut that this member computed locally.
     pub fn last_sealer(&self) -> Option<MemberIndex> {
         self.last_sealer
     }
 
-    /// The number of this member's payloads that were committed after one exchange, and of those that needed a
-    /// second one.
+    /// Returns how many of this member's payloads took the fast path, and how many took the slow path.
     pub fn exchanges(&self) -> (u64, u64) {
         (self.figures.payloads.one, self.figures.payloads.two)
     }

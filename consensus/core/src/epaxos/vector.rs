@@ -1,45 +1,46 @@
-//! Vectors: one number for each member's row of instances.
+//! Represents sets of instances compactly as vectors, with one number for each member's row (sequence) of
+//! instances.
 
 use serde::{Deserialize, Serialize};
 
 use crate::committee::MemberIndex;
 
-/// An instance's position among those of its kind: a member's row, and a number in it.
+/// A vertex of the dependency graph: an instance, identified by its coordinator and sequence number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Vertex {
-    /// The number in the row, from 1.
+    /// The sequence number among the coordinator's instances, starting at 1.
     pub number: u64,
-    /// The member whose row it is.
+    /// The member that coordinates the instance.
     pub member: MemberIndex,
 }
 
-/// All instances up to a number in each member's row.
+/// A set of instances, stored like a version vector: for each member, all instances up to a given number.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Vector(Vec<u64>);
 
 impl Vector {
-    /// Covers no instance.
+    /// Returns the vector that covers no instance.
     pub fn none(members: usize) -> Self {
         Self(vec![0; members])
     }
 
-    /// The number of rows.
+    /// Returns the number of entries, one per member.
     pub fn rows(&self) -> usize {
         self.0.len()
     }
 
-    /// The last number that it covers in a row.
+    /// Returns the highest instance number of `member` that the vector covers.
     pub fn of(&self, member: MemberIndex) -> u64 {
         self.0.get(usize::from(member.0)).copied().unwrap_or(0)
     }
 
-    /// All rows, with the last number covered in each.
+    /// Returns each member with its highest covered instance number.
     pub fn iter(&self) -> impl Iterator<Item = (MemberIndex, u64)> + '_ {
         (0..).map(MemberIndex).zip(self.0.iter().copied())
     }
 
-    /// Whether it covers an instance.
+    /// True if the vector includes the given instance.
     pub fn covers(&self, at: Vertex) -> bool {
         at.number <= self.of(at.member)
     }
@@ -49,7 +50,7 @@ impl Vector {
         self.0.iter().zip(&other.0).all(|(ours, theirs)| ours <= theirs)
     }
 
-    /// Sets one row.
+    /// Sets the highest covered instance number of `member`.
     pub(super) fn set(&mut self, member: MemberIndex, number: u64) {
         if let Some(row) = self.0.get_mut(usize::from(member.0)) {
             *row = number;

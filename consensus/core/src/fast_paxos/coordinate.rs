@@ -1,4 +1,5 @@
-//! The leader: the proposals that follow from phase 1, and the opening of the fast round (FPX-3, FPX-5).
+//! Implements the Fast Paxos leader (coordinator): proposes the values recovered in phase 1, and opens the
+//! fast round (FPX-3, FPX-5).
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -19,8 +20,8 @@ impl ByBallots for FastPaxos {
         self.slots.values().filter_map(|state| state.voted).collect()
     }
 
-    /// Proposes the reported values in the classic round. Only the leader proposes in the slots above, until
-    /// it opens them to all.
+    /// Proposes the values reported in phase 1 in the classic round. Only the leader proposes in higher slots
+    /// until it opens the fast round.
     fn lead(&mut self, ballot: Ballot, low: Slot, voted: Vec<Vote>, cx: &mut Cx<'_>) {
         let mut reported: BTreeMap<Slot, Vec<Vote>> = BTreeMap::new();
         for vote in voted.into_iter().filter(|vote| vote.slot > low) {
@@ -65,23 +66,24 @@ impl ByBallots for FastPaxos {
 }
 
 impl FastPaxos {
-    /// Phase 2a of the classic round, to all members including this one. Each slot gets one value.
+    /// Sends phase 2a of the classic round to all members, and handles it locally. The leader proposes only
+    /// one value per slot.
     pub(super) fn coordinate(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
         self.slot(vote.slot, cx).proposed = Some(vote);
         cx.broadcast(Message::Accept { vote, body });
         self.go_on([vote.slot].into(), cx);
     }
 
-    /// Whether enough members answer this leader for a fast round to decide (FPX-13).
+    /// True if enough members have recently responded to this leader to form a fast quorum (FPX-13).
     fn has_fast_quorum(&self, cx: &Cx<'_>) -> bool {
         let silence_ms = self.common.limits().base_timeout_ms.saturating_mul(2);
         let answering = self.heard.values().flatten().filter(|at| cx.now().ms_since(**at) < silence_ms);
         1 + answering.count() >= self.quorums.fast || mutant!("fpx-13-stays-open")
     }
 
-    /// Whether a proposal of this leader has waited for long for a missing payload. The payload's only holder
-    /// may have crashed, so no quorum voted for it. In a new ballot that this holder does not answer, the
-    /// leader need not propose it.
+    /// True if a proposal of this leader has been waiting too long for a missing payload. The payload's only
+    /// holder may have crashed, in which case no quorum voted for it. A new ballot without that holder's
+    /// promise frees the leader from proposing the payload.
     fn lacks_a_body_for_long(&self, ballot: Ballot, cx: &Cx<'_>) -> bool {
         let is_ours = |vote: &Vote| vote.round.ballot == ballot;
         let mut open = self.slots.range(Slot(self.common.certified().0 + 1)..);
@@ -92,8 +94,8 @@ impl FastPaxos {
         })
     }
 
-    /// Finishes slots that have been open for long. Either too few members answer for a fast quorum, or a
-    /// slot below is a gap, or members wait for a payload whose only holder has crashed (FPX-12).
+    /// Resolves slots that have been undecided for too long (FPX-12). Possible causes are too few responses
+    /// for a fast quorum, a gap in a lower slot, or a payload whose only holder has crashed.
     fn end_what_waits(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now();
         let late_ms = self.common.limits().base_timeout_ms / 4 + self.common.timeout.farthest_ms();
@@ -125,9 +127,11 @@ impl FastPaxos {
     }
 }
 
-/// The value that a leader proposes for a slot with these votes (FPX-5): the one with the most votes in the
-/// latest round. If a value may be chosen already, it is this one. More than half of the N − F answers are
-/// votes for it, because N > 2E + F. `None` if there are no votes.
+/// Returns the value that a leader must propose for a slot: the value with the most votes in the highest
+/// round, or `None` if there are no votes (FPX-5).
+///
+/// If a value has already been chosen, this rule selects it. Because N > 2E + F, more than half of the N − F
+/// responses are votes for a chosen value.
 pub(crate) fn pick(votes: &[Vote]) -> Option<Option<B256>> {
     let round = votes.iter().map(|vote| vote.round).max()?;
     let equal = tally(votes.iter().filter(|vote| vote.round == round));

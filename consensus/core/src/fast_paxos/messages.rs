@@ -1,4 +1,4 @@
-//! Messages between members, and records of the journal.
+//! Defines Fast Paxos's messages and vote journal records.
 
 use std::fmt;
 
@@ -11,25 +11,25 @@ pub use crate::ballots::Ballot;
 use crate::ballots::promises::{self, Accepted};
 use crate::committee::{Attestation, Certificate, Payload, Standing, committee_message};
 
-/// The largest encoding of a message: a proposal with its body.
+/// The maximum size of an encoded message, in bytes. The largest message is a proposal with its payload.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
 
-/// A round: each ballot has a fast one, and then a classic one (FPX-2).
+/// A Fast Paxos round. Each ballot has a fast round followed by a classic round (FPX-2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Round {
-    /// The ballot.
+    /// The ballot that the round belongs to.
     pub ballot: Ballot,
-    /// Whether it is the classic round, which has one value for each slot.
+    /// True for the classic round, in which only one value is proposed per slot.
     pub is_classic: bool,
 }
 
 impl Round {
-    /// The fast round of a ballot.
+    /// Returns the fast round of a ballot.
     pub fn fast(ballot: Ballot) -> Self {
         Self { ballot, is_classic: false }
     }
 
-    /// The classic round of a ballot.
+    /// Returns the classic round of a ballot.
     pub fn classic(ballot: Ballot) -> Self {
         Self { ballot, is_classic: true }
     }
@@ -44,9 +44,9 @@ impl fmt::Display for Round {
 /// A value for a slot in a round: proposed, voted for, or reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Vote {
-    /// The round.
+    /// The round in which the vote is cast.
     pub round: Round,
-    /// The slot.
+    /// The log slot that the vote is for.
     pub slot: Slot,
     /// The payload's digest; `None` is the no-op.
     #[serde(with = "fixed::option")]
@@ -66,110 +66,111 @@ impl Accepted for Vote {
 /// A member's promise, with the votes that it reports.
 pub type Promise = promises::Promise<Vote>;
 
-/// Messages between members. Only attestations are signed, because links are authenticated and members do not
-/// lie.
+/// A Fast Paxos message between committee members. Only attestations are signed, because links are
+/// authenticated and the protocol assumes only crash faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Message {
-    /// Asks whether the receiver has lost its leader, too. Promises nothing.
+    /// A pre-vote request: asks whether the receiver has also lost the leader. The response is not a promise.
     Probe {
-        /// The ballot that the sender would take.
+        /// The ballot with which the sender would run phase 1.
         ballot: Ballot,
     },
     /// The sender has lost its leader, and would promise this ballot.
     Willing {
-        /// The ballot asked about.
+        /// The ballot from the pre-vote request.
         ballot: Ballot,
     },
-    /// Phase 1a, for all slots from `from` on.
+    /// Phase 1a: requests a promise for all slots starting at `from`.
     Prepare {
-        /// The ballot.
+        /// The ballot that the receiver is asked to promise.
         ballot: Ballot,
-        /// The first slot.
+        /// The first slot that the promise must cover.
         from: Slot,
     },
-    /// Phase 1b.
+    /// Phase 1b: one part of the sender's promise.
     Promise(Promise),
     /// The sender has promised a higher ballot.
     Refused {
-        /// The refused ballot.
+        /// The rejected ballot.
         ballot: Ballot,
-        /// The promised ballot.
+        /// The higher ballot that the sender has promised.
         promised: Ballot,
     },
     /// Phase 2a of the fast round: members may vote for any value, in all slots from `from` on.
     Any {
-        /// The ballot.
+        /// The ballot whose fast round is opened.
         ballot: Ballot,
-        /// The first slot.
+        /// The first slot in which any member may propose.
         from: Slot,
     },
-    /// A member's value for a slot.
+    /// A fast-round proposal, which any member may send.
     Propose {
-        /// The slot.
+        /// The slot for which the value is proposed.
         slot: Slot,
         /// The payload; `None` is the no-op.
         body: Option<Payload>,
     },
     /// Phase 2a of the classic round. A new proposal carries its payload.
     Accept {
-        /// The proposal.
+        /// The proposed round, slot and digest.
         vote: Vote,
-        /// Its payload.
+        /// The proposed payload, if it is attached.
         body: Option<Payload>,
     },
-    /// Phase 2b, to all.
+    /// Phase 2b: a member's vote, which is broadcast to all members.
     Voted(Vote),
     /// The leader is alive.
     Heartbeat {
-        /// Its ballot.
+        /// The leader's ballot.
         ballot: Ballot,
     },
     /// The sender follows the leader of this ballot.
     Following {
-        /// The ballot.
+        /// The ballot of the leader that the sender follows.
         ballot: Ballot,
     },
     /// A chosen value, for a member that missed it.
     Chosen {
-        /// Its slot.
+        /// The slot in which the value was chosen.
         slot: Slot,
-        /// The payload's digest.
+        /// The digest of the chosen payload, or `None` for the no-op.
         #[serde(with = "fixed::option")]
         digest: Option<B256>,
     },
-    /// Asks for a payload.
+    /// Requests a missing payload.
     AskBody {
-        /// Its digest.
+        /// The digest of the requested payload.
         #[serde(with = "fixed")]
         digest: B256,
     },
-    /// A payload.
+    /// A payload that the receiver is missing.
     Body(Payload),
-    /// A block is durable at the sender.
+    /// The sender's signed statement that it has stored a block durably.
     Attestation(Attestation),
-    /// A certificate, for a member that lags behind it.
+    /// A block certificate, sent to a lagging member.
     Certified(Certificate),
-    /// How far the sender is.
+    /// The sender's progress report, so that peers can help it catch up.
     Standing(Standing),
-    /// As [`Self::Any`], but the members end collisions without the leader (FPX-8).
+    /// Like [`Self::Any`], but the members resolve collisions by uncoordinated recovery, without the leader
+    /// (FPX-8).
     AnyUncoordinated {
-        /// The ballot.
+        /// The ballot whose fast round is opened.
         ballot: Ballot,
-        /// The first slot.
+        /// The first slot in which any member may propose.
         from: Slot,
     },
 }
 
-/// Records of the journal. Each is durable before any message that depends on it leaves.
+/// A vote journal record. Each record is durable before any message that depends on it is sent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Record {
     /// The highest promised ballot. A member promises its own ballots before it uses them.
     Promised(Ballot),
-    /// The payload that a vote is for.
+    /// A payload that this member has voted for.
     Body {
-        /// The slot that it was proposed for.
+        /// The slot for which the payload was proposed.
         slot: Slot,
-        /// The payload.
+        /// The proposed batch of transactions.
         payload: Payload,
     },
     /// A vote, which also promises its ballot.

@@ -1,41 +1,48 @@
-//! Fast Paxos (Lamport, "Fast Paxos" 2006).
+//! Implements Fast Paxos (Lamport, "Fast Paxos" 2006).
 //!
-//! A committee of N members tolerates F that crash and return with their durable state. It decides in two
-//! message delays if at most E members are silent. Any member may propose: it sends its payload for a free
-//! slot to all (PROPOSE). The members vote for the first payload that they receive, and send their votes to
-//! all (VOTED). N − E equal votes decide. If two payloads collide in one slot, one of them is picked by the
-//! votes, and N − F votes for it in a classic round decide. Each member picks it itself, or the leader does
-//! (ACCEPT). Every executed block is attested, as in all committees ([`crate::committee`]).
+//! A committee of N members tolerates F members that crash and recover with their durable state. It decides
+//! in two message delays if at most E members are silent. Any member may propose by broadcasting a payload
+//! for a free slot (PROPOSE). Members vote for the first payload that they receive, and broadcast their votes
+//! (VOTED). N − E matching votes decide the slot.
 //!
-//! The rules, by number:
+//! If two payloads collide in a slot, the votes determine which payload is proposed in a classic round, where
+//! N − F votes decide. Either each member picks that payload itself (uncoordinated recovery), or the leader
+//! picks it and sends ACCEPT (coordinated recovery). Every executed block is attested, as in all committees
+//! ([`crate::committee`]).
+//!
+//! The numbered rules, and where they are implemented:
 //! - FPX-1 `quorums`: N > 2F and N > 2E + F.
-//! - FPX-2 [`Round`]: each ballot has a fast round and then a classic one. The same member leads both.
-//! - FPX-3 `coordinate`: the leader proposes for each slot that a quorum reports. Only the slots above are
-//!   open to all members (ANY).
-//! - FPX-4 `vote`: a member votes once for each slot and round. The vote and its payload are durable before
-//!   the vote leaves.
-//! - FPX-5 `coordinate`: a value that may be chosen already is proposed again, otherwise the one with the
-//!   most votes.
-//! - FPX-6 `vote`: votes of two rounds are never counted together.
+//! - FPX-2 [`Round`]: each ballot has a fast round followed by a classic round. The same member leads both.
+//! - FPX-3 `coordinate`: the leader proposes in each slot that the quorum's promises report. Only higher
+//!   slots are open to all members (ANY).
+//! - FPX-4 `vote`: a member votes once per slot and round. The vote and its payload are durable before the
+//!   vote is sent.
+//! - FPX-5 `coordinate`: a value that may already be chosen is proposed again. Otherwise the value with the
+//!   most votes is proposed.
+//! - FPX-6 `vote`: votes from different rounds are never counted together.
 //! - FPX-7 `recover`: the votes of the fast round serve as phase 1b of the classic round.
-//! - FPX-8 `recover`: members that have all N votes pick the value without the leader. If a vote stays away,
+//! - FPX-8 `recover`: members that have all N votes pick the value without the leader. If a vote is missing,
 //!   the leader falls back to FPX-7 in a new ballot.
-//! - FPX-9 `recover`: after many collisions, only the leader proposes for a while, in a new ballot.
+//! - FPX-9 `recover`: after many collisions, the leader starts a new ballot and is the only proposer for a
+//!   while.
 //! - FPX-10: the ledger executes a payload only once, even if it is chosen twice.
-//! - FPX-11 [`crate::ballots`]: a ballot is durable before it is used, and never used twice.
-//! - FPX-12 `coordinate`, `vote`: the leader proposes the no-op for a slot that stays open. Members that still lack
-//!   the slot's first payload vote for the no-op instead.
-//! - FPX-13 `coordinate`: without a fast quorum, the leader proposes alone, in classic rounds.
+//! - FPX-11 [`crate::ballots`]: a ballot is durable before it is used, and is never used twice.
+//! - FPX-12 `coordinate`, `vote`: the leader proposes the no-op for a slot that stays undecided. Members that
+//!   still lack the slot's first payload vote for the no-op instead.
+//! - FPX-13 `coordinate`: without a fast quorum, only the leader proposes, in classic rounds.
 //!
-//! Departures from the paper: leaders have ballots as in Multi-Paxos, and phase 1 covers all slots at once. A
-//! member also treats a vote for a payload as its proposal, so a proposal that only some members received
-//! still gets decided. A member proposes for the lowest slot that seems free.
+//! Departures from the paper:
+//! - Leaders have ballots as in Multi-Paxos, and phase 1 covers all slots at once.
+//! - A vote for a payload also counts as a proposal of it, so a proposal that reached only some members is
+//!   still decided.
+//! - A member proposes in the lowest slot that appears to be free.
 //!
-//! Collisions are rare only if members propose different transactions at different times. So a member
-//! proposes the transactions of its own clients, and others only after a while ([`Pickup`]).
+//! Collisions are rare only if members propose different transactions at different times. A member therefore
+//! proposes its own clients' transactions immediately, and other transactions only after a delay
+//! ([`Pickup`]).
 //!
-//! The journal holds the promised ballot, and votes with their payloads ([`Record`]). Executed blocks are in
-//! the block log.
+//! The vote journal holds the promised ballot, and the votes with their payloads ([`Record`]). Executed
+//! blocks are in the block log.
 
 pub(crate) mod coordinate;
 pub mod messages;
@@ -78,7 +85,7 @@ struct SlotState {
     voted: Option<Vote>,
     /// Each member's vote in its highest round.
     votes: BTreeMap<MemberIndex, Vote>,
-    /// Since when this member knows of the slot.
+    /// When this member first learned of the slot.
     since: Option<Time>,
 }
 
@@ -86,31 +93,33 @@ struct SlotState {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Open {
     ballot: Ballot,
-    /// The first open slot.
+    /// The first slot in which any member may propose.
     from: Slot,
-    /// Whether the leader ends its collisions. This never changes within a ballot.
+    /// True if the leader resolves collisions (coordinated recovery). The mode never changes within a ballot.
     is_coordinated: bool,
 }
 
-/// One member's Fast Paxos, for one epoch.
+/// One member's Fast Paxos state machine for one epoch.
 #[derive(Debug, Clone)]
 pub struct FastPaxos {
     common: Common,
     quorums: Quorums,
     leadership: Leadership<Vote>,
     open: Option<Open>,
-    /// Whether a member seems to be silent. Then this member coordinates the next fast round that it opens.
+    /// True if some member appears to be down. The next fast round that this member opens then uses
+    /// coordinated recovery.
     misses_a_member: bool,
-    /// When each other member was last heard; `None` while it is disconnected.
+    /// When the last message from each other member arrived, or `None` while that member is disconnected.
     heard: BTreeMap<MemberIndex, Option<Time>>,
-    /// While this member leads, no other one proposes until this slot is delivered and this time has come.
+    /// The end of the back-off after collisions. As leader, this member opens no fast round until the slot is
+    /// delivered and the time has passed.
     calm_until: (Slot, Time),
-    /// Recent collisions, weighed against decisions in fast rounds.
+    /// A score of recent collisions. Each collision raises the score, and each fast-round decision lowers it.
     heat: u32,
     slots: BTreeMap<Slot, SlotState>,
     /// When another member last proposed in a fast round.
     rival_at: Option<Time>,
-    /// The value that the driver has.
+    /// The delay for proposing other nodes' transactions that was last reported to the driver.
     pickup: Pickup,
     figures: Figures,
 }

@@ -1,5 +1,8 @@
-//! Proposals: one payload at a time, for the lowest slot that seems free. A leader that proposes alone has several in
-//! flight. So has a member that is far from the others, while none of them proposes.
+//! Decides when and in which slot a Fast Paxos member proposes.
+//!
+//! A member normally proposes one payload at a time, in the lowest slot that appears to be free. It may have
+//! several payloads in flight if it is the leader and no fast round is open, or if latency is high and no
+//! other member is proposing.
 
 use synod_types::{Slot, mutant};
 
@@ -8,11 +11,11 @@ use super::{Cx, FastPaxos};
 use crate::committee::{Event, Payload, Pickup};
 use crate::time::Time;
 
-/// After so many round trips without a proposal of another member, a collision is unlikely.
+/// The number of round trips without a competing proposal after which a collision is considered unlikely.
 const CALM_ROUND_TRIPS: u64 = 8;
 
 impl FastPaxos {
-    /// The lowest slot that is open to all members and seems free.
+    /// Returns the lowest slot of the open fast round that appears to be free.
     fn next_open(&self) -> Option<Slot> {
         let first = self.open?.from;
         let low = self.common.delivered.max(self.common.certified());
@@ -21,8 +24,8 @@ impl FastPaxos {
         above.find(is_free).filter(|slot| self.is_open(*slot))
     }
 
-    /// The slot in which this member may propose now: an open one, or the next one if it leads and has opened
-    /// none.
+    /// Returns the slot in which this member may propose now: a free fast-round slot, or the leader's next
+    /// slot if no fast round is open.
     pub(super) fn place_to_propose(&self, now: Time) -> Option<Slot> {
         let may_propose = self.common.votes() && self.common.ended_at.is_none();
         let slot = match self.next_open() {
@@ -32,16 +35,16 @@ impl FastPaxos {
         slot.filter(|_| may_propose)
     }
 
-    /// Whether a payload may enter the fast round beside this member's earlier ones (GEN-15). Beside a rival, each of
-    /// them would collide.
+    /// True if this member may have several fast-round proposals in flight (GEN-15). That requires high
+    /// latency and no competing proposer, with which every proposal would collide.
     fn may_overlap(&self, now: Time) -> bool {
         let is_calm =
             |distance_ms| self.rival_at.is_none_or(|at| now.ms_since(at) / CALM_ROUND_TRIPS >= distance_ms);
         self.common.timeout.distance_ms().is_some_and(is_calm) && !mutant!("gen-15-one-fast-payload")
     }
 
-    /// Reports when this member picks up other nodes' transactions, if this has changed. A leader that has
-    /// not opened its fast round proposes alone, so it picks them up at once.
+    /// Notifies the driver if this member's delay for proposing other nodes' transactions has changed. A
+    /// leader without an open fast round is the only proposer, so it uses no delay.
     pub(super) fn tell_pickup(&mut self, cx: &mut Cx<'_>) {
         let pickup = match self.leadership.leads_by() {
             Some(ballot) if self.open.is_some_and(|open| open.ballot == ballot) => Pickup::Soon,
@@ -54,7 +57,7 @@ impl FastPaxos {
         }
     }
 
-    /// Proposes a payload from the pool.
+    /// Proposes a payload built from the mempool.
     pub(super) fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let digest = payload.digest();
         let Some(slot) = self.place_to_propose(cx.now()).filter(|slot| self.common.has_room_at(*slot)) else {

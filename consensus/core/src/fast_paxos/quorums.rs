@@ -1,4 +1,4 @@
-//! The sizes of quorums (FPX-1).
+//! Computes Fast Paxos's classic and fast quorum sizes (FPX-1).
 
 use synod_types::mutant;
 
@@ -8,19 +8,20 @@ use crate::committee::Committee;
 /// The sizes of a committee's quorums.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quorums {
-    /// N.
+    /// The number of members, N.
     pub members: usize,
-    /// N − F: for phase 1, and for classic rounds.
+    /// The quorum size for phase 1 and for classic rounds, N − F.
     pub classic: usize,
-    /// N − E: for fast rounds.
+    /// The quorum size for fast rounds, N − E.
     pub fast: usize,
 }
 
 impl Quorums {
-    /// The quorums of N members that tolerate F crashes. E is as large as FPX-1 allows.
+    /// Computes the quorum sizes for N members that tolerate F crashes. E, the number of failures that a fast
+    /// round tolerates, is the largest value with N > 2E + F (FPX-1).
     ///
     /// # Panics
-    /// If two quorums might share no member.
+    /// Panics if two quorums might be disjoint, or if a fast quorum would be smaller than a classic quorum.
     pub fn new(members: usize, faults: usize) -> Self {
         assert!(members > 2 * faults, "any two classic quorums share a member");
         let silent = (members - faults - 1) / 2;
@@ -30,12 +31,12 @@ impl Quorums {
         Self { members, classic: members - faults, fast }
     }
 
-    /// The quorums of a committee.
+    /// Returns the quorum sizes for a committee.
     pub fn of(committee: &Committee) -> Self {
         Self::new(committee.len(), committee.faults())
     }
 
-    /// The number of equal votes that decide in a round.
+    /// Returns the number of matching votes needed to choose a value in `round`.
     pub fn of_round(&self, round: Round) -> usize {
         if round.is_classic { self.classic } else { self.fast }
     }

@@ -1,9 +1,9 @@
-//! Recovery of slots that their fast round does not decide (FPX-7, FPX-8, FPX-9).
+//! Implements collision recovery for slots that the fast round does not decide (FPX-7, FPX-8, FPX-9).
 //!
-//! The votes of the fast round serve as phase 1b of the classic round. In a *coordinated* recovery the leader
-//! picks the value from any N − F of them. In an *uncoordinated* one each member picks it from all N, which
-//! saves a message delay. All then pick the same value, so the recovery cannot collide again. The two kinds
-//! could pick different values, so a ballot has only one of them.
+//! The votes of the fast round serve as phase 1b of the classic round. In *coordinated* recovery, the leader
+//! picks the value from any N − F votes. In *uncoordinated* recovery, each member picks the value from all N
+//! votes, which saves a message delay. All members then pick the same value, so the recovery cannot collide
+//! again. The two methods could pick different values, so each ballot uses only one of them.
 
 use synod_types::{Slot, mutant};
 
@@ -13,13 +13,13 @@ use super::{Cx, FastPaxos, Open};
 use crate::Time;
 use crate::ballots::ByBallots as _;
 
-/// The heat at which only the leader proposes. A collision adds four, and a decision in a fast round
-/// subtracts one.
+/// The collision score at which the leader suspends fast rounds. A collision adds four points, and a
+/// fast-round decision subtracts one.
 const HOT: u32 = 12;
-/// The number of slots for which only the leader proposes.
+/// The number of slots for which fast rounds stay suspended after frequent collisions.
 const CALM: u64 = 32;
-/// Between members that are far apart, collisions are likely and new ballots are slow. There the calm also lasts for
-/// this many round trips.
+/// The minimum number of round trips for which fast rounds stay suspended on a high-latency network, where
+/// collisions are likely and new ballots are slow.
 const CALM_ROUND_TRIPS: u64 = 200;
 
 impl FastPaxos {
@@ -85,7 +85,8 @@ impl FastPaxos {
         }
     }
 
-    /// Until when a leader proposes alone after a fast round has failed. Between near members, that is now.
+    /// Returns until when the leader suspends fast rounds after a fast round has failed. On a low-latency
+    /// network, the result is the current time.
     fn far_calm_until(&self, cx: &Cx<'_>) -> Time {
         cx.now().plus_ms(self.common.timeout.distance_ms().unwrap_or(0) * CALM_ROUND_TRIPS)
     }

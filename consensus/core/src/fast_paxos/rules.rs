@@ -1,5 +1,5 @@
-//! Handles the inputs that [`crate::committee`] passes on, repeats messages until they are answered (GEN-8),
-//! and restores the journal (GEN-13).
+//! Connects Fast Paxos to [`crate::committee`]: handles inputs, retransmits messages until they get a
+//! response (GEN-8), and replays the vote journal (GEN-13).
 
 use std::collections::BTreeMap;
 
@@ -56,9 +56,9 @@ impl Rules for FastPaxos {
         }
     }
 
-    /// Questions, self-proving messages, signs of life and proposals. A proposal may leave early, because the
-    /// leader's ballot was durable before a quorum answered it, and is never used again. A vote waits for the
-    /// journal.
+    /// True for requests, self-certifying messages, heartbeats and proposals, which may be sent before the
+    /// journal is synced. Proposals are safe because the leader's ballot was durable before a quorum promised
+    /// it, and is never reused. Votes must wait for the sync.
     fn is_promise_free(message: &Message) -> bool {
         matches!(
             message,
@@ -107,7 +107,8 @@ impl Rules for FastPaxos {
         machine
     }
 
-    /// Includes the newest certificate, because votes up to it are trimmed.
+    /// Returns the records for a compacted journal. The newest block certificate replaces the votes in the
+    /// slots that it covers.
     fn whole_memory(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let promised = Record::Promised(self.leadership.promised());
@@ -236,8 +237,9 @@ impl Rules for FastPaxos {
             || open.any(|(slot, _)| !common.is_past_end(*slot))
     }
 
-    /// Includes this member's votes, and its proposals as leader, in slots that are not certified. Other
-    /// members may not have decided them.
+    /// Returns the messages to retransmit. They include this member's votes, and its proposals as leader, in
+    /// all uncertified slots within the in-flight limit, because other members may not have decided those
+    /// slots.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let question = self.ask_again(to, cx);
         let mut messages = vec![Message::Standing(self.common.standing())];
@@ -253,7 +255,7 @@ impl Rules for FastPaxos {
         messages
     }
 
-    /// The members that voted for the payload.
+    /// Returns the members that voted for the payload, and therefore should have it.
     fn holders(&self, digest: B256) -> Vec<MemberIndex> {
         let states = self.common.bodies.wanted_for(digest).filter_map(|slot| self.slots.get(&slot));
         let votes = states.flat_map(|state| &state.votes).filter(|(_, vote)| vote.digest == Some(digest));

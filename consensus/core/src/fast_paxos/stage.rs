@@ -1,4 +1,4 @@
-//! Drives one member under Fast Paxos by hand, for tests and drills.
+//! A test harness that drives a single Fast Paxos member step by step.
 #![allow(clippy::unwrap_used)]
 #![cfg_attr(not(test), allow(dead_code))]
 
@@ -11,7 +11,7 @@ use crate::committee::{MemberIndex, Payload};
 pub(crate) type Stage = crate::committee::stage::Stage<FastPaxos>;
 
 impl Stage {
-    /// A member of a committee of four.
+    /// Creates a harness for member `me` of a committee of four.
     pub(crate) fn new(me: usize) -> Self {
         Self::with(4, me)
     }
@@ -20,7 +20,8 @@ impl Stage {
         Self::of(members, me, Limits { window: 12, in_flight: 6, promise_part: 2, ..Limits::default() })
     }
 
-    /// Makes the member a leader. The given members answer its probe, and report these votes.
+    /// Elects the member under test as leader. The members in `reports` grant the pre-vote, and report the
+    /// given votes in their promises.
     pub(crate) fn lead(&mut self, reports: &[(u8, Vec<Vote>)]) -> Ballot {
         self.pass_ms(20_000);
         let probe = self.said.iter().rev().find_map(|(_, message)| match message {
@@ -48,7 +49,7 @@ impl Stage {
         self.hear(ballot.member.0, Message::Any { ballot, from: Slot(1) });
     }
 
-    /// The proposals that it made in classic rounds.
+    /// Returns the proposals that the member under test has sent in classic rounds.
     pub(crate) fn coordinated(&self) -> Vec<Vote> {
         let accepts = self.said.iter().filter_map(|(_, said)| match said {
             Message::Accept { vote, .. } => Some(*vote),

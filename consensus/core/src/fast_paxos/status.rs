@@ -1,4 +1,4 @@
-//! The status of a member under Fast Paxos, and its promises, which the simulator checks.
+//! Reports a Fast Paxos member's status, and exposes its voting state for the simulator to check.
 
 use std::collections::BTreeMap;
 
@@ -8,30 +8,31 @@ use super::FastPaxos;
 use super::messages::{Ballot, Vote};
 use crate::protocol::Status;
 
-/// Counters of decisions, as far as this member saw them.
+/// Statistics on the decisions and collisions that this member has observed.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Figures {
-    /// Decisions in a fast round.
+    /// The number of slots decided in a fast round.
     pub(super) fast: u64,
-    /// Collisions of payloads in one slot that this member ended.
+    /// The number of collisions that this member has resolved.
     pub(super) collisions: u64,
-    /// Classic rounds that this member began for a slot whose fast one did not decide.
+    /// The number of classic rounds that this member started because a fast round did not decide.
     pub(super) recoveries: u64,
 }
 
-/// This member's promises, as its memory has them (A10).
+/// A copy of a member's voting state, which the simulator compares with the votes that the member has sent
+/// (A10).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Promises {
-    /// The promised ballot. Lower ones are refused.
+    /// The highest ballot that the member has promised. Lower ballots are rejected.
     pub promised: Ballot,
-    /// Its last vote in each slot.
+    /// The member's last vote in each slot.
     pub voted: BTreeMap<Slot, Vote>,
-    /// Everything up to here is certified.
+    /// The slot of the newest block certificate that the member knows.
     pub certified: Slot,
 }
 
 impl FastPaxos {
-    /// This member's promises.
+    /// Returns a copy of this member's voting state.
     pub fn promises(&self) -> Promises {
         let voted = self.slots.iter().filter_map(|(slot, state)| Some((*slot, state.voted?)));
         let promised = self.leadership.promised();
@@ -39,13 +40,14 @@ impl FastPaxos {
         Promises { promised, voted: voted.collect(), certified }
     }
 
-    /// Whether the payload of a vote is stored, as such or in a settled block.
+    /// True if this member still holds the vote's payload, or the vote's slot is already executed or
+    /// certified.
     pub fn stands_on_body(&self, vote: Vote) -> bool {
         let has_body = vote.digest.is_none_or(|digest| self.common.bodies.get(digest).is_some());
         has_body || vote.slot <= self.common.executed.max(self.common.certified())
     }
 
-    /// The ballot that this member leads or follows, if it knows one.
+    /// Returns the ballot of the last known leader, which may be this member.
     pub fn leader(&self) -> Option<Ballot> {
         self.leadership.leader()
     }

@@ -1,4 +1,4 @@
-//! Tests of one member under Fast Paxos, step by step: its answers to the messages that it receives.
+//! Tests how a single Fast Paxos member responds to each message.
 #![allow(clippy::unwrap_used)]
 
 use synod_types::{Epoch, Position, Slot};

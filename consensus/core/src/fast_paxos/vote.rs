@@ -1,5 +1,7 @@
-//! Votes and counting (FPX-4, FPX-6). A member votes once in each round of a slot, for the leader's value or
-//! for the first that it receives. It sends its vote to all members, and each of them counts.
+//! Casts and counts Fast Paxos votes (FPX-4, FPX-6).
+//!
+//! A member votes once in each round of a slot: for the leader's value in a classic round, and for the first
+//! value that it receives in a fast round. Votes are broadcast, and every member counts them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +14,7 @@ use crate::committee::rules::Rules as _;
 use crate::committee::{MemberIndex, Payload};
 
 impl FastPaxos {
-    /// The leader opens the fast round of its ballot.
+    /// Handles an ANY message, with which the leader opens the fast round of its ballot.
     pub(super) fn on_any(&mut self, from: MemberIndex, open: Open, cx: &mut Cx<'_>) {
         if self.leadership.follow(from, open.ballot, &mut self.common, cx) {
             self.open_to_all(open, cx);
@@ -32,8 +34,8 @@ impl FastPaxos {
         self.open.is_some_and(|open| open.ballot == self.leadership.promised() && slot >= open.from)
     }
 
-    /// Receives a member's proposal: a payload, or the no-op. The first one counts, but the no-op replaces a
-    /// payload that is not here (FPX-12).
+    /// Handles a fast-round proposal of a payload or the no-op. The first proposal for a slot wins, except
+    /// that the no-op replaces a payload that this member is missing (FPX-12).
     pub(super) fn on_propose(&mut self, slot: Slot, body: Option<Payload>, cx: &mut Cx<'_>) {
         if self.common.is_within_reach(slot) {
             let digest = body.as_ref().map(Payload::digest);
@@ -58,7 +60,7 @@ impl FastPaxos {
             return;
         }
         if vote.slot <= self.common.certified() {
-            // Its proposer lacks the certificate that settles the slot.
+            // The proposer lacks the certificate that makes the slot final.
             return self.common.show_certificate(from.peer(), Slot(0), cx);
         }
         if self.common.is_within_reach(vote.slot) {
@@ -67,7 +69,7 @@ impl FastPaxos {
         }
     }
 
-    /// The state of a slot, which is created if this member did not know the slot.
+    /// Returns the state of a slot, creating it if necessary.
     pub(super) fn slot(&mut self, slot: Slot, cx: &Cx<'_>) -> &mut SlotState {
         let state = self.slots.entry(slot).or_default();
         state.since.get_or_insert(cx.now());
@@ -80,7 +82,7 @@ impl FastPaxos {
         self.go_on(waited, cx);
     }
 
-    /// Continues slots that may have waited for a message or a payload.
+    /// Resumes voting on slots that may have been waiting for a message or a payload.
     pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_vote(slot, cx);
@@ -88,8 +90,8 @@ impl FastPaxos {
         self.deliver(cx);
     }
 
-    /// This member's next vote in a slot: for the leader's value, or for the first proposed value if the
-    /// round is open.
+    /// Returns the vote that this member should cast next in a slot: for the classic round's value, or for
+    /// the first proposed value if the fast round is open.
     fn next_vote(&self, slot: Slot) -> Option<Vote> {
         let state = self.slots.get(&slot)?;
         let ballot = self.leadership.promised();
@@ -102,7 +104,8 @@ impl FastPaxos {
         (may_vote || again).then_some(next)
     }
 
-    /// Votes in a slot once nothing is missing. The vote and its payload are durable before the vote leaves.
+    /// Votes in a slot once a proposal and its payload are available. The vote and the payload are durable
+    /// before the vote is sent.
     fn try_vote(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         if slot <= self.common.certified() || self.common.is_past_end(slot) {
             return;
@@ -126,7 +129,8 @@ impl FastPaxos {
         self.on_voted(me, vote, cx);
     }
 
-    /// Phase 2b. For members that missed the proposal, the vote replaces it.
+    /// Counts a phase 2b vote. If this member missed the fast-round proposal, the vote also serves as the
+    /// proposal.
     pub(super) fn on_voted(&mut self, member: MemberIndex, vote: Vote, cx: &mut Cx<'_>) {
         self.leadership.on_following(member, vote.round.ballot, cx.now());
         if !self.common.is_within_reach(vote.slot) {
@@ -147,7 +151,8 @@ impl FastPaxos {
         }
     }
 
-    /// Decides a slot once enough votes of one round are equal.
+    /// Decides a slot once a quorum has voted for the same value in one round. Otherwise checks whether
+    /// collision recovery must start.
     fn count(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let Some(state) = self.slots.get(&slot) else { return };
         let mut equal: BTreeMap<Vote, usize> = BTreeMap::new();

@@ -1,5 +1,7 @@
-//! Phase 2. A leader proposes new payloads, or the values that phase 1 found. An acceptor votes only for a payload that
-//! it has, and answers once both are durable (MPX-2).
+//! Implements Paxos phase 2.
+//!
+//! The leader proposes new payloads, or the values recovered in phase 1. An acceptor votes only for a payload
+//! that it holds, and responds once the vote and the payload are durable (MPX-2).
 
 use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
@@ -11,12 +13,12 @@ use crate::committee::rules::Rules as _;
 use crate::committee::{MemberIndex, Payload};
 
 impl Paxos {
-    /// The ballot with which this member may propose.
+    /// Returns this member's ballot if it is the leader and the epoch has not ended.
     pub(super) fn may_propose(&self) -> Option<Ballot> {
         self.leadership.leads_by().filter(|_| self.common.ended_at.is_none())
     }
 
-    /// Phase 2a: sends the proposal to all members, and accepts it here.
+    /// Broadcasts a proposal (phase 2a), and accepts it locally.
     pub(super) fn propose_vote(&mut self, vote: Vote, body: Option<Payload>, cx: &mut Cx<'_>) {
         let state = self.slots.entry(vote.slot).or_default();
         state.proposed = Some(vote);
@@ -56,7 +58,7 @@ impl Paxos {
         }
     }
 
-    /// Accepts the received proposal for a slot once it has all that it needs.
+    /// Accepts the received proposal for a slot, if its ballot is still current and its payload is available.
     pub(super) fn try_accept(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let Some(heard) = self.slots.get(&slot).and_then(|state| state.heard) else { return };
         let Some(me) = self.common.me() else {
@@ -102,7 +104,7 @@ impl Paxos {
         }
     }
 
-    /// Whether the payload is stored. An empty one needs no storage.
+    /// True if the payload with this digest is stored, or the value is the no-op.
     pub(super) fn has_digest(&self, digest: Option<B256>) -> bool {
         digest.is_none_or(|digest| self.common.bodies.get(digest).is_some())
     }

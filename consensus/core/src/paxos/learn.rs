@@ -1,5 +1,5 @@
-//! Learns chosen values: counts votes, follows the commit index (MPX-6, MPX-7), and continues when a payload
-//! has arrived.
+//! Implements the Paxos learner: counts votes, follows the leader's commit index (MPX-6, MPX-7), and resumes
+//! slots when their payloads arrive.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::ballots::ByBallots as _;
 use crate::committee::MemberIndex;
 
 impl Paxos {
-    /// The leader counts only votes for its own proposal in its own ballot (MPX-6).
+    /// Counts a phase 2b vote. The leader counts only votes for its own proposal in its own ballot (MPX-6).
     pub(super) fn on_accepted(&mut self, member: MemberIndex, vote: Vote, cx: &mut Cx<'_>) {
         self.leadership.on_following(member, vote.ballot, cx.now());
         let Some(ballot) = self.leadership.leads_by() else { return };
@@ -27,8 +27,9 @@ impl Paxos {
         }
     }
 
-    /// Takes the leader's commit index. It counts for slots whose proposal of that ballot is known here
-    /// (MPX-7). For the others, this member reports how far it is, and gets an answer.
+    /// Handles the leader's commit index, which decides only slots for which this member has the proposal of
+    /// the same ballot (MPX-7). Peers send the remaining decisions in response to this member's progress
+    /// report.
     pub(super) fn on_commit(&mut self, from: MemberIndex, ballot: Ballot, through: Slot, cx: &mut Cx<'_>) {
         if !self.leadership.follow(from, ballot, &mut self.common, cx) {
             return;
@@ -46,8 +47,8 @@ impl Paxos {
         }
     }
 
-    /// The leader announces its commit index. The message leaves with the append, once the leader's own
-    /// acceptances are durable.
+    /// Broadcasts the commit index if this member is the leader and the index has advanced. The message is
+    /// sent together with the append, once the leader's own acceptances are durable.
     pub(super) fn announce(&mut self, cx: &mut Cx<'_>) {
         let Some(ballot) = self.leadership.leads_by() else { return };
         if self.common.delivered > self.announced {
@@ -56,7 +57,7 @@ impl Paxos {
         }
     }
 
-    /// This leader's proposals that are not chosen yet.
+    /// Returns this leader's proposals that have not been chosen yet.
     pub(super) fn open_proposals(&self) -> impl Iterator<Item = (&SlotState, Vote)> {
         let ballot = self.leadership.leads_by();
         let open = self.slots.range(Slot(self.common.certified().0 + 1)..);
@@ -65,8 +66,8 @@ impl Paxos {
             .filter(move |(_, vote)| Some(vote.ballot) == ballot && !self.common.is_past_end(vote.slot))
     }
 
-    /// Continues with the slots that waited for a payload, because it is not sent again. One of them may
-    /// already be chosen.
+    /// Resumes the slots that were waiting for a payload, which will not be sent again. Also delivers those
+    /// slots that are already decided.
     pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_accept(slot, cx);

@@ -1,4 +1,4 @@
-//! Messages between members, and records of the journal.
+//! Defines Multi-Paxos's messages and vote journal records.
 
 use alloy_primitives::B256;
 use serde::{Deserialize, Serialize};
@@ -14,15 +14,15 @@ use crate::committee::{Attestation, Certificate, Payload, committee_message};
 #[allow(deprecated)]
 pub use crate::deprecated::protocol::Fault;
 
-/// The largest encoding of a message: a proposal with its body.
+/// The maximum size of an encoded message, in bytes. The largest message is a proposal with its payload.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
 
 /// A value for a slot in a ballot: proposed, accepted, or reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Vote {
-    /// The ballot.
+    /// The ballot in which the value is proposed or accepted.
     pub ballot: Ballot,
-    /// The slot.
+    /// The log slot that the value is for.
     pub slot: Slot,
     /// The payload's digest; `None` for an empty payload.
     #[serde(with = "fixed::option")]
@@ -42,88 +42,89 @@ impl Accepted for Vote {
 /// An acceptor's promise.
 pub type Promise = promises::Promise<Vote>;
 
-/// Messages between members. Only attestations are signed, because links are authenticated and members do not
-/// lie.
+/// A Multi-Paxos message between committee members. Only attestations are signed, because links are
+/// authenticated and the protocol assumes only crash faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Message {
-    /// Asks whether the receiver has lost the leader, too (MPX-12). Promises nothing.
+    /// A pre-vote request: asks whether the receiver has also lost the leader (MPX-12). The response is not a
+    /// promise.
     Probe {
         /// The ballot that the sender would start.
         ballot: Ballot,
     },
-    /// The sender has lost the leader, too.
+    /// A granted pre-vote: the sender has also lost the leader.
     Willing {
-        /// The ballot asked about.
+        /// The ballot from the pre-vote request.
         ballot: Ballot,
     },
-    /// Phase 1a, for all slots from `from` on.
+    /// Phase 1a: requests a promise for all slots starting at `from`.
     Prepare {
-        /// The ballot.
+        /// The ballot that the receiver is asked to promise.
         ballot: Ballot,
-        /// The first slot.
+        /// The first slot that the promise must cover.
         from: Slot,
     },
-    /// Phase 1b.
+    /// Phase 1b: one part of the sender's promise.
     Promise(Promise),
     /// The sender has promised a higher ballot.
     Refused {
-        /// The refused ballot.
+        /// The rejected ballot.
         ballot: Ballot,
-        /// The promised ballot.
+        /// The higher ballot that the sender has promised.
         promised: Ballot,
     },
-    /// Phase 2a. A new proposal carries its payload.
+    /// Phase 2a: the leader proposes a value. A new proposal carries its payload.
     Accept {
-        /// The proposal.
+        /// The proposed ballot, slot and digest.
         vote: Vote,
-        /// Its payload.
+        /// The proposed payload, if it is attached.
         body: Option<Payload>,
     },
-    /// Phase 2b, to the leader.
+    /// Phase 2b: an acceptor's vote, sent to the leader.
     Accepted(Vote),
     /// The leader is alive.
     Heartbeat {
-        /// Its ballot.
+        /// The leader's ballot.
         ballot: Ballot,
     },
-    /// The sender follows the leader.
+    /// The response to a heartbeat: the sender follows the leader.
     Following {
-        /// The ballot.
+        /// The ballot of the leader that the sender follows.
         ballot: Ballot,
     },
     /// All slots up to `through` are chosen.
     Commit {
-        /// The leader's ballot. The index counts only where the receiver knows that ballot's proposals
-        /// (MPX-7).
+        /// The leader's ballot. The commit index applies only to slots for which the receiver has this
+        /// ballot's proposal (MPX-7).
         ballot: Ballot,
-        /// The last of them.
+        /// The commit index: the slot up to which all slots are chosen.
         through: Slot,
     },
     /// A chosen value, for a member that missed it.
     Chosen {
-        /// Its slot.
+        /// The slot in which the value was chosen.
         slot: Slot,
-        /// The payload's digest.
+        /// The digest of the chosen payload, or `None` for the no-op.
         #[serde(with = "fixed::option")]
         digest: Option<B256>,
     },
-    /// Asks for a payload.
+    /// Requests a missing payload.
     AskBody {
-        /// Its digest.
+        /// The digest of the requested payload.
         #[serde(with = "fixed")]
         digest: B256,
     },
-    /// A payload.
+    /// A payload, sent in response to `AskBody`.
     Body(Payload),
-    /// A block is durable at the sender.
+    /// The sender's signed statement that it has stored a block durably.
     Attestation(Attestation),
-    /// A certificate, for a member that lags behind it.
+    /// A block certificate, sent to a lagging member.
     Certified(Certificate),
-    /// How far the sender is.
+    /// The sender's progress report, so that peers can help it catch up.
     Standing(Standing),
 }
 
-/// Records of the journal. Each is durable before the messages that depend on it leave.
+/// A vote journal record. Each record is durable before any message that depends on it is sent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Record {
     /// The highest promised ballot. A member promises its own ballots, too, before it uses them. So this is
@@ -131,12 +132,12 @@ pub enum Record {
     Promised(Ballot),
     /// The payload of an accepted value.
     Body {
-        /// The slot that it was proposed for.
+        /// The slot for which the payload was proposed.
         slot: Slot,
-        /// The payload.
+        /// The proposed batch of transactions.
         payload: Payload,
     },
-    /// An accepted value. It also promises its ballot.
+    /// An accepted value, which also implies a promise for its ballot.
     Accepted(Vote),
     /// The certificate at which the journal was compacted. Accepted values up to its slot are trimmed.
     Stable(Certificate),

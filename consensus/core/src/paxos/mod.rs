@@ -1,45 +1,47 @@
-//! Multi-Paxos (Lamport, "The Part-Time Parliament" 1998, "Paxos Made Simple" 2001).
+//! Implements Multi-Paxos (Lamport, "The Part-Time Parliament" 1998, "Paxos Made Simple" 2001).
 //!
-//! A committee of n members tolerates f = ⌊(n−1)/2⌋ that crash and return with what they had written. One
-//! member leads with a ballot. It asks a quorum once for everything that was accepted (PREPARE, PROMISE).
-//! Then it decides each slot with one exchange (ACCEPT, ACCEPTED), many slots at a time. Followers learn the
-//! decisions from the leader's commit index (COMMIT). Members attest every executed block, as in all
-//! committees ([`crate::committee`]). Here a certificate by a majority is proof only if no member lies.
+//! A committee of n members tolerates f = ⌊(n−1)/2⌋ members that crash and recover with their durable state.
+//! One member leads with a ballot. It runs phase 1 once, to learn from a quorum all values that have been
+//! accepted (PREPARE, PROMISE). It then decides each slot in one round trip (ACCEPT, ACCEPTED), with many
+//! slots in flight. Followers learn the decisions from the leader's commit index (COMMIT). Members attest
+//! every executed block, as in all committees ([`crate::committee`]). A majority's certificate is trustworthy
+//! only if no member is Byzantine.
 //!
-//! **The rules**, by number:
-//! - MPX-1 [`crate::ballots`], [`Record::Promised`]: a ballot is durable before its PREPARE, and never used
-//!   twice.
-//! - MPX-2 `accept`: promises, accepted values and their payloads are durable before the acceptor answers.
-//! - MPX-3, MPX-4 [`crate::ballots::promises`]: promises are complete, and name the certificate that settles
+//! **The numbered rules**, and where they are implemented:
+//! - MPX-1 [`crate::ballots`], [`Record::Promised`]: a ballot is durable before its PREPARE is sent, and is
+//!   never used twice.
+//! - MPX-2 `accept`: promises, accepted values and their payloads are durable before the acceptor responds.
+//! - MPX-3, MPX-4 [`crate::ballots::promises`]: promises are complete, and carry the certificate that covers
 //!   trimmed slots.
 //! - MPX-5, MPX-6 `prepare`, `learn`: a new leader proposes the value of the highest ballot again, and an
-//!   empty payload for a gap. Only a quorum of the new ballot decides them.
-//! - MPX-7 `learn`: the commit index counts only within its ballot. MPX-8 [`crate::committee`]: slots are
-//!   executed in order.
+//!   empty payload for a gap. Only a quorum in the new ballot decides these values.
+//! - MPX-7 `learn`: the commit index applies only within its ballot.
+//! - MPX-8 [`crate::committee`]: slots are executed in order.
 //! - MPX-9: both phases need a majority of the epoch's committee.
-//! - MPX-10 [`crate::committee`]: slots after the epoch's last block are void, and no ballot outlives its
-//!   epoch.
-//! - MPX-11 [`crate::committee::reads`]: reads ask a quorum for its height. There are no leases.
-//! - MPX-12 [`crate::ballots`]: a member starts a ballot only if a quorum has lost the leader, too, and after
-//!   a random delay. A leader that no quorum follows steps down.
-//! - MPX-13: a member whose journal is damaged follows without a vote until the next epoch (GEN-3). The
-//!   driver starts it without a signer. A missing payload is fetched before the member votes for it.
+//! - MPX-10 [`crate::committee`]: slots after the epoch's last block are never executed, and no ballot
+//!   outlives its epoch.
+//! - MPX-11 [`crate::committee::reads`]: reads query a quorum for their heights. There are no leases.
+//! - MPX-12 [`crate::ballots`]: a member starts a ballot only after a random delay, and only if a quorum has
+//!   also lost the leader. A leader that no quorum follows steps down.
+//! - MPX-13: a member whose journal is damaged does not vote until the next epoch (GEN-3). The driver starts
+//!   it without a signer. A missing payload is fetched before the member votes for it.
 //!
 //! **Departures from the papers:**
-//! - Before a follower takes a ballot, it asks whether a quorum has lost the leader, too (PROBE, WILLING).
-//! - ACCEPT leaves before the leader's own acceptance is durable, because its ballot is durable and never
-//!   used again. Decisions (COMMIT, the append) leave only after that.
+//! - Before a follower starts a ballot, it runs a pre-vote to check that a quorum has also lost the leader
+//!   (PROBE, WILLING).
+//! - ACCEPT is sent before the leader's own acceptance is durable, because its ballot is durable and never
+//!   reused. Decisions (COMMIT, the append) wait for that acceptance to be durable.
 //! - Phase 1 begins above the newest certificate, not above the last block that the new leader has executed.
-//!   Another member may still need a slot whose block the leader has.
-//! - No member refuses a value for its time, however far it is ahead of the member's clock. PBFT's members
-//!   do. Here a later leader may have to finish the refused value, so the committee would stop for as long as
-//!   a clock is wrong. Members do not lie, so only a wrong clock can do harm, and only once: the blocks' time
-//!   jumps ahead, and stands still until the other clocks have caught up. Heights, balances and `valid_until`
-//!   do not depend on it. Base fees fall as after a long idle time.
+//!   Another member may still need a slot whose block the leader already has.
+//! - Unlike under PBFT, no member rejects a value whose timestamp is far in the future. A later leader might
+//!   have to finish the rejected value, so the committee would stall for as long as a clock is wrong. Members
+//!   are not Byzantine, so only a wrong clock can do harm, and only once: block time jumps ahead, and stands
+//!   still until the other clocks have caught up. Heights, balances and `valid_until` do not depend on block
+//!   time. Base fees fall as they would after a long idle period.
 //!
 //! **Durable state:** the promised ballot, and the accepted values with their payloads ([`Record`]). Executed
-//! blocks are in the block log. A certificate takes two syncs: one for the acceptances (the leader's at the
-//! same time as the followers'), and one for the block.
+//! blocks are in the block log. A certificate takes two disk syncs: one for the acceptances, which the leader
+//! and the followers write in parallel, and one for the block.
 
 mod accept;
 mod learn;
@@ -71,15 +73,15 @@ type Cx<'a> = Context<'a, Paxos>;
 /// One member's state of one slot.
 #[derive(Debug, Clone, Default)]
 struct SlotState {
-    /// The proposal with the highest ballot that it has received.
+    /// The proposal with the highest ballot that this member has received.
     heard: Option<Vote>,
-    /// The proposal that it accepted last. It is durable, and so is its payload.
+    /// The proposal that this member accepted last. The proposal and its payload are durable.
     accepted: Option<Vote>,
-    /// Its own proposal, if it leads.
+    /// This member's own proposal, if it is the leader.
     proposed: Option<Vote>,
-    /// The members that accepted that proposal.
+    /// The members that have accepted this leader's proposal.
     votes: BTreeSet<MemberIndex>,
-    /// When it proposed.
+    /// When this member sent its proposal for the slot.
     since: Option<Time>,
 }
 

@@ -1,4 +1,5 @@
-//! Phase 1 at a new leader, and the values that it must propose afterwards (MPX-3 to MPX-5).
+//! Completes phase 1 at a new leader, and determines the values that the leader must propose again (MPX-3 to
+//! MPX-5).
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,7 @@ impl ByBallots for Paxos {
         self.slots.values().filter_map(|state| state.accepted).collect()
     }
 
-    /// Proposes the values that it must take over.
+    /// Proposes the values recovered in phase 1 again, and fills gaps with no-ops.
     fn lead(&mut self, ballot: Ballot, low: Slot, reported: Vec<Vote>, cx: &mut Cx<'_>) {
         let plan = plan(low, &reported);
         for state in self.slots.values_mut() {
@@ -50,9 +51,9 @@ impl ByBallots for Paxos {
 }
 
 impl Paxos {
-    /// Whether a recovered value's payload has been missing for long. Then the member that reported the value
-    /// is down and has the only copy, so no quorum has accepted the value. The next ballot, without that
-    /// member's answer, need not propose it.
+    /// True if the payload of a recovered value has been missing for too long. The member that reported the
+    /// value is then presumably down with the only copy, so no quorum has accepted the value. A new ballot
+    /// without that member's promise frees the leader from proposing it.
     fn lacks_a_body_for_long(&self, cx: &Cx<'_>) -> bool {
         let patience_ms = self.leadership.timeout_ms(&self.common).saturating_mul(2);
         self.open_proposals().any(|(state, vote)| {
@@ -62,8 +63,8 @@ impl Paxos {
     }
 }
 
-/// The value for each slot above `low`, up to the highest reported one: that of the highest ballot, or an
-/// empty payload if none is reported (MPX-5).
+/// Returns the value to propose in each slot above `low`, up to the highest reported slot. Each slot gets the
+/// value with the highest ballot, or an empty payload if no value was reported (MPX-5).
 pub(super) fn plan(low: Slot, votes: &[Vote]) -> BTreeMap<Slot, Option<B256>> {
     let mut best: BTreeMap<Slot, Vote> = BTreeMap::new();
     for vote in votes.iter().filter(|vote| vote.slot > low) {

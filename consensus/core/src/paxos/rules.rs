@@ -1,5 +1,5 @@
-//! Handles the inputs that [`crate::committee`] passes on, repeats unanswered messages (GEN-8), and writes
-//! and reads the journal's records (GEN-13).
+//! Connects Multi-Paxos to [`crate::committee`]: handles inputs, retransmits unacknowledged messages (GEN-8),
+//! and writes and replays the vote journal (GEN-13).
 //!
 //! A leader restarts as a follower, because its ballot must not be used again (MPX-1).
 
@@ -51,9 +51,9 @@ impl Rules for Paxos {
         }
     }
 
-    /// Questions, self-proving messages, heartbeats and proposals. A proposal may leave early, because the
-    /// leader's ballot was durable before a quorum answered it, and is never used again. A commit index
-    /// includes this member's own acceptance, so it waits.
+    /// True for requests, self-certifying messages, heartbeats and proposals, which may be sent before the
+    /// journal is synced. Proposals are safe because the leader's ballot was durable before a quorum promised
+    /// it, and is never reused. A commit index relies on this member's own acceptance, so it must wait.
     fn is_promise_free(message: &Message) -> bool {
         matches!(
             message,
@@ -91,7 +91,8 @@ impl Rules for Paxos {
         machine
     }
 
-    /// Leaves out the slots that the certificate settles.
+    /// Returns the records for a compacted journal. The newest block certificate replaces the votes in the
+    /// slots that it covers.
     fn whole_memory(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let promised = Record::Promised(self.leadership.promised());
@@ -167,7 +168,7 @@ impl Rules for Paxos {
         self.deliver(cx);
     }
 
-    /// Nothing is proposed for the slots that the certificate settles.
+    /// Drops old state after a new block certificate, and moves the next proposal above the certified slot.
     fn on_settled(&mut self, _: &mut Cx<'_>) {
         self.forget_old();
         let next = Slot(self.common.certified().0 + 1);
@@ -207,7 +208,8 @@ impl Rules for Paxos {
             || open.any(|(slot, state)| state.heard.is_some() && !common.is_past_end(*slot))
     }
 
-    /// Leaves out the leader's open proposals that it has just sent.
+    /// Returns the messages to retransmit. The leader's undecided proposals are included unless they were
+    /// sent only recently.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let question = self.ask_again(to, cx);
         let mut messages = vec![Message::Standing(self.common.standing())];
@@ -224,7 +226,7 @@ impl Rules for Paxos {
         messages
     }
 
-    /// The leaders that proposed it.
+    /// Returns the leaders that proposed the payload, and therefore should have it.
     fn holders(&self, digest: B256) -> Vec<MemberIndex> {
         let states = self.common.bodies.wanted_for(digest).filter_map(|slot| self.slots.get(&slot));
         let leads = states.filter_map(|state| state.heard.map(|heard| heard.ballot.member));

@@ -1,4 +1,4 @@
-//! Drives one member under Multi-Paxos by hand, for tests and drills.
+//! A test harness that drives a single Multi-Paxos member step by step.
 #![allow(clippy::unwrap_used)]
 #![cfg_attr(not(test), allow(dead_code))]
 
@@ -11,7 +11,7 @@ use crate::committee::{MemberIndex, Payload};
 pub(crate) type Stage = crate::committee::stage::Stage<Paxos>;
 
 impl Stage {
-    /// One member of a committee of three.
+    /// Creates a harness for member `me` of a committee of three.
     pub(crate) fn new(me: usize) -> Self {
         Self::with(3, me, Limits { window: 12, in_flight: 6, promise_part: 2, ..Limits::default() })
     }
@@ -20,7 +20,8 @@ impl Stage {
         Self::of(members, me, limits)
     }
 
-    /// Makes the member the leader. The others' promises report these accepted values.
+    /// Elects the member under test as leader. The members in `reports` grant the pre-vote, and report the
+    /// given votes in their promises.
     pub(crate) fn lead(&mut self, reports: &[(u8, Vec<Vote>)]) -> Ballot {
         self.prepare(reports.iter().map(|(member, _)| *member));
         let ballot = self.preparing().expect("a quorum was willing");
@@ -30,7 +31,7 @@ impl Stage {
         ballot
     }
 
-    /// Lets the member probe, and delivers the answers of these willing members.
+    /// Lets the member start a pre-vote, and delivers positive responses from the `willing` members.
     pub(crate) fn prepare(&mut self, willing: impl Iterator<Item = u8>) {
         self.pass_ms(20_000);
         let probe = self.said.iter().rev().find_map(|(_, message)| match message {
@@ -42,7 +43,7 @@ impl Stage {
         }
     }
 
-    /// The ballot of the last PREPARE.
+    /// Returns the ballot of the last PREPARE that the member sent.
     pub(crate) fn preparing(&self) -> Option<Ballot> {
         self.said.iter().rev().find_map(|(_, message)| match message {
             Message::Prepare { ballot, .. } => Some(*ballot),

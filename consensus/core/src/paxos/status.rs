@@ -1,4 +1,4 @@
-//! The status of a member under Multi-Paxos, and its promises, which the simulator checks.
+//! Reports a Multi-Paxos member's status, and exposes its voting state for the simulator to check.
 
 use std::collections::BTreeMap;
 
@@ -8,36 +8,38 @@ use super::Paxos;
 use super::messages::{Ballot, Vote};
 use crate::protocol::Status;
 
-/// This member's promises, as it has them in memory (A10).
+/// A copy of a member's voting state, which the simulator compares with the votes that the member has sent
+/// (A10).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Promises {
-    /// The highest ballot that it has promised.
+    /// The highest ballot that the member has promised. Lower ballots are rejected.
     pub promised: Ballot,
-    /// The last proposal that it accepted, by slot.
+    /// The last proposal that the member accepted in each slot.
     pub accepted: BTreeMap<Slot, Vote>,
-    /// All slots up to this one are certified.
+    /// The slot of the newest block certificate that the member knows.
     pub certified: Slot,
 }
 
 impl Paxos {
-    /// This member's promises.
+    /// Returns a copy of this member's voting state.
     pub fn promises(&self) -> Promises {
         let accepted = self.slots.iter().filter_map(|(slot, state)| Some((*slot, state.accepted?)));
         let promised = self.leadership.promised();
         Promises { promised, accepted: accepted.collect(), certified: self.common.certified() }
     }
 
-    /// Whether the payload of a vote is stored, as such or in a settled block.
+    /// True if this member still holds the vote's payload, or the vote's slot is already executed or
+    /// certified.
     pub fn stands_on_body(&self, vote: Vote) -> bool {
         vote.slot <= self.common.executed.max(self.common.certified()) || self.has_digest(vote.digest)
     }
 
-    /// The ballot that this member leads or follows, if it knows one.
+    /// Returns the ballot of the last known leader, which may be this member.
     pub fn leader(&self) -> Option<Ballot> {
         self.leadership.leader()
     }
 
-    /// Whether it leads.
+    /// True if this member is the leader.
     pub fn is_leading(&self) -> bool {
         self.leadership.leads_by().is_some()
     }

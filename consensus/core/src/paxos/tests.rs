@@ -1,4 +1,4 @@
-//! Tests of a single member: each test delivers messages step by step, and checks the answers.
+//! Tests how a single Multi-Paxos member responds to each message.
 #![allow(clippy::unwrap_used)]
 
 use synod_types::{Epoch, Position, Slot};
@@ -391,7 +391,7 @@ fn what_is_out_of_bounds_or_another_s_is_refused() {
     assert_eq!(stage.refuse(0, stolen), Fault::Impersonation(crate::committee::MemberIndex(2)));
     for round in [0, ROUND_LIMIT + 1, u64::MAX] {
         let refused = stage.refuse(0, Message::Probe { ballot: ballot(round, 0) });
-        assert_eq!(refused.to_string(), format!("uses ballot {round}.0, which is none"));
+        assert_eq!(refused.to_string(), format!("uses ballot {round}.0, which is invalid"));
     }
     let payload = body("one");
     let promise = |accepted, part| {

@@ -1,7 +1,7 @@
-//! The three phases: pre-prepare, prepare, commit (PBFT-2, PBFT-3).
+//! Implements PBFT's normal case: the pre-prepare, prepare and commit phases (PBFT-2, PBFT-3).
 //!
-//! Every vote belongs to the current view, and a member casts none during a view change (PBFT-6). A decision
-//! needs only q commits for one proposal, and counts in every view (PBFT-14).
+//! A member votes only in the current view, and never during a view change (PBFT-6). A decision needs only a
+//! quorum of commits for one proposal, and is valid in every view (PBFT-14).
 
 use std::collections::BTreeSet;
 
@@ -52,8 +52,8 @@ impl Pbft {
         self.go_on(waited, cx);
     }
 
-    /// Continues with the slots that waited for a payload, because it is not sent again. Their commits may
-    /// already have arrived.
+    /// Resumes the slots that were waiting for a payload, which will not be sent again. Also delivers those
+    /// slots that are already decided.
     pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_accept(slot, cx);
@@ -68,7 +68,8 @@ impl Pbft {
         body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default()
     }
 
-    /// Accepts the current view's proposal for a slot once it has all that it needs (PBFT-2).
+    /// Accepts the current view's proposal for a slot once the slot is in the window, the payload is
+    /// available, and its timestamp is acceptable (PBFT-2).
     pub(super) fn try_accept(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let view = self.view;
         let Some(state) = self.slots.get(&slot) else { return };
@@ -102,7 +103,8 @@ impl Pbft {
         }
     }
 
-    /// Accepts a proposal. The record and the body are durable before the vote leaves.
+    /// Accepts a PRE-PREPARE, and broadcasts PREPARE if this member is a backup. The proposal and its payload
+    /// are durable before the vote is sent.
     pub(super) fn accept(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         let Choice { slot, digest, .. } = vote.choice;
         let Some(me) = self.common.me() else { return };
@@ -166,8 +168,8 @@ impl Pbft {
         }
     }
 
-    /// Sends COMMIT once q − 1 backups have accepted the primary's proposal. Nothing else can be prepared in
-    /// this view then.
+    /// Sends COMMIT once the primary's proposal has q − 1 matching PREPAREs, where q is the quorum size. No
+    /// other proposal can then be prepared for this slot and view.
     pub(super) fn check_prepared(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let view = self.view;
         let Some(state) = self.slots.get(&slot).filter(|_| self.is_active) else { return };
@@ -196,7 +198,7 @@ impl Pbft {
         }
     }
 
-    /// Takes a decision of any view, from its own count or from another member.
+    /// Records a commit certificate of any view, whether assembled locally or received from another member.
     pub(super) fn decide(&mut self, decision: Decision, cx: &mut Cx<'_>) {
         let Choice { slot, digest, .. } = decision.choice;
         if !self.common.is_buffered(slot) {

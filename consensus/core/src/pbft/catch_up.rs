@@ -1,8 +1,8 @@
-//! Helps members that lag (PBFT-14, PBFT-15).
+//! Helps lagging members catch up (PBFT-14, PBFT-15).
 //!
-//! From time to time, each member reports how far it is. Members that are ahead answer with the proof of a
-//! view, with decisions, or with a certificate, and each answer proves itself. Slots that the others have
-//! trimmed are fetched as blocks, up to a certificate.
+//! Each member periodically reports its progress. Members that are further ahead respond with a NEW-VIEW,
+//! commit certificates or a block certificate, all of which the receiver can verify. Slots that the other
+//! members have trimmed are fetched as blocks, up to a certified block.
 
 use synod_types::{Slot, mutant};
 
@@ -10,7 +10,7 @@ use super::messages::{Message, Standing};
 use super::{Cx, Pbft};
 use crate::protocol::Peer;
 
-/// The most decisions in one answer.
+/// The maximum number of commit certificates in one response to a lagging member.
 const DECISIONS: u64 = 8;
 
 impl Pbft {
@@ -40,7 +40,8 @@ impl Pbft {
         self.common.show_certificate(from, standing.certified, cx);
     }
 
-    /// Sends a member in a lower view the proof of this view, or this member's VIEW-CHANGE to it (PBFT-14).
+    /// Sends the current NEW-VIEW to a member that is in a lower view. During a view change, sends this
+    /// member's VIEW-CHANGE instead (PBFT-14).
     pub(super) fn show_view(&mut self, to: Peer, cx: &mut Cx<'_>) {
         let now = cx.now();
         let pause = self.common.limits().base_timeout_ms / 8;

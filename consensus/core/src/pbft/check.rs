@@ -1,5 +1,5 @@
-//! Checks of a message that need no state. They run outside the ordering thread, in this order: membership,
-//! cheap bounds, signatures, meaning (PBFT-17).
+//! Stateless validation of PBFT messages. The checks run outside the ordering thread, in this order:
+//! membership, cheap bounds, signatures, meaning (PBFT-17).
 
 use synod_types::{Slot, codec, mutant};
 
@@ -8,8 +8,8 @@ use crate::committee::fault::{check_digest, check_speaker};
 use crate::committee::{Committee, Config, Fault, MemberIndex, Payload};
 use crate::views::plan::plan;
 
-/// Whether the message may be useful to the machine. Votes and decisions must be for a slot that it keeps
-/// statements for. All other messages pass.
+/// True if the message may be useful to this member and is worth verifying. Votes and decisions must be for a
+/// slot in the buffered range. All other messages pass.
 pub(super) fn awaits(config: &Config, message: &Message) -> bool {
     let slot = match message {
         Message::PrePrepare { vote, .. } | Message::Prepare(vote) | Message::Commit(vote) => vote.choice.slot,
@@ -26,7 +26,7 @@ pub(super) fn awaits(config: &Config, message: &Message) -> bool {
     config.horizon.has(slot)
 }
 
-/// Checks one message.
+/// Validates a message received from member `from`.
 pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Result<(), Fault> {
     let committee = &config.committee;
     match message {
@@ -56,7 +56,7 @@ pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Re
 }
 
 fn wrong_role() -> Fault {
-    Fault::AgainstTheRules("sent a vote that is not its to cast".to_owned())
+    Fault::AgainstTheRules("sent a vote that does not match its role or the message's phase".to_owned())
 }
 
 fn check_vote(config: &Config, from: MemberIndex, vote: &Vote) -> Result<(), Fault> {
@@ -82,21 +82,25 @@ fn check_pre_prepare(
     check_vote(config, from, vote)
 }
 
-/// Checks that there are q commits for one proposal.
+/// Checks that a commit certificate has a quorum of COMMIT signatures for one proposal.
 fn check_decision(committee: &Committee, decision: &Decision) -> Result<(), Fault> {
     let content = codec::encode(&decision.choice);
     Ok(decision.commits.verify(committee, Phase::Commit.tag(), &content, committee.quorum())?)
 }
 
-/// Checks the primary's pre-prepare and q − 1 prepares of others (PBFT-3, PBFT-7).
+/// Checks a prepared certificate: the primary's pre-prepare, and enough prepares from backups to complete a
+/// quorum (PBFT-3, PBFT-7).
 fn check_prepared(committee: &Committee, prepared: &Prepared) -> Result<(), Fault> {
     let Prepared { pre_prepare, prepares } = prepared;
     let primary = pre_prepare.choice.view.primary(committee);
     if pre_prepare.phase != Phase::PrePrepare || pre_prepare.member != primary {
-        return Err(Fault::wrong("view change", "a pre-prepare is not its primary's"));
+        return Err(Fault::wrong("view change", "a pre-prepare is not from the primary of its view"));
     }
     if prepares.has(primary) && !mutant!("pbft-3-primary-prepares") {
-        return Err(Fault::wrong("view change", "the primary prepares"));
+        return Err(Fault::wrong(
+            "view change",
+            "a prepared certificate contains a prepare from the primary",
+        ));
     }
     if !pre_prepare.is_signed(committee) {
         return Err(Fault::BadSignature(primary));
@@ -136,7 +140,8 @@ fn check_view_change(config: &Config, change: &ViewChange) -> Result<(), Fault> 
     content.prepared.iter().try_for_each(|prepared| check_prepared(committee, prepared))
 }
 
-/// Checks that V is a quorum of valid view changes, and that O follows from it (PBFT-8).
+/// Checks that a NEW-VIEW contains a quorum of valid view changes (the paper's V), and exactly the
+/// pre-prepares that follow from them (the paper's O) (PBFT-8).
 fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
     let committee = &config.committee;
     let view = new_view.view;
@@ -148,7 +153,10 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
     if changes.windows(2).any(|pair| pair[0].member >= pair[1].member)
         || changes.iter().any(|change| change.view() != view)
     {
-        return Err(Fault::wrong("new view", "its view changes are not distinct members' for its view"));
+        return Err(Fault::wrong(
+            "new view",
+            "its view changes are not from distinct members, or are for another view",
+        ));
     }
     let planned = plan(changes);
     let is_planned = planned.choices(view).eq(new_view.pre_prepares.iter().map(|vote| vote.choice));
@@ -160,7 +168,7 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
     }
     for vote in &new_view.pre_prepares {
         if vote.phase != Phase::PrePrepare || vote.member != primary || vote.choice.slot == Slot(0) {
-            return Err(Fault::wrong("new view", "a proposal is not its primary's"));
+            return Err(Fault::wrong("new view", "a proposal is not a valid pre-prepare from the primary"));
         }
         if !vote.is_signed(committee) {
             return Err(Fault::BadSignature(primary));

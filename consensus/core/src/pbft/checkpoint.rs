@@ -1,9 +1,9 @@
-//! Checkpoints and watermarks (PBFT-4, PBFT-5).
+//! Implements PBFT's checkpoints and watermarks (PBFT-4, PBFT-5).
 //!
-//! Every block is a checkpoint. Once it is durable, the member attests its hash, which covers the state root.
-//! Equal attestations by q members are the certificate that clients wait for. The low watermark is the slot
-//! of the newest certificate. Slots that are executed and certified are kept for a while, for members that
-//! missed them.
+//! Every block is a checkpoint. Once a block is durable, the member attests its hash, which covers the state
+//! root. Matching attestations from a quorum form the certificate that clients wait for. The low watermark is
+//! the slot of the newest certificate. Slots that are executed and certified are retained for a while, for
+//! members that missed them.
 
 use synod_types::Slot;
 
@@ -23,7 +23,8 @@ impl Pbft {
         }
     }
 
-    /// Accepts proposals whose slots have entered the window, or whose payload or time has come.
+    /// Retries the proposals that were delayed by the high watermark, a missing payload, or a payload
+    /// timestamp in the future.
     pub(super) fn accept_all(&mut self, cx: &mut Cx<'_>) {
         let low = self.common.certified();
         let open: Vec<Slot> = self

@@ -1,8 +1,8 @@
-//! The journal's records, and the state that a member restores from them.
+//! Writes PBFT's vote journal, and restores a member's state from it after a restart.
 //!
-//! The journal holds everything that this member has committed itself to, and the block log holds every
-//! block. Votes are not stored but signed again, because an ed25519 signature of the same bytes is always the
-//! same. The first repetition sends all of them again.
+//! The journal holds all durable voting state, and the block log holds the blocks. The member's own votes are
+//! not stored. Ed25519 is deterministic, so they are signed again after a restart, and sent with the first
+//! retransmission.
 
 use synod_types::{Slot, mutant};
 
@@ -54,7 +54,7 @@ impl Pbft {
         }
     }
 
-    /// Signs the votes again that the journal justifies.
+    /// Signs this member's votes again from the state that was restored from the journal.
     pub(super) fn restore_votes(&mut self) {
         let Some(me) = self.common.me() else { return };
         let slots: Vec<Slot> = self.slots.keys().copied().collect();
@@ -75,9 +75,9 @@ impl Pbft {
         self.common.persist(record, cx);
     }
 
-    /// Writes the newest certificate to the journal if the slot is far above the one that a restart would
-    /// find. A VIEW-CHANGE needs it to include the vote (PBFT-7). Other certificates are stored beside the
-    /// block log, and may be written late.
+    /// Journals the newest stable checkpoint if `slot` is more than a window above the last journalled
+    /// checkpoint. Otherwise a VIEW-CHANGE sent after a restart could not include the vote (PBFT-7). Other
+    /// certificates are stored next to the block log, and may be written late.
     pub(super) fn anchor(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let reach = self.anchored.0.saturating_add(self.common.limits().window);
         if slot.0 <= reach || mutant!("pbft-7-no-anchor") {

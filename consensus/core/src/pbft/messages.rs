@@ -1,4 +1,4 @@
-//! Messages between members, and records of the journal.
+//! Defines PBFT's messages and vote journal records.
 
 use std::fmt;
 
@@ -13,7 +13,8 @@ pub use crate::deprecated::protocol::Fault;
 use crate::views::messages::{self, Carried};
 pub use crate::views::messages::{Choice, Decision, Standing, View};
 
-/// The largest encoding of a message: a proposal with its body, or a new view.
+/// The maximum size of an encoded message, in bytes. The largest messages are a proposal with its payload and
+/// a NEW-VIEW.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
 
 /// The three phases of an instance.
@@ -21,9 +22,9 @@ pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
 pub enum Phase {
     /// The primary's proposal.
     PrePrepare,
-    /// A backup has accepted it, and has the payload.
+    /// A backup has accepted the proposal and stored its payload.
     Prepare,
-    /// The member knows that nothing else can be prepared in this view.
+    /// The member has a prepared certificate, so no other proposal can be prepared for this slot and view.
     Commit,
 }
 
@@ -53,21 +54,22 @@ impl fmt::Display for Phase {
 pub type Vote = messages::Vote<Phase>;
 /// VIEW-CHANGE: a member moves to a view, and reports what it has prepared.
 pub type ViewChange = messages::ViewChange<CarriedOver>;
-/// NEW-VIEW: q VIEW-CHANGEs, and the proposals that follow from them.
+/// NEW-VIEW: a quorum of VIEW-CHANGEs, and the proposals that follow from them.
 pub type NewView = messages::NewView<Phase, CarriedOver>;
 
-/// Proof that nothing else can be prepared for the slot in this view: the primary's pre-prepare without its
-/// payload, and q − 1 prepares of backups.
+/// A prepared certificate, which proves that no other proposal can be prepared for the slot in this view. It
+/// consists of the primary's pre-prepare without the payload, and enough prepares from backups to complete a
+/// quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prepared {
     /// The primary's pre-prepare.
     pub pre_prepare: Vote,
-    /// The backups' prepares.
+    /// The PREPARE signatures of the backups.
     pub prepares: Signatures,
 }
 
 impl Prepared {
-    /// The prepared proposal.
+    /// Returns the view, slot and digest of the prepared proposal.
     pub fn choice(&self) -> Choice {
         self.pre_prepare.choice
     }
@@ -76,11 +78,12 @@ impl Prepared {
 /// The content of a VIEW-CHANGE.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CarriedOver {
-    /// The view that it moves to.
+    /// The view that the sender moves to.
     pub view: View,
-    /// The highest stable checkpoint that it knows; `None` for the epoch's start.
+    /// The highest stable checkpoint that the sender knows, or `None` at the start of the epoch.
     pub stable: Option<Certificate>,
-    /// For each slot above it, the certificate with the highest view, in the order of slots.
+    /// For each slot above the stable checkpoint, the prepared certificate with the highest view. Sorted by
+    /// slot.
     pub prepared: Vec<Prepared>,
 }
 
@@ -106,61 +109,61 @@ impl Carried for CarriedOver {
     }
 }
 
-/// Messages between members.
+/// A PBFT message between committee members.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Message {
-    /// PRE-PREPARE. A new proposal carries its payload.
+    /// PRE-PREPARE: the primary proposes a value for a slot. A new proposal carries its payload.
     PrePrepare {
-        /// The proposal.
+        /// The primary's signed proposal.
         vote: Vote,
-        /// Its payload.
+        /// The proposed payload, if it is attached.
         body: Option<Payload>,
     },
-    /// PREPARE.
+    /// PREPARE: a backup has accepted the primary's proposal.
     Prepare(Vote),
-    /// COMMIT.
+    /// COMMIT: the sender has a prepared certificate for the proposal.
     Commit(Vote),
     /// CHECKPOINT: a block is durable at the sender.
     Attestation(Attestation),
-    /// VIEW-CHANGE.
+    /// VIEW-CHANGE: the sender moves to a higher view, and reports what it has prepared.
     ViewChange(ViewChange),
-    /// NEW-VIEW. Any member may pass it on.
+    /// NEW-VIEW: the primary announces the start of its view. Any member may forward this message.
     NewView(NewView),
-    /// Asks for a payload.
+    /// Requests a missing payload.
     AskBody {
-        /// Its digest.
+        /// The digest of the requested payload.
         #[serde(with = "fixed")]
         digest: B256,
     },
-    /// A payload.
+    /// A payload, sent in response to `AskBody`.
     Body(Payload),
-    /// A decision of any view, for a member that missed it (PBFT-14).
+    /// A commit certificate from any view, sent to a member that missed the decision (PBFT-14).
     Decided(Decision),
-    /// A stable checkpoint, for a member that lags behind it.
+    /// The certificate of a stable checkpoint, sent to a lagging member.
     Certified(Certificate),
-    /// How far the sender is.
+    /// The sender's view and progress, so that peers can help it catch up.
     Standing(Standing),
-    /// The sender would like to leave this view, and goes on voting in it (PBFT-25).
+    /// The sender requests a view change, but keeps voting in this view until a quorum complains (PBFT-25).
     Complaint(View),
 }
 
-/// Records of the journal. Each is durable before the messages that depend on it leave.
+/// A vote journal record. Each record is durable before any message that depends on it is sent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Record {
     /// The payload of a proposal that this member accepted.
     Body {
-        /// The slot that it was proposed for.
+        /// The slot for which the payload was proposed.
         slot: Slot,
-        /// The payload.
+        /// The proposed batch of transactions.
         payload: Payload,
     },
-    /// The proposal that this member accepted (and, unless it is the primary, prepared).
+    /// A PRE-PREPARE that this member accepted. A backup has also sent PREPARE for it.
     Accepted(Vote),
     /// A prepared certificate, which justifies this member's commit.
     Prepared(Prepared),
     /// The member has left its view for a later one.
     ViewChange(ViewChange),
-    /// A view has begun.
+    /// This member entered a new view.
     NewView(NewView),
     /// The stable checkpoint at which the journal was compacted.
     Stable(Certificate),

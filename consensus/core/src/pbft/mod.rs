@@ -1,38 +1,43 @@
-//! Practical Byzantine Fault Tolerance (Castro and Liskov 1999, 2002), with signatures.
+//! Implements Practical Byzantine Fault Tolerance (Castro and Liskov 1999, 2002), with signatures.
 //!
-//! A committee of n members tolerates f = ⌊(n−1)/3⌋ that fail or lie. In each view one member, the primary,
-//! proposes payloads for slots. A slot is decided by PRE-PREPARE, PREPARE and COMMIT. A silent or slow
-//! primary is replaced by VIEW-CHANGE and NEW-VIEW. Every block is a checkpoint, and the CHECKPOINT message
-//! is the attestation that all committees share ([`crate::committee`]).
+//! A committee of n members tolerates f = ⌊(n−1)/3⌋ Byzantine members. In each view one member, the primary,
+//! proposes payloads for slots (sequence numbers). A slot is decided by PRE-PREPARE, PREPARE and COMMIT. A
+//! silent or slow primary is replaced by VIEW-CHANGE and NEW-VIEW. Every block is a checkpoint, and the
+//! CHECKPOINT message is the attestation that all committees share ([`crate::committee`]).
 //!
-//! **The rules**, by number:
-//! - PBFT-1 [`synod_types::committee`]: q = ⌈(n+f+1)/2⌉.
-//! - PBFT-2, PBFT-3 `agree`: an accepted proposal and its payload are durable before the vote; prepared and
-//!   committed.
-//! - PBFT-4, PBFT-5, PBFT-11 `checkpoint`, [`crate::committee`]: execution in order, certificates,
+//! **The numbered rules**, and where they are implemented:
+//! - PBFT-1 [`synod_types::committee`]: the quorum size is q = ⌈(n+f+1)/2⌉.
+//! - PBFT-2, PBFT-3 `agree`: the predicates *prepared* and *committed*. An accepted proposal and its payload
+//!   are durable before the vote is sent.
+//! - PBFT-4, PBFT-5, PBFT-11 `checkpoint`, [`crate::committee`]: in-order execution, certificates and
 //!   watermarks.
-//! - PBFT-6, PBFT-12, PBFT-13, PBFT-25 `view_change`. PBFT-7 `check`, `view_change`. PBFT-8, PBFT-9, PBFT-22
-//!   `new_view`, [`crate::views::plan`].
-//! - PBFT-10 `agree`: the payload of a repeated proposal is fetched. No proof waits for it.
-//! - PBFT-14, PBFT-15 `catch_up`: proofs of views, decisions of any view, blocks up to a certificate.
-//! - PBFT-16 `messages`: signatures on everything that can be passed on. PBFT-17 `check`,
-//!   [`crate::views::horizon`]: cheap checks first.
-//! - PBFT-18, PBFT-20, PBFT-26 [`crate::views`]: demand, patience, back-off. PBFT-19: the pool handles fairness.
-//! - PBFT-24 [`crate::views`]: a view in which executed blocks get no certificate is given up.
-//! - PBFT-21: no read-only shortcut; reads go by height and certificate. PBFT-23: no fast commit.
-//! - [`crate::views::evidence`]: statements that prove that a member lied.
+//! - PBFT-6, PBFT-12, PBFT-13, PBFT-25 `view_change`: when and how a member leaves a view.
+//! - PBFT-7 `check`, `view_change`: the content of a VIEW-CHANGE.
+//! - PBFT-8, PBFT-9, PBFT-22 `new_view`, [`crate::views::plan`]: what a new primary proposes.
+//! - PBFT-10 `agree`: the payload of a re-proposed value is fetched separately, and no proof waits for it.
+//! - PBFT-14, PBFT-15 `catch_up`: lagging members get the NEW-VIEW, decisions of any view, and blocks up to a
+//!   certificate.
+//! - PBFT-16 `messages`: everything that can be forwarded is signed.
+//! - PBFT-17 `check`, [`crate::views::horizon`]: cheap checks run first.
+//! - PBFT-18, PBFT-20, PBFT-26 [`crate::views`]: timeouts for pending transactions, and back-off.
+//! - PBFT-19: the mempool handles fairness.
+//! - PBFT-24 [`crate::views`]: members abandon a view in which executed blocks get no certificate.
+//! - PBFT-21: there is no read-only optimisation. Reads use heights and certificates.
+//! - PBFT-23: there is no fast commit.
+//! - [`crate::views::evidence`]: the statements that prove that a member is Byzantine.
 //!
 //! **Departures from the paper:**
 //! - There are no MACs.
-//! - A member whose timer runs out first complains, and leaves the view only when a quorum does.
-//! - A decision needs q commits, but not this member's own prepared certificate. So the same rule works for
-//!   members that catch up.
-//! - Requests are in payloads, which the primary takes from its pool. So backups watch how long transactions
-//!   wait, not single requests.
+//! - A member whose timer expires first sends a *complaint*, and leaves the view only when a quorum
+//!   complains.
+//! - A decision needs q commits, but not this member's own prepared certificate. The same rule therefore
+//!   works for members that are catching up.
+//! - Requests are batched into payloads, which the primary builds from its mempool. Backups therefore monitor
+//!   how long their pending transactions wait, instead of timing individual requests.
 //!
-//! **Durable state:** accepted proposals and their payloads, prepared certificates, view changes and begun
-//! views ([`Record`]). Executed blocks are in the block log. A certificate takes four syncs: the primary's
-//! proposal, the backups' acceptances, the prepared certificates, and the block.
+//! **Durable state:** accepted proposals and their payloads, prepared certificates, VIEW-CHANGEs and
+//! NEW-VIEWs ([`Record`]). Executed blocks are in the block log. A certificate takes four disk syncs: the
+//! primary's proposal, the backups' acceptances, the prepared certificates, and the block.
 
 mod agree;
 mod catch_up;
@@ -78,21 +83,21 @@ pub struct Pbft {
     common: Common,
     /// The current view, or the next one during a view change.
     view: View,
-    /// Whether that view has begun for this member.
+    /// True if this member has entered the view, and false during a view change.
     is_active: bool,
-    /// The proof of the view that began last. View 0 needs none.
+    /// The NEW-VIEW of the last view that this member entered. View 0 has no NEW-VIEW.
     new_view: Option<NewView>,
-    /// That view repeats earlier proposals up to this slot.
+    /// The last slot that the latest NEW-VIEW proposed again.
     replanned: Slot,
     slots: BTreeMap<Slot, SlotState>,
     /// Each member's VIEW-CHANGE to the highest view (GEN-9).
     view_changes: BTreeMap<MemberIndex, ViewChange>,
     timers: Timers,
     complaints: Complaints,
-    /// When this member last sent each other one the proof of the view.
+    /// When this member last sent its NEW-VIEW or VIEW-CHANGE to each lagging peer, for rate limiting.
     shown: BTreeMap<Peer, Time>,
-    /// The highest stable checkpoint that a restart would find. Everything that this member has promised is
-    /// within its window.
+    /// The highest stable checkpoint that is guaranteed to survive a restart. All of this member's votes are
+    /// within one window above this slot.
     anchored: Slot,
 }
 

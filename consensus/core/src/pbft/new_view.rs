@@ -1,4 +1,5 @@
-//! NEW-VIEW: how a view begins, with the proposals that follow from q VIEW-CHANGEs ([`crate::views::plan`], PBFT-8).
+//! Sends and handles NEW-VIEW, which starts a view with the proposals that follow from a quorum of
+//! VIEW-CHANGEs ([`crate::views::plan`], PBFT-8).
 
 use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
@@ -11,7 +12,7 @@ use crate::committee::rules::Rules as _;
 use crate::views::plan::{Plan, plan};
 
 impl Pbft {
-    /// Begins a view that a quorum wants, as its primary.
+    /// Broadcasts NEW-VIEW if this member is the view's primary and has a quorum of VIEW-CHANGEs.
     pub(super) fn begin_view(&mut self, cx: &mut Cx<'_>) {
         let committee = self.common.config.committee.clone();
         let view = self.view;
@@ -31,8 +32,8 @@ impl Pbft {
         self.enter_view(new_view, cx);
     }
 
-    /// Whether this is the last view that began here. A view begins only once, so a member that has left it
-    /// does not return.
+    /// True if `view` is the last view that this member entered. A member enters a view only once, and never
+    /// returns after leaving it.
     fn has_begun(&self, view: View) -> bool {
         self.new_view.as_ref().is_some_and(|known| known.view == view)
     }
@@ -54,7 +55,8 @@ impl Pbft {
         }
     }
 
-    /// Enters a view. Its proposals replace all earlier ones above the stable checkpoint.
+    /// Enters a view. The proposals in the NEW-VIEW replace all earlier proposals above the stable
+    /// checkpoint.
     fn enter_view(&mut self, new_view: NewView, cx: &mut Cx<'_>) {
         if !mutant!("gen-2-forget-begun") {
             self.persist(Record::NewView(new_view.clone()), cx);
@@ -73,7 +75,7 @@ impl Pbft {
         self.accept_all(cx);
     }
 
-    /// Updates the state for a new view. A start uses it, too, for the journal's record.
+    /// Applies a NEW-VIEW to the state. Also used when the journal is replayed after a restart.
     pub(super) fn adopt_view(&mut self, new_view: NewView, plan: &Plan) {
         self.view = new_view.view;
         self.is_active = true;
@@ -91,7 +93,8 @@ impl Pbft {
         }
     }
 
-    /// Releases this member's proposals that the view does not repeat.
+    /// Abandons this member's proposals that the new view does not carry over, so that their transactions
+    /// return to the mempool.
     pub(super) fn abandon_proposals(&mut self, cx: &mut Cx<'_>) {
         let slots = &self.slots;
         let view = self.view;

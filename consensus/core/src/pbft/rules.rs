@@ -1,4 +1,4 @@
-//! Handles the inputs that [`crate::committee`] passes on, and repeats unanswered messages (GEN-8).
+//! Connects PBFT to [`crate::committee`]: handles inputs, and retransmits unacknowledged messages (GEN-8).
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,8 @@ impl Rules for Pbft {
         check::check(config, from, message)
     }
 
-    /// Questions and self-proving messages. A decision includes this member's own commit, so it is a promise.
+    /// True for requests and self-certifying messages, which may be sent before the journal is synced. A
+    /// commit certificate must wait for the sync, because it may contain this member's own COMMIT.
     fn is_promise_free(message: &Message) -> bool {
         matches!(
             message,
@@ -137,8 +138,8 @@ impl Rules for Pbft {
         }
     }
 
-    /// Sends PRE-PREPAREs for many slots at a time (PBFT-22). The view survives a restart, so a proposal is a
-    /// promise like any vote.
+    /// Broadcasts a PRE-PREPARE for the next slot. Many slots can be in flight (PBFT-22). The view survives a
+    /// restart, so a proposal must be durable like any other vote.
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = self.common.proposing.next;
         let digest = payload.digest();
@@ -165,7 +166,7 @@ impl Rules for Pbft {
         self.deliver(cx);
     }
 
-    /// The low watermark rises.
+    /// Advances the low watermark after a new stable checkpoint.
     fn on_settled(&mut self, cx: &mut Cx<'_>) {
         self.timers.certificate_came(cx.now());
         self.forget_old();
@@ -196,8 +197,8 @@ impl Rules for Pbft {
             || open.any(|(_, state)| state.in_view(self.view).is_some() && state.decision.is_none())
     }
 
-    /// Includes this member's votes of the current view for undecided slots, except those that it has just
-    /// sent.
+    /// Returns the messages to retransmit. They include this member's votes in the current view's undecided
+    /// slots, unless the votes were sent only recently.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let view = self.view;
         let limits = self.common.limits();
@@ -226,7 +227,7 @@ impl Rules for Pbft {
         messages
     }
 
-    /// The members that voted for it (PBFT-10).
+    /// Returns the members that voted for the payload, and therefore should have it (PBFT-10).
     fn holders(&self, digest: B256) -> Vec<MemberIndex> {
         let states = self.common.bodies.wanted_for(digest).filter_map(|slot| self.slots.get(&slot));
         states.flat_map(|state| state.holders(digest)).collect()
@@ -238,7 +239,7 @@ impl Pbft {
         self.is_active && self.common.me() == Some(self.primary()) && self.common.ended_at.is_none()
     }
 
-    /// This member's vote. An ed25519 signature of the same bytes is always the same.
+    /// Signs this member's vote. Ed25519 is deterministic, so signing again gives the same vote.
     pub(super) fn sign(&self, phase: Phase, choice: Choice) -> Option<Vote> {
         let signer = self.common.config.signer.as_ref()?;
         Some(Vote::new(&self.common.config.committee, signer, phase, choice))

@@ -1,4 +1,4 @@
-//! One member's state of one slot.
+//! Holds the proposals, votes and certificates that a PBFT member knows for one slot.
 
 use std::collections::BTreeMap;
 
@@ -13,26 +13,26 @@ use crate::views::votes::{Votes, gather};
 /// The state of one slot. Only each member's vote of the highest view is kept (GEN-9).
 #[derive(Debug, Default)]
 pub(super) struct SlotState {
-    /// The primary's proposal in the current view (or an older one, and then it no longer counts).
+    /// The primary's proposal. It is ignored unless it belongs to the current view.
     pub(super) pre_prepare: Option<Vote>,
-    /// A proposal that arrived before its view began here.
+    /// A proposal that arrived before this member entered its view.
     pub(super) early: Option<Vote>,
     /// The proposal that this member accepted. It is durable, and so is its payload.
     pub(super) accepted: Option<Vote>,
-    /// Votes of backups.
+    /// The PREPARE votes received from backups.
     pub(super) prepares: Votes<Phase>,
-    /// The certificate with the highest view. Durable.
+    /// The prepared certificate with the highest view. It is stored in the vote journal.
     pub(super) prepared: Option<Prepared>,
-    /// Votes for the decision.
+    /// The COMMIT votes received.
     pub(super) commits: Votes<Phase>,
-    /// The decision.
+    /// The commit certificate, once the slot is decided.
     pub(super) decision: Option<Decision>,
     /// When the current proposal was first seen.
     pub(super) since: Option<Time>,
 }
 
 impl SlotState {
-    /// Moves an early proposal to its place when its view begins.
+    /// Makes a buffered proposal the slot's current proposal when its view begins.
     pub(super) fn promote_early(&mut self, view: View) {
         let Some(early) = self.early else { return };
         if early.choice.view == view && self.in_view(view).is_none() {
@@ -42,17 +42,18 @@ impl SlotState {
         }
     }
 
-    /// The proposal, if it is of this view.
+    /// Returns the slot's proposal if it belongs to `view`.
     pub(super) fn in_view(&self, view: View) -> Option<Vote> {
         self.pre_prepare.filter(|vote| vote.choice.view == view)
     }
 
-    /// The proposal that this member accepted in this view.
+    /// Returns the proposal that this member accepted in `view`.
     pub(super) fn accepted_in(&self, view: View) -> Option<Vote> {
         self.accepted.filter(|vote| vote.choice.view == view)
     }
 
-    /// The prepared certificate for the accepted proposal, once q − 1 backups have accepted it (PBFT-3).
+    /// Builds the prepared certificate for the accepted proposal, once `quorum - 1` backups have sent PREPARE
+    /// for it (PBFT-3).
     pub(super) fn certificate(&self, accepted: Vote, quorum: usize) -> Option<Prepared> {
         let is_other_ballot = mutant!("gen-7-other-ballot");
         let matching = self.prepares.values().filter(|vote| {
@@ -65,7 +66,8 @@ impl SlotState {
             .then(|| Prepared { pre_prepare: accepted, prepares: Signatures::new(&signed) })
     }
 
-    /// The decision, once q members have sent commits for one proposal, of any view (PBFT-14).
+    /// Builds a commit certificate once a quorum has sent COMMIT for the same proposal, in any view
+    /// (PBFT-14).
     pub(super) fn quorum_of_commits(&self, quorum: usize) -> Option<Decision> {
         let mut choices = self.commits.values().map(|vote| vote.choice);
         choices.find_map(|choice| {
@@ -74,7 +76,7 @@ impl SlotState {
         })
     }
 
-    /// The members whose votes claim that they have the body of `digest`.
+    /// Returns the members whose votes imply that they have the payload with this digest.
     pub(super) fn holders(&self, digest: B256) -> Vec<MemberIndex> {
         let proposals = self.pre_prepare.iter().chain(&self.early);
         let votes = proposals.chain(self.prepares.values()).chain(self.commits.values());

@@ -1,4 +1,4 @@
-//! Drives one member under PBFT by hand, for tests and drills.
+//! A test harness that drives a single PBFT member step by step.
 #![allow(clippy::unwrap_used)]
 #![cfg_attr(not(test), allow(dead_code))]
 
@@ -13,7 +13,7 @@ use crate::protocol::Protocol;
 pub(crate) type Stage = crate::committee::stage::Stage<Pbft>;
 
 impl Stage {
-    /// One member of a committee of four.
+    /// Creates a harness for member `me` of a committee of four.
     pub(crate) fn new(me: usize) -> Self {
         Self::with(me, Limits { window: 12, in_flight: 6, ..Limits::default() })
     }
@@ -22,7 +22,7 @@ impl Stage {
         Self::of(4, me, limits)
     }
 
-    /// Delivers a message, unless the member has no use for it.
+    /// Delivers a message, unless the member's `awaits` filter would drop it.
     pub(crate) fn hear_if_awaited(&mut self, from: u8, message: Message) {
         if Pbft::awaits(&self.config, &message) {
             self.hear(from, message);

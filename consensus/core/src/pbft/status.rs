@@ -1,4 +1,4 @@
-//! The status of a member under PBFT, and its promises, which the simulator checks.
+//! Reports a PBFT member's status, and exposes its voting state for the simulator to check.
 
 use std::collections::BTreeMap;
 
@@ -10,21 +10,22 @@ use crate::committee::MemberIndex;
 use crate::protocol::Status;
 use crate::views::votes::Votes;
 
-/// This member's promises, as it has them in memory (A10).
+/// A copy of a member's voting state, which the simulator compares with the votes that the member has sent
+/// (A10).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Promises {
-    /// The view that it is in. It has left all lower ones.
+    /// The member's current view. The member has left all lower views.
     pub view: View,
-    /// The proposal that it accepted last, by slot.
+    /// The proposal that the member last accepted in each slot.
     pub accepted: BTreeMap<Slot, Choice>,
     /// The prepared proposal with the highest view, by slot.
     pub prepared: BTreeMap<Slot, Choice>,
-    /// All slots up to this one are executed or certified.
+    /// The slot up to which all slots are executed or certified.
     pub settled: Slot,
 }
 
 impl Pbft {
-    /// This member's promises.
+    /// Returns a copy of this member's voting state.
     pub fn promises(&self) -> Promises {
         let accepted = self.slots.iter().filter_map(|(slot, state)| Some((*slot, state.accepted?.choice)));
         let prepared =
@@ -42,17 +43,18 @@ impl Pbft {
         choice.digest.is_none_or(|digest| self.common.bodies.get(digest).is_some())
     }
 
-    /// Whether the payload of a vote is stored, as such or in an executed block.
+    /// True if this member still holds the proposal's payload, or the proposal's slot is already executed or
+    /// certified.
     pub fn stands_on_body(&self, choice: Choice) -> bool {
         choice.slot <= self.common.executed.max(self.common.certified()) || self.has_body(choice)
     }
 
-    /// The view, and whether it has begun here.
+    /// Returns the current view, and whether this member has entered it.
     pub fn view(&self) -> (View, bool) {
         (self.view, self.is_active)
     }
 
-    /// The primary of the view.
+    /// Returns the primary of the current view.
     pub fn primary(&self) -> MemberIndex {
         self.view.primary(&self.common.config.committee)
     }
@@ -77,7 +79,7 @@ impl Pbft {
         self.common.status::<Self>(waits_for.unwrap_or_else(|| self.waits_for()), own, back_off)
     }
 
-    /// The cause of the next view's wait, during a view change.
+    /// Describes what the view change is waiting for, or returns `None` if no view change is in progress.
     fn attempt(&self) -> Option<String> {
         let quorum = self.common.quorum();
         let view = self.view;

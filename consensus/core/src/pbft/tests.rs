@@ -1,4 +1,4 @@
-//! Tests of a single member: each test delivers messages step by step, and checks the answers.
+//! Tests how a single PBFT member responds to each message.
 #![allow(clippy::unwrap_used)]
 
 use synod_types::{Epoch, Position, Slot};
@@ -62,7 +62,8 @@ fn pbft_2_invalid_proposals_are_not_accepted() {
     let refused = stage.refuse(0, Message::PrePrepare { vote, body: Some(bad) });
     assert!(matches!(refused, Fault::InvalidPayload(_)));
     let foreign = stage.vote(2, Phase::PrePrepare, choice(0, 1, &payload));
-    let not_its_own = Fault::AgainstTheRules("sent a vote that is not its to cast".to_owned());
+    let not_its_own =
+        Fault::AgainstTheRules("sent a vote that does not match its role or the message's phase".to_owned());
     assert_eq!(stage.refuse(2, Message::PrePrepare { vote: foreign, body: None }), not_its_own);
     let own = stage.vote(0, Phase::Prepare, choice(0, 1, &payload));
     assert_eq!(stage.refuse(0, Message::Prepare(own)), not_its_own, "the primary never prepares");

@@ -1,8 +1,10 @@
-//! Leaving a view: VIEW-CHANGE, the rule for joining others, and the timer of the next view.
+//! Implements leaving a view: sending VIEW-CHANGE, joining other members' view changes, and starting the next
+//! view's timer.
 //!
 //! - PBFT-6: until the new view begins, the member casts no vote, but still accepts decisions.
-//! - PBFT-12: among f + 1 members that want a higher view, one is honest. So the member joins them.
-//! - PBFT-13: the timer of a view starts when a quorum wants the view, not when this member does.
+//! - PBFT-12: if f + 1 members request a higher view, at least one of them is honest, so this member joins
+//!   them.
+//! - PBFT-13: a view's timer starts when a quorum has requested the view, not when this member has.
 //! - PBFT-25: a member leaves a view only when a quorum complains about it.
 
 use synod_types::{Slot, mutant};
@@ -14,7 +16,8 @@ use crate::time::Time;
 use crate::views::complaints::Verdict;
 
 impl Pbft {
-    /// Complains about the current view, or leaves it, if that is due.
+    /// Checks the timeout and the complaints received, and then complains about the current view or leaves it
+    /// if necessary.
     pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
             self.common.progress.open_since = self.open_since();
@@ -30,8 +33,8 @@ impl Pbft {
         }
     }
 
-    /// Since when the view's first undecided proposal is known here. A proposal that was carried over counts from the
-    /// view's beginning.
+    /// Returns when this member first saw the view's first undecided proposal. A proposal carried over from
+    /// an earlier view counts from the start of the current view.
     fn open_since(&self) -> Option<Time> {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
         let mut undecided = open.filter(|(_, state)| state.decision.is_none());
@@ -45,9 +48,9 @@ impl Pbft {
         self.is_active = false;
         self.timers.view_left();
         self.common.repeats.hurry(cx.now());
-        // No view follows the one with the highest number. A member gets there only if more members lie than
-        // the committee tolerates. It then sends no second VIEW-CHANGE for that view, which would prove that
-        // it lied.
+        // The highest view has no successor. A member reaches it only if more members are Byzantine than the
+        // committee tolerates. The member then sends no second VIEW-CHANGE for that view, because that would
+        // be equivocation.
         let Some(signer) = self.common.config.signer.clone().filter(|_| is_another) else { return };
         let stable = self.common.attestations.newest().cloned();
         let low = self.common.certified();
@@ -84,14 +87,15 @@ impl Pbft {
         let view = change.view();
         self.view_changes.insert(member, change);
         if view <= self.view && self.is_active {
-            // The sender is alone, or late. The proof of this view brings it back (PBFT-14).
+            // The sender is late, or is the only member that left. The NEW-VIEW brings it into this view
+            // (PBFT-14).
             return self.show_view(member.peer(), cx);
         }
         self.join(cx);
         self.consider_view_changes(cx);
     }
 
-    /// Joins members that want a higher view (PBFT-12).
+    /// If f + 1 other members have requested higher views, moves to the lowest of those views (PBFT-12).
     fn join(&mut self, cx: &mut Cx<'_>) {
         let me = self.common.me();
         let higher = self.view_changes.values().filter(|change| change.view() > self.view);
@@ -103,7 +107,8 @@ impl Pbft {
         }
     }
 
-    /// Once a quorum wants the view, starts its timer and lets its primary begin it.
+    /// Starts the view's timer once a quorum has requested the view. If this member is the primary, it also
+    /// sends NEW-VIEW.
     fn consider_view_changes(&mut self, cx: &mut Cx<'_>) {
         if self.is_active {
             return;
@@ -116,7 +121,8 @@ impl Pbft {
         self.begin_view(cx);
     }
 
-    /// Finds commits of a member that its later VIEW-CHANGE leaves out, which is a contradiction.
+    /// Reports a member whose VIEW-CHANGE omits a proposal for which it had sent COMMIT, which proves that
+    /// the member is faulty.
     fn look_for_forgotten(&mut self, change: &ViewChange, cx: &mut Cx<'_>) {
         let commits = self.slots.values().filter_map(|state| state.commits.get(&change.member));
         let forgotten = commits.copied().find(|commit| evidence::is_forgotten(&change.content, commit));

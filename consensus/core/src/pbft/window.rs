@@ -1,9 +1,9 @@
-//! How long the window of a committee can be (PBFT-5).
+//! Computes the largest watermark window that PBFT can use for a given committee size (PBFT-5).
 
 use super::messages::MESSAGE_LIMIT;
 
-/// The length of the window, L in the paper, with which a NEW-VIEW of members with full windows still fits into a
-/// message.
+/// Returns the largest window (the paper's L), in slots, for which a NEW-VIEW fits into a message even if all
+/// members have full windows.
 pub(super) fn window(quorum: usize) -> u64 {
     // The bytes for one slot: a prepared certificate in each of q VIEW-CHANGEs, and the repeated proposal.
     let of_slot = quorum * (64 * quorum + 160) + 160;

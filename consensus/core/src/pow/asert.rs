@@ -1,25 +1,26 @@
-//! The difficulty rule: ASERT, as Bitcoin Cash's aserti3-2d (POW-4).
+//! Implements the ASERT difficulty adjustment, as in Bitcoin Cash's aserti3-2d (POW-4).
 //!
 //! The next target is the anchor's target times 2^((time since the anchor − intended time for the blocks
-//! since then) / half-life). It depends only on the parent's time and height, not on a window of blocks. So
-//! there is no window's edge to exploit, and a false time has no effect beyond its own block. All arithmetic
-//! is in integers: the exponent has 16 fractional bits, and a cubic approximates 2^x over one octave with an
-//! error below 0.013 %. Only the result is clamped, to [1, limit].
+//! since then) / half-life). It depends only on the parent's time and height, not on a window of blocks.
+//! There is therefore no window boundary to exploit, and a false timestamp has no effect beyond its own
+//! block. All arithmetic uses integers: the exponent has 16 fractional bits, and a cubic approximates 2^x
+//! between 0 and 1 with an error below 0.013 %. Only the result is clamped, to `[1, limit]`.
 //!
-//! The anchor is the genesis block, as if it had a parent one spacing earlier. So the first block has the
-//! genesis block's target.
+//! The anchor is the genesis block, treated as if it had a parent one block interval earlier. The first block
+//! therefore has the genesis block's target.
 
 use alloy_primitives::{U256, aliases::U512};
 use synod_types::mutant;
 
 use super::compact::Target;
 
-/// Fractional bits of the exponent.
+/// The number of fractional bits in the fixed-point exponent.
 const RADIX: u32 = 16;
-/// A target never moves by more octaves than this before the clamp takes hold.
+/// The maximum number of bits by which the target is shifted. Any larger shift would be clamped to the same
+/// result.
 const SHIFT_BOUND: i64 = 300;
 
-/// The rule with its anchor.
+/// The parameters of the ASERT difficulty adjustment, including its anchor block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Asert {
     /// Height of the anchor block.
@@ -30,14 +31,14 @@ pub struct Asert {
     pub anchor_target: Target,
     /// Intended seconds between blocks.
     pub spacing: u32,
-    /// Seconds of delay that double the target.
+    /// The number of seconds behind schedule that doubles the target.
     pub half_life: u32,
-    /// The easiest target.
+    /// The highest (easiest) target that the network allows.
     pub limit: Target,
 }
 
 impl Asert {
-    /// The target of the block above the one at `parent_height` with `parent_time` (seconds).
+    /// Returns the target for the child of the block with the given height and timestamp (in seconds).
     pub fn next_target(&self, parent_height: u64, parent_time: u32) -> Target {
         let heights = i128::from(parent_height) - i128::from(self.anchor_height) + 1;
         let elapsed = i128::from(parent_time) - i128::from(self.anchor_parent_time);
@@ -60,14 +61,14 @@ impl Asert {
     }
 }
 
-/// 2^(fraction / 2^16), in 16 fractional bits.
+/// Approximates 2^(fraction / 2^16) as a fixed-point number with 16 fractional bits.
 fn two_to_the(fraction: u64) -> u64 {
     let x = u128::from(fraction);
     let cubic = 195_766_423_245_049 * x + 971_821_376 * x * x + 5_127 * x * x * x + (1 << 47);
     65_536 + (cubic >> 48) as u64
 }
 
-/// `scaled` · 2^octaves without its 16 fractional bits, all ones when that passes 512 bits.
+/// Returns `scaled` · 2^octaves with the 16 fractional bits removed. Saturates at 512 bits.
 fn shifted(scaled: U512, octaves: i64) -> U512 {
     let shift = octaves - i64::from(RADIX);
     if shift <= 0 {

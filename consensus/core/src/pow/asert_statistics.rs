@@ -26,13 +26,13 @@ impl Chain {
         Self { rule, height: 0, time: GENESIS_TIME }
     }
 
-    /// The next target, as a multiple of the anchor's.
+    /// Returns the next target as a multiple of the anchor's target.
     fn ease(&self) -> f64 {
         let target = self.rule.next_target(self.height, self.time as u32).to_number();
         f64::from(target) / f64::from(self.rule.anchor_target.to_number())
     }
 
-    /// Mines a block with `power` times the power that the anchor's target fits.
+    /// Mines a block with `power` times the hash rate for which the anchor's target is calibrated.
     fn mine(&mut self, power: f64, random: &mut Random) {
         let uniform = (random.next_u64() >> 11) as f64 / (1_u64 << 53) as f64;
         self.time += -(1.0 - uniform).ln() * SPACING / (power * self.ease());
@@ -44,7 +44,8 @@ fn runs() -> u64 {
     std::env::var("SYNOD_ASERT_RUNS").ok().and_then(|text| text.parse().ok()).unwrap_or(500)
 }
 
-/// The share of runs in which, within 20 blocks of the change, the target was within 2x of the right one.
+/// Returns the fraction of runs in which the target came within 2x of the ideal target, at most 20 blocks
+/// after the hash rate changed by `factor`.
 fn share_recovered(factor: f64) -> f64 {
     let mut random = Random::new(7);
     let mut recovered = 0;

@@ -1,9 +1,8 @@
-//! Block bodies: which ones to fetch, from which peer, how many to keep, and how to answer requests for them
-//! (POW-5, POW-6).
+//! Downloads, caches and serves block bodies under proof of work (POW-5, POW-6).
 //!
-//! Only the branch with the most work is fetched, in order from its fork. A miner may publish a header
-//! without its body. If no peer has a body, its branch is set aside for a while, and the next heaviest one is
-//! fetched.
+//! Only the branch with the most work is fetched, in order from its fork point. A miner may publish a header
+//! without its body. If no peer has a body, its branch is set aside for a while, and the next heaviest branch
+//! is fetched.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -21,7 +20,7 @@ use crate::time::Time;
 
 /// The pause before a body that no peer had is requested again, in request timeouts.
 const RETRY_TIMEOUTS: u64 = 5;
-/// The most bodies that are being read from the log.
+/// The maximum number of concurrent body reads from the block log on behalf of peers.
 const LOADS: usize = 64;
 
 /// Bodies in memory, and requests for missing ones.
@@ -35,7 +34,7 @@ pub(super) struct Bodies {
     /// The peers that did not deliver a missing body. Cleared when the body arrives, or is given up for a
     /// while.
     tried: BTreeMap<BlockHash, BTreeSet<Peer>>,
-    /// The heaviest branch's blocks whose bodies are missing, lowest first, and its tip.
+    /// The download plan: the heaviest branch's tip, and its blocks with missing bodies in ascending order.
     plan: Plan,
     /// The peers that wait for a body that is being read from the log.
     loads: BTreeMap<BlockHash, BTreeSet<Peer>>,
@@ -63,12 +62,13 @@ impl Bodies {
         self.bytes > budget
     }
 
-    /// The number of requested bodies.
+    /// Returns the number of outstanding body requests.
     pub(super) fn requested(&self) -> usize {
         self.requests.len()
     }
 
-    /// The branch being fetched: its tip, and its lowest block whose body is missing.
+    /// Returns the tip of the branch that is being fetched, and the branch's lowest block with a missing
+    /// body.
     pub(super) fn planned(&self) -> Option<(BlockHash, BlockHash)> {
         Some((self.plan.tip, *self.plan.path.front()?))
     }
@@ -89,7 +89,7 @@ impl Bodies {
 }
 
 impl ProofOfWork {
-    /// Stores a newcomer's body, if it belongs to the header and is new.
+    /// Stores the body of a newly received block, if the body is new and matches the header.
     pub(super) fn take_body(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) {
         let Some(body) = newcomer.body else { return };
         let hash = body.hash();
@@ -126,7 +126,7 @@ impl ProofOfWork {
         self.ask_another(hash, from, cx);
     }
 
-    /// Serves only bodies that are executed and durable here.
+    /// Responds to a peer's body request. Only blocks that are executed and locally durable are served.
     pub(super) fn on_ask_body(&mut self, from: Peer, hash: BlockHash, cx: &mut Cx<'_>) {
         let is_served = match self.tree.node(hash) {
             Some(node) => node.logged,
@@ -199,7 +199,7 @@ impl ProofOfWork {
         }
     }
 
-    /// Updates the plan for the branch of `tip`: extends it, or computes it anew.
+    /// Extends or recomputes the list of bodies to download for the branch that ends at `tip`.
     fn plan_branch(&mut self, tip: BlockHash) {
         if self.bodies.plan.tip != tip {
             let (below, path) = self.tree.branch(tip, Some(self.bodies.plan.tip));
@@ -274,7 +274,7 @@ impl ProofOfWork {
         self.ask_another(hash, peer, cx);
     }
 
-    /// Requests the body from another peer, because this one did not deliver it.
+    /// Requests a body from another peer after the `failed` peer did not deliver it.
     fn ask_another(&mut self, hash: BlockHash, failed: Peer, cx: &mut Cx<'_>) {
         if self.bodies.requests.get(&hash).is_none_or(|request| request.peer != failed) {
             return;
@@ -306,8 +306,8 @@ impl ProofOfWork {
         self.timers.set(cx.now().plus_ms(pause), Timer::Retry(hash));
     }
 
-    /// Drops bodies until the budget holds: first executed ones, which the log has, then those of branches
-    /// that are not being fetched.
+    /// Evicts bodies until the cache fits its budget. Executed bodies go first, because the block log has
+    /// them, followed by bodies of branches that are not being fetched.
     fn evict_bodies(&mut self) {
         let budget = self.config.limits.body_bytes;
         if !self.bodies.is_over(budget) {

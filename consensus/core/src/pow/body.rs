@@ -1,7 +1,8 @@
-//! A block's whole content: as bytes for the log and the network, and as facts for the protocol.
+//! Wraps a block's encoded bytes, for the log and the network, together with the parsed fields that the
+//! protocol needs.
 //!
-//! The fork choice needs only the header, and whether the content belongs to it (POW-6). Both are computed
-//! once, outside the ordering thread, when the bytes are read.
+//! The fork choice needs only the header, and whether the content matches the header (POW-6). Both are
+//! computed once, outside the ordering thread, when the bytes are decoded.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use synod_types::{Block, BlockHash, Height};
 
 use super::header::HashedHeader;
 
-/// The canonical bytes of a block, and the facts that they contain. A clone shares both.
+/// An encoded block, with its parsed header and height. Clones share the data.
 #[derive(Clone)]
 pub struct Body(Arc<Facts>);
 
@@ -28,16 +29,16 @@ struct Facts {
 }
 
 impl Body {
-    /// Reads the bytes of one block.
+    /// Decodes a block.
     ///
     /// # Errors
-    /// [`DecodeError`] when they are no block at all.
+    /// Returns a [`DecodeError`] if the bytes are not a valid block encoding.
     pub fn from_bytes(bytes: Bytes) -> Result<Self, DecodeError> {
         let block = Block::from_bytes(&bytes)?;
         Ok(Self::new(bytes, &block))
     }
 
-    /// The body of a block.
+    /// Encodes a block and wraps it as a `Body`.
     pub fn from_block(block: &Block) -> Self {
         Self::new(block.to_bytes().into(), block)
     }
@@ -51,28 +52,28 @@ impl Body {
         }))
     }
 
-    /// The block's canonical bytes.
+    /// Returns the block's canonical encoding.
     pub fn bytes(&self) -> &Bytes {
         &self.0.bytes
     }
 
-    /// The block's header.
+    /// Returns the block's header.
     pub fn header(&self) -> &HashedHeader {
         &self.0.header
     }
 
-    /// The block's hash.
+    /// Returns the block's hash.
     pub fn hash(&self) -> BlockHash {
         self.0.header.hash()
     }
 
-    /// The height that the block claims.
+    /// Returns the height that the block claims to have.
     pub fn height(&self) -> Height {
         self.0.height
     }
 
-    /// The mismatch between content and header, if there is one. It is the sender's fault, and does not make
-    /// the block invalid.
+    /// Returns the mismatch between the block's content and its header, if any. A mismatch is the sender's
+    /// fault, and does not make the block invalid.
     pub fn mismatch(&self) -> Option<&BodyMismatch> {
         self.0.mismatch.as_ref()
     }

@@ -1,13 +1,15 @@
-//! Moves the tip: appends and rewinds blocks until the heaviest complete branch is executed (POW-2, POW-9).
+//! Implements the fork choice: appends and rewinds blocks until the heaviest branch with all its bodies is
+//! executed (POW-2, POW-9).
 //!
-//! The tip moves only to a branch with strictly more work, so among equals the first one stays. To switch
-//! branches, the node rewinds to the fork and appends the other branch. If the ledger refuses a block, that
-//! block and its descendants are condemned, and the heaviest remaining branch is taken. That may be the old
-//! one, which is still in the block log. Any depth is possible, since `settled` is only a report (POW-14).
+//! The tip moves only to a branch with strictly more work, so the first-seen branch wins a tie. To
+//! reorganise, the node rewinds to the fork point and appends the other branch. If the ledger rejects a
+//! block, that block and its descendants are marked invalid (*condemned*), and the heaviest remaining branch
+//! is chosen. That may be the old branch, which is still in the block log. A reorganisation can have any
+//! depth, because `settled` is only informational (POW-14).
 //!
 //! A branch whose bodies do not fit into memory is executed while it is fetched, because its headers have
-//! already proved its work. If its bodies stop coming, the old branch is the heaviest complete one again, and
-//! the node returns to it.
+//! already proved its work. If its bodies stop arriving, the old branch is again the heaviest complete
+//! branch, and the node returns to it.
 
 use std::collections::VecDeque;
 
@@ -22,19 +24,19 @@ use crate::effects::Effect;
 /// The blocks that the ledger is executing, and those that it will get next.
 #[derive(Debug, Default)]
 pub(super) struct Chain {
-    /// Blocks that were appended and not yet answered.
+    /// The blocks that were passed to the ledger and whose results are outstanding.
     in_flight: VecDeque<BlockHash>,
-    /// The blocks to append after those, up to `target`.
+    /// The blocks to append after the in-flight blocks, up to `target`.
     route: VecDeque<BlockHash>,
     target: BlockHash,
     /// The highest height that was reported as settled and not reversed since.
     settled: u64,
-    /// A branch too large for memory is being executed while it is fetched.
+    /// True while a branch that is too large for memory is executed as it is downloaded.
     committed: bool,
 }
 
 impl Chain {
-    /// After a start with the tip at `height`.
+    /// Creates the state at startup, with the tip at `height`.
     pub(super) fn new(height: u64, settled_depth: u64) -> Self {
         Self { settled: height.saturating_sub(settled_depth), ..Self::default() }
     }
@@ -54,7 +56,7 @@ impl Chain {
     }
 }
 
-/// A block's position: under proof of work the slot is the height.
+/// Returns the position of the block at `height`. Under proof of work, the slot equals the height.
 pub fn position(height: u64) -> Position {
     Position { epoch: Epoch(0), slot: Slot(height) }
 }
@@ -69,8 +71,8 @@ impl ProofOfWork {
         self.feed(cx);
     }
 
-    /// The block to move to: the heaviest complete one, or the last one that has arrived of a branch too
-    /// large for memory.
+    /// Returns the block that should become the tip. That is normally the heaviest block with all bodies
+    /// available, or the last downloaded block of a branch that is too large for memory.
     fn target(&mut self) -> Rank {
         self.chain.committed |= self.bodies.is_over(self.config.limits.body_bytes);
         if self.chain.committed {
@@ -88,8 +90,8 @@ impl ProofOfWork {
         self.tree.heaviest_ready()
     }
 
-    /// Plans the blocks up to the target, and rewinds to the fork if needed. Returns `false` if the target
-    /// has no more work than the current tip, or the ledger must answer first.
+    /// Plans the appends up to the target block, and rewinds to the fork point if needed. Returns `false` if
+    /// the target has no more work than the current tip, or if outstanding appends must finish first.
     fn set_route(&mut self, target: Rank, cx: &mut Cx<'_>) -> bool {
         let planned = self.chain.in_flight.back().copied().unwrap_or(self.tree.tip().header.hash());
         let Some(current) = self.tree.rank_of(planned) else { return false };
@@ -134,7 +136,8 @@ impl ProofOfWork {
         }
     }
 
-    /// Appends the route's blocks as far as their bodies are in memory; others are read from the log.
+    /// Passes the next planned blocks to the ledger while their bodies are in memory. A body that is not in
+    /// memory is first loaded from the block log.
     fn feed(&mut self, cx: &mut Cx<'_>) {
         while self.chain.in_flight.len() < self.config.limits.appends_in_flight
             && let Some(hash) = self.chain.route.front().copied()
@@ -160,7 +163,7 @@ impl ProofOfWork {
         }
     }
 
-    /// Whether the block is at the ledger, or planned for it.
+    /// True if the block is being executed or is queued for execution.
     pub(super) fn is_scheduled(&self, hash: BlockHash) -> bool {
         self.chain.in_flight.contains(&hash) || self.chain.route.contains(&hash)
     }
@@ -168,7 +171,7 @@ impl ProofOfWork {
     /// Handles a block that the ledger has executed and made durable.
     ///
     /// # Panics
-    /// If it is not the oldest block in flight.
+    /// Panics if the block is not the oldest block in flight.
     pub(super) fn on_executed(&mut self, hash: BlockHash, cx: &mut Cx<'_>) {
         let due = self.chain.in_flight.pop_front();
         assert_eq!(due, Some(hash), "the ledger answers appends in order");
@@ -204,8 +207,8 @@ impl ProofOfWork {
         }
     }
 
-    /// Handles a block that the ledger refused. It and its descendants are invalid for ever (POW-7). Appends
-    /// behind it get no answer of their own. Those before it still do.
+    /// Handles a block that the ledger rejected. The block and its descendants are permanently invalid
+    /// (POW-7). The ledger still reports on earlier appends, but drops later appends silently.
     pub(super) fn on_refused(&mut self, hash: BlockHash, reason: String, cx: &mut Cx<'_>) {
         let before = self.chain.in_flight.iter().take_while(|appended| **appended != hash).count();
         self.chain.in_flight.truncate(before);

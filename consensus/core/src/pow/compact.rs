@@ -10,11 +10,11 @@ use alloy_primitives::U256;
 use serde::{Deserialize, Serialize};
 use synod_types::{BlockHash, codec::fixed, mutant};
 
-/// The number that a block's hash must not pass. Never zero.
+/// The proof-of-work target, which a block's hash must not exceed. It is never zero.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Target(U256);
 
-/// Why compact bits are no target.
+/// The reason why a compact `bits` value is not a valid target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum CompactError {
     /// The sign bit is set.
@@ -26,16 +26,16 @@ pub enum CompactError {
     /// The target does not fit into 256 bits.
     #[error("bits {0:#010x}: beyond 256 bits")]
     Overflow(u32),
-    /// Another encoding of the same target is the canonical one.
+    /// The encoding is not the canonical encoding of its target.
     #[error("bits {0:#010x}: not the canonical encoding of its target")]
     NotCanonical(u32),
-    /// Easier than the network allows.
+    /// The target is easier than the network allows.
     #[error("bits {0:#010x}: easier than the network's limit")]
     AboveLimit(u32),
 }
 
 impl Target {
-    /// The target that `bits` name, without a check of the network's limit.
+    /// Decodes a compact target without checking it against the network's limit.
     pub fn from_compact(bits: u32) -> Result<Self, CompactError> {
         let length = bits >> 24;
         let mantissa = bits & 0x007f_ffff;
@@ -62,13 +62,13 @@ impl Target {
         Ok(target)
     }
 
-    /// The target that `bits` name, not easier than `limit`.
+    /// Decodes a compact target, and checks that it is not easier than `limit`.
     pub fn from_compact_within(bits: u32, limit: Self) -> Result<Self, CompactError> {
         let target = Self::from_compact(bits)?;
         if target > limit { Err(CompactError::AboveLimit(bits)) } else { Ok(target) }
     }
 
-    /// The canonical compact form: the target's three highest bytes, the rest cut off.
+    /// Returns the canonical compact encoding, which keeps only the target's three most significant bytes.
     pub fn to_compact(self) -> u32 {
         let mut length = self.0.bit_len().div_ceil(8) as u32;
         let mut mantissa = if length <= 3 {
@@ -83,12 +83,12 @@ impl Target {
         (length << 24) | mantissa
     }
 
-    /// The target `number`, or 1 if it is zero.
+    /// Creates a target from `number`, replacing zero with 1.
     pub fn at_least_one(number: U256) -> Self {
         Self(number.max(U256::ONE))
     }
 
-    /// The target as a number.
+    /// Returns the target as a 256-bit number.
     pub fn to_number(self) -> U256 {
         self.0
     }
@@ -108,13 +108,14 @@ impl Target {
     }
 }
 
-/// Expected hashes, of a block or summed over a chain.
+/// An amount of proof of work: the expected number of hashes for a block, or the sum over a chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Work(#[serde(with = "fixed")] pub U256);
 
 impl Work {
-    /// The sum. It saturates: 2^256 hashes are out of anyone's reach, so no chain can gain by it.
+    /// Adds two amounts of work, saturating at the maximum. Saturation cannot affect the fork choice, because
+    /// 2^256 hashes are infeasible.
     pub fn plus(self, other: Self) -> Self {
         if mutant!("pow-u64-work") {
             return Self(U256::from(self.0.wrapping_to::<u64>().wrapping_add(other.0.wrapping_to::<u64>())));
@@ -122,7 +123,7 @@ impl Work {
         Self(self.0.saturating_add(other.0))
     }
 
-    /// The difference, zero when `other` is more.
+    /// Subtracts `other`, saturating at zero.
     pub fn minus(self, other: Self) -> Self {
         Self(self.0.saturating_sub(other.0))
     }
@@ -132,7 +133,8 @@ impl Work {
 mod tests {
     use super::*;
 
-    /// Bitcoin Core's table of compact forms (arith_uint256_tests, `bignum_SetCompact`), as verdicts.
+    /// Checks the invalid encodings in Bitcoin Core's test vectors for compact targets (arith_uint256_tests,
+    /// `bignum_SetCompact`).
     #[test]
     fn pow_1_traps_of_the_compact_form_are_refused() {
         use CompactError::{Negative, NotCanonical, Overflow, Zero};

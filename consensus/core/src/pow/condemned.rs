@@ -1,4 +1,5 @@
-//! Blocks that the ledger has refused (POW-7). The newest ones are remembered over restarts.
+//! Remembers the blocks that the ledger has rejected as invalid (POW-7). The newest entries survive a
+//! restart.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -7,8 +8,8 @@ use synod_types::BlockHash;
 use super::config::Limits;
 use super::messages::Record;
 
-/// The records that a restart still needs. A driver may keep only these, because the journal would otherwise
-/// grow for ever.
+/// Returns the journal records that are still needed after a restart. The driver may drop all other records,
+/// so that the journal does not grow without bound.
 pub fn live_records(records: Vec<Record>, limits: &Limits) -> Vec<Record> {
     let mut condemned = Condemned::new(limits.condemned);
     for Record::Condemned { block_hash } in records {
@@ -17,7 +18,7 @@ pub fn live_records(records: Vec<Record>, limits: &Limits) -> Vec<Record> {
     condemned.into_members().map(|block_hash| Record::Condemned { block_hash }).collect()
 }
 
-/// A bounded set; the oldest entry goes first.
+/// A bounded set of invalid block hashes, which evicts the oldest entry first.
 #[derive(Debug)]
 pub(super) struct Condemned {
     members: BTreeSet<BlockHash>,
@@ -42,7 +43,7 @@ impl Condemned {
         }
     }
 
-    /// The members, oldest first.
+    /// Returns the invalid block hashes, oldest first.
     fn into_members(self) -> impl Iterator<Item = BlockHash> {
         self.order.into_iter()
     }

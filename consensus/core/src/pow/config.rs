@@ -1,5 +1,5 @@
-//! The rules that all nodes of a network share ([`Rules`]), and the limits that each node chooses
-//! ([`Limits`]).
+//! Defines the proof-of-work rules that all nodes of a network share ([`Rules`]), and the limits that each
+//! node chooses ([`Limits`]).
 
 use synod_types::Header;
 use synod_types::genesis::ProofOfWork;
@@ -11,48 +11,48 @@ use super::compact::{CompactError, Target};
 use super::header::HashedHeader;
 use super::header::HeaderError;
 
-/// The configuration of one node.
+/// The proof-of-work configuration of one node.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Equal at all nodes of the network.
+    /// The consensus rules, which are identical on all nodes of the network.
     pub rules: Rules,
-    /// This node's bounds.
+    /// This node's size limits and timeouts.
     pub limits: Limits,
-    /// Whether this node assembles templates: it mines itself, or serves outside miners.
+    /// True if this node assembles block templates, either for its own miner or for external miners.
     pub mines: bool,
 }
 
-/// The network's rules.
+/// The proof-of-work consensus rules of a network.
 #[derive(Debug, Clone)]
 pub struct Rules {
     /// The block at height 0, which needs no work.
     pub genesis: HashedHeader,
     /// The difficulty rule.
     pub asert: Asert,
-    /// How far a header's seconds may lie ahead of the local clock.
+    /// The maximum number of seconds by which a header's timestamp may be ahead of the local clock.
     pub future_limit_seconds: u32,
-    /// Depth at which a block is reported as settled.
+    /// The depth at which a block is reported as settled (sufficiently confirmed).
     pub settled_depth: u64,
     /// Whether a header's time may never be before its parent's.
     pub monotonic_time: bool,
 }
 
-/// Why a genesis cannot be used.
+/// The reason why a genesis has invalid proof-of-work parameters.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RulesError {
-    /// `pow.limit_bits` is no target.
+    /// `pow.limit_bits` is not a valid compact target.
     #[error("genesis.json: pow.limit_bits: {0}")]
     Limit(CompactError),
-    /// `pow.bits` is no target within the limit.
+    /// `pow.bits` is not a valid compact target, or is easier than the limit.
     #[error("genesis.json: pow.bits: {0}")]
     Bits(CompactError),
 }
 
 impl Rules {
-    /// The rules of a genesis document and its block's header.
+    /// Builds the rules from the genesis parameters and the genesis block's header.
     ///
     /// # Errors
-    /// [`RulesError`], which names the field.
+    /// Returns a [`RulesError`] that names the invalid field.
     pub fn new(parameters: &ProofOfWork, genesis: &Header) -> Result<Self, RulesError> {
         let limit = Target::from_compact(parameters.limit_bits).map_err(RulesError::Limit)?;
         let anchor = Target::from_compact_within(parameters.bits, limit).map_err(RulesError::Bits)?;
@@ -94,7 +94,7 @@ impl Rules {
         Ok(())
     }
 
-    /// The easiest target.
+    /// Returns the highest (easiest) target that the network allows.
     pub fn limit(&self) -> Target {
         self.asert.limit
     }
@@ -103,41 +103,45 @@ impl Rules {
 /// A node's own limits. Every queue and map of the protocol has its limit here (A7).
 #[derive(Debug, Clone)]
 pub struct Limits {
-    /// Headers in one answer.
+    /// The maximum number of headers in one response.
     pub headers_per_message: usize,
-    /// Headers off the best chain, in all. Beyond this, the branches with the least work are forgotten.
+    /// The maximum total number of side-branch headers. Beyond this limit, the branches with the least work
+    /// are dropped.
     pub side_headers: usize,
-    /// Headers off the best chain that one peer may send before it must send one heavier than the tip
-    /// (POW-5).
+    /// The number of side-branch headers that a peer may send before it must send a header with more total
+    /// work than the tip (POW-5).
     pub side_headers_per_peer: usize,
-    /// Headers without a known parent, in all and for each peer (POW-8).
+    /// The maximum total number of orphan headers, whose parents are unknown (POW-8).
     pub orphans: usize,
-    /// See `orphans`.
+    /// The maximum number of orphan headers from one peer.
     pub orphans_per_peer: usize,
-    /// Bytes of block bodies held in memory.
+    /// The maximum total size of the block bodies held in memory, in bytes.
     pub body_bytes: usize,
-    /// A larger block is announced by its header, and fetched.
+    /// The size in bytes of the largest block that is announced in full. Larger blocks are announced by
+    /// header, and peers fetch the body.
     pub inline_body_bytes: usize,
-    /// Bodies requested at one time, in all and from one peer.
+    /// The maximum total number of outstanding body requests.
     pub requests: usize,
-    /// See `requests`.
+    /// The maximum number of outstanding body requests to one peer.
     pub requests_per_peer: usize,
-    /// Appends given to the ledger and not yet answered.
+    /// The maximum number of blocks passed to the ledger whose results are outstanding.
     pub appends_in_flight: usize,
-    /// Peers whose state is kept.
+    /// The maximum number of peers whose state is tracked.
     pub peers: usize,
-    /// Condemned blocks that are remembered (POW-7).
+    /// The maximum number of invalid block hashes that are remembered (POW-7).
     pub condemned: usize,
-    /// Milliseconds until an unanswered request goes to another peer.
+    /// The time in milliseconds after which a request without a response is sent to another peer.
     pub request_timeout_ms: u64,
-    /// Milliseconds between requests for peers' tips. They make up for lost announcements (GEN-8).
+    /// The interval in milliseconds at which peers are polled for their tips, to recover from lost
+    /// announcements (GEN-8).
     pub tip_interval_ms: u64,
-    /// Milliseconds after which a template is renewed for its time and its transactions.
+    /// The interval in milliseconds at which the block template is rebuilt with a new timestamp and new
+    /// transactions.
     pub template_interval_ms: u64,
-    /// The least time between two templates, in milliseconds, however often the pool changes.
+    /// The minimum time between two block templates in milliseconds, however often the mempool changes.
     pub template_pause_ms: u64,
-    /// How many blocks of the executed chain are kept with all their figures. Deeper ones are kept as bare
-    /// headers.
+    /// The number of recent best-chain blocks that are kept with their full metadata. Older blocks are kept
+    /// as bare headers.
     pub recent_blocks: u64,
 }
 

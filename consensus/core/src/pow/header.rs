@@ -1,4 +1,4 @@
-//! A header, and the rules that it can break by itself or together with its ancestors (POW-1, POW-3).
+//! Defines hashed block headers, and the checks of a header's proof of work and timestamp (POW-1, POW-3).
 
 use std::fmt;
 
@@ -24,17 +24,17 @@ impl HashedHeader {
         Self { header, hash: header.hash() }
     }
 
-    /// The header.
+    /// Returns the plain block header.
     pub fn header(&self) -> &Header {
         &self.header
     }
 
-    /// Its hash.
+    /// Returns the block's hash.
     pub fn hash(&self) -> BlockHash {
         self.hash
     }
 
-    /// Its parent's hash.
+    /// Returns the parent block's hash.
     pub fn parent(&self) -> BlockHash {
         self.header.parent
     }
@@ -61,42 +61,44 @@ impl<'de> Deserialize<'de> for HashedHeader {
 /// The reason why a header is invalid on this chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderError {
-    /// Its bits are no target within the network's limit.
+    /// The header's `bits` are not a valid target within the network's limit.
     #[error("{0}")]
     Bits(#[from] CompactError),
-    /// Its hash is above its own target.
+    /// The header's hash is above the header's own target.
     #[error("the hash does not meet the header's own target")]
     NoWork,
-    /// The difficulty rule demands other bits on this parent.
+    /// The header's `bits` differ from the value that the difficulty rule requires after its parent.
     #[error("bits {found:#010x}, but its parent requires {expected:#010x}")]
     WrongBits {
-        /// The header's bits.
+        /// The compact target in the header.
         found: u32,
-        /// The bits that the rule requires.
+        /// The compact target that the difficulty rule requires.
         expected: u32,
     },
-    /// Its time is not above the median of its eleven ancestors.
+    /// The header's timestamp is not above the median of the previous eleven blocks.
     #[error("time {time} is not above the median {median} of its ancestors")]
     TooOld {
-        /// The header's seconds.
+        /// The header's timestamp, in seconds.
         time: u32,
-        /// The median of its ancestors' seconds.
+        /// The median timestamp of the header's ancestors, in seconds.
         median: u32,
     },
-    /// Its time is before its parent's, where the genesis forbids that.
+    /// The header's timestamp is before its parent's, on a network that requires monotonic time.
     #[error("time {time} is before the time {parent} of its parent")]
     BeforeParent {
-        /// The header's seconds.
+        /// The header's timestamp, in seconds.
         time: u32,
-        /// The parent's seconds.
+        /// The parent's timestamp, in seconds.
         parent: u32,
     },
 }
 
-/// Checks the rule that needs no ancestors: the header's hash meets its own target.
+/// Checks that the header's hash meets its own target, and returns the header's work. The check needs no
+/// ancestors.
 ///
 /// # Errors
-/// [`HeaderError::Bits`], [`HeaderError::NoWork`].
+/// Returns [`HeaderError::Bits`] if the target is invalid, and [`HeaderError::NoWork`] if the hash does not
+/// meet it.
 pub fn check_work(header: &HashedHeader, limit: Target) -> Result<Work, HeaderError> {
     let target = Target::from_compact_within(header.header.bits, limit)?;
     if !target.is_met_by(header.hash) {
@@ -105,11 +107,9 @@ pub fn check_work(header: &HashedHeader, limit: Target) -> Result<Work, HeaderEr
     Ok(target.work())
 }
 
-/// The median of up to eleven ancestors' times, newest first. For an even number of times, the higher middle
-/// one.
-///
-/// # Panics
-/// When there is no ancestor: the genesis block is not checked.
+/// Returns the median of up to eleven ancestor timestamps, which are given newest first. For an even count,
+/// returns the higher of the two middle values. Returns 0 for an empty slice, but only the genesis block has
+/// no ancestors, and it is never checked.
 pub fn median_time(newest_first: &[u32]) -> u32 {
     let count = newest_first.len().min(MEDIAN_SPAN);
     let mut times = [0; MEDIAN_SPAN];
@@ -118,13 +118,13 @@ pub fn median_time(newest_first: &[u32]) -> u32 {
     times[count / 2]
 }
 
-/// Whether a header's time is too far ahead of the local clock for now. It may be taken later: this is
-/// never a reason to call a block invalid (POW-3).
+/// True if a header's timestamp is currently too far ahead of the local clock. Such a header is not invalid,
+/// and may be accepted later (POW-3).
 pub fn is_too_early(time: u32, wall_seconds: u64, future_limit_seconds: u32) -> bool {
     u64::from(time) > wall_seconds.saturating_add(u64::from(future_limit_seconds))
 }
 
-/// The work of a header that was checked before.
+/// Returns the work of a header that has already been validated.
 pub(crate) fn work_of(header: &Header) -> Work {
     Target::from_compact(header.bits).map_or(Work(U256::ZERO), Target::work)
 }

@@ -1,5 +1,5 @@
-//! Takes headers from peers: the rules that involve the parent, orphans, headers from the future, side
-//! branches (POW-3, POW-5, POW-8).
+//! Admits headers from peers into the header tree. Checks each header against its parent, and handles
+//! orphans, future timestamps and side-branch limits (POW-3, POW-5, POW-8).
 
 use std::collections::VecDeque;
 
@@ -12,22 +12,22 @@ use super::timers::Timer;
 use super::tree::Place;
 use super::{Cx, ProofOfWork};
 
-/// Messages overtake each other, so an honest peer may send a header with less work than an earlier one. But
-/// at most one in this many of its allowed headers may do so.
+/// At most one in this many of a peer's allowed side-branch headers may have no more work than a header that
+/// it sent earlier. Some are tolerated, because an honest peer's messages can be reordered.
 const STEPS_BACK: usize = 4;
 
-/// The result for a newcomer.
+/// The result of trying to add a received header to the tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// It is in the tree, newly or already.
+    /// The header was added to the tree, or was already in it.
     Known,
-    /// Its parent is unknown.
+    /// The header's parent is unknown.
     Orphan,
-    /// Its time is still too far in the future.
+    /// The header's timestamp is still too far in the future.
     Early,
-    /// It is invalid. Its sender, if there is one, was accused.
+    /// The header is invalid. Its sender, if any, has been reported.
     Refused,
-    /// There is no room for more headers of little work from this peer. This is not a fault.
+    /// The peer has used up its quota of low-work headers. This is not a fault.
     NoRoom,
 }
 
@@ -35,12 +35,14 @@ pub(super) enum Verdict {
 enum Room {
     Free,
     None,
-    /// It has sent too many headers of branches that an honest node would have left. This is a flood.
+    /// The peer is flooding: it has sent too many headers of branches that an honest node would have
+    /// abandoned.
     Flooded,
 }
 
 impl ProofOfWork {
-    /// Admits a newcomer, and then the orphans that waited for it. Returns the newcomer's verdict.
+    /// Tries to add a received header to the tree, followed by the orphans that were waiting for it. Returns
+    /// the result for the first header.
     pub(super) fn admit(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) -> Verdict {
         let mut queue = VecDeque::from([newcomer]);
         let mut first = None;
@@ -85,12 +87,14 @@ impl ProofOfWork {
         Verdict::Known
     }
 
-    /// The rules that need the ancestors: bits and time. The work was checked with the message.
+    /// Checks a header's target and timestamp against its ancestors. The proof of work was already checked
+    /// when the message was verified.
     fn check_on(&self, newcomer: &Newcomer, place: &Place) -> Result<(), HeaderError> {
         self.config.rules.check_child(newcomer.header.header(), place.height, place.time, place.median_time())
     }
 
-    /// Keeps a header from the future, and tries it again when its time has come.
+    /// Buffers a header with a future timestamp, and schedules a retry for when the timestamp becomes
+    /// acceptable.
     fn postpone(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) -> Verdict {
         if mutant!("pow-3-future-is-invalid") {
             self.condemned.insert(newcomer.header.hash());
@@ -101,7 +105,7 @@ impl ProofOfWork {
         Verdict::Early
     }
 
-    /// Tries the newcomers whose time has come.
+    /// Retries the buffered headers whose timestamps are no longer too far in the future.
     pub(super) fn admit_due(&mut self, cx: &mut Cx<'_>) {
         self.early_at = None;
         let limit = u64::from(self.config.rules.future_limit_seconds);
@@ -123,13 +127,13 @@ impl ProofOfWork {
         self.timers.set(at, Timer::Early);
     }
 
-    /// Whether the newcomer's peer may still send headers with no more work than the tip (POW-5).
+    /// Checks and updates the sender's quota of headers with no more total work than the tip (POW-5).
     ///
-    /// Their number alone proves no fault. After a partition or a long pause, an honest peer may send a long
-    /// branch that is lighter than ours, and its headers above the limit are dropped without blame. But an
-    /// honest node forwards only headers with more work than all that it forwarded before. If a peer breaks
-    /// this rule more often than reordered messages can explain, it is making headers of little work to fill
-    /// our memory.
+    /// The number of such headers alone proves no fault. After a partition or a long pause, an honest peer
+    /// may send a long branch that is lighter than ours, so headers above the limit are dropped without
+    /// penalty. However, each header that an honest node forwards has more total work than all that it
+    /// forwarded before. A peer that breaks this rule more often than reordering can explain is trying to
+    /// fill our memory with low-work headers.
     fn room_for(&mut self, newcomer: &Newcomer, place: &Place) -> Room {
         let limit = self.config.limits.side_headers_per_peer;
         let tip = self.tree.tip().work;

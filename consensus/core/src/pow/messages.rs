@@ -1,4 +1,4 @@
-//! Messages between nodes, records of the journal, and jobs for the driver.
+//! Defines the proof-of-work protocol's messages, journal records, driver jobs, events and peer faults.
 
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
@@ -10,140 +10,142 @@ use super::compact::Work;
 use super::config::Rules;
 use super::header::{HashedHeader, HeaderError, check_work};
 
-/// The largest encoding of a message: a block and its frame.
+/// The maximum size of an encoded message in bytes: a full block plus framing.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64;
-/// The most headers in one answer.
+/// The maximum number of headers in one response.
 pub const HEADERS_LIMIT: usize = 2_000;
-/// The most hashes in a locator: ten, and one for each doubling of the distance.
+/// The maximum number of hashes in a block locator, which has ten consecutive blocks and then one for each
+/// doubling of the distance.
 pub const LOCATOR_LIMIT: usize = 64;
 
-/// Messages between nodes. None of them is a vote: work proves them.
+/// A message between proof-of-work nodes. There are no votes or signatures, because blocks are authenticated
+/// by their work.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Message {
-    /// Asks for the receiver's tip.
+    /// Requests the receiver's chain tip.
     AskTip,
-    /// The sender's tip: the last block that is executed and durable there.
+    /// The sender's chain tip: the last block that it has executed and stored durably.
     Tip {
-        /// Its hash.
+        /// The hash of the tip.
         block_hash: BlockHash,
-        /// Its height.
+        /// The height of the tip.
         height: Height,
-        /// The work of the chain up to it.
+        /// The cumulative work of the chain up to the tip.
         work: Work,
     },
-    /// Asks for the headers that follow the first of these blocks that the receiver has on its chain.
+    /// Requests the headers that follow the first locator block that is on the receiver's best chain.
     AskHeaders {
         /// Blocks of the sender's chain, from its tip down to the genesis block, at growing distances.
         locator: Vec<BlockHash>,
     },
     /// Headers in order, each the parent of the next.
     Headers {
-        /// At most [`HEADERS_LIMIT`].
+        /// The headers, of which there are at most [`HEADERS_LIMIT`].
         headers: Vec<HashedHeader>,
     },
-    /// Asks for a block's body.
+    /// Requests a block's body.
     AskBody {
-        /// The block's hash.
+        /// The hash of the requested block.
         block_hash: BlockHash,
     },
-    /// A body that was asked for.
+    /// A block body, sent in response to `AskBody`.
     Body(Body),
-    /// The sender does not have the body that was asked for.
+    /// The sender does not have the requested body.
     NoBody {
-        /// The block's hash.
+        /// The hash of the requested block.
         block_hash: BlockHash,
     },
-    /// Gossip: a whole new block. The node that passes it on has executed and synced it.
+    /// Announces a new block in full. The sender has executed the block and stored it durably.
     NewBlock(Body),
-    /// Gossip: the header of a new block that is too large for gossip. The node that passes it on has the
-    /// body.
+    /// Announces the header of a new block that is too large to gossip. The sender has the body.
     NewHeader(HashedHeader),
 }
 
 impl Message {
-    /// The bytes on the wire.
+    /// Encodes the message for the wire.
     pub fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// Reads a message, at most [`MESSAGE_LIMIT`] bytes.
+    /// Decodes a message from at most [`MESSAGE_LIMIT`] bytes.
     ///
     /// # Errors
-    /// [`DecodeError`]: the sender uses another protocol, or sends wrong lengths.
+    /// Returns a [`DecodeError`] if the bytes are malformed, for example because the sender uses another
+    /// protocol.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         codec::decode::<Self, MESSAGE_LIMIT>(bytes)
     }
 }
 
-/// Records of the journal.
+/// A journal record under proof of work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Record {
-    /// The block is invalid although its header is valid, and so are its descendants (POW-7). An attacker
-    /// must do a block's work to cause such a record.
+    /// Marks a block with a valid header as invalid, together with its descendants (POW-7). An attacker must
+    /// mine a block to cause such a record.
     Condemned {
-        /// The block's hash.
+        /// The hash of the invalid block.
         block_hash: BlockHash,
     },
 }
 
-/// Work for the driver.
+/// An asynchronous task that the protocol asks the driver to perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Job {
-    /// Let the ledger build a block on `parent`, the executed tip, with these `bits` and a zero nonce. Its
-    /// time is the wall clock's, but not below `earliest`. The outcome is [`Outcome::Assembled`]. The next
-    /// such job replaces this one.
+    /// Build a block template on `parent` with the given `bits` and a zero nonce, and respond with
+    /// [`Outcome::Assembled`]. The timestamp comes from the wall clock, but is at least `earliest`. A later
+    /// `Assemble` job replaces this job.
     Assemble {
-        /// The tip.
+        /// The hash of the executed tip on which to build.
         parent: BlockHash,
         /// The new block's height.
         height: Height,
-        /// The header's bits.
+        /// The compact target for the new block's header.
         bits: u32,
         /// The earliest time that the header may have, in seconds. It is one above the median time past and,
         /// on networks where time never goes back, at least the parent's.
         earliest: u32,
     },
-    /// Search for a nonce and an extra nonce. The outcome is [`Outcome::Solved`]. Outside miners get the same
-    /// template. A newer template replaces it.
+    /// Search for a nonce and an extra nonce that solve the template, and respond with [`Outcome::Solved`].
+    /// External miners get the same template. A newer template replaces this job.
     Search {
-        /// The block's canonical bytes, unsolved.
+        /// The encoded block that is to be mined.
         template: Bytes,
     },
 }
 
-/// The results of jobs.
+/// The result of a mining job.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
-    /// The template for a parent.
+    /// A block template that is ready for mining.
     Assembled(Body),
-    /// A solved block, by our miner or an outside one.
+    /// A block solved by the built-in miner or an external miner.
     Solved(Body),
 }
 
-/// Events for operators and subscribers.
+/// An event that the protocol reports to operators and subscribers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// The chain up to the tip changed branches.
+    /// The best chain switched to another branch.
     Reorganised {
         /// The last block common to both branches.
         fork: BlockHash,
-        /// Its height.
+        /// The height of the last block common to both branches.
         fork_height: Height,
         /// How many blocks were undone.
         depth: u64,
     },
-    /// Blocks that were reported as settled were undone (POW-14).
+    /// A reorganisation reverted blocks that had been reported as settled (sufficiently confirmed) (POW-14).
     SettledReversed {
         /// How many blocks were undone.
         depth: u64,
     },
-    /// A block with a valid header was refused.
+    /// The ledger rejected a block that has a valid header.
     Condemned {
-        /// The block's hash.
+        /// The hash of the invalid block.
         block_hash: BlockHash,
-        /// Its height.
+        /// The height of the invalid block.
         height: Height,
-        /// The reason.
+        /// The human-readable reason why the ledger rejected the block.
         reason: String,
     },
 }
@@ -151,44 +153,45 @@ pub enum Event {
 /// Misbehaviour of a peer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// A header breaks a rule.
+    /// The peer sent a header that violates a consensus rule.
     #[error("sent an invalid header: {0}")]
     Header(#[from] HeaderError),
-    /// Headers of one message are not a chain.
+    /// The headers in one message do not form a chain.
     #[error("sent headers that do not follow each other")]
     BrokenHeaders,
-    /// More elements than a message may have.
+    /// A message contains too many headers or locator hashes.
     #[error("sent {count} elements, but at most {limit} are allowed")]
     TooMany {
-        /// The number of elements.
+        /// The number of elements in the message.
         count: usize,
-        /// The allowed number.
+        /// The maximum number of elements allowed.
         limit: usize,
     },
-    /// A body is not the one that its header binds (POW-6).
+    /// A block body does not match its header's commitment (POW-6).
     #[error("sent a body that does not belong to its header")]
     WrongBody,
     /// A block with a valid header is invalid. An honest node forwards only blocks that it has executed.
     #[error("passed on block {0}, which is invalid")]
     InvalidBlock(BlockHash),
-    /// Built on a block that is known to be invalid.
+    /// The peer sent a block that is known to be invalid, or a child of such a block.
     #[error("builds on the invalid block {0}")]
     OnInvalid(BlockHash),
-    /// It keeps sending headers of light branches, which an honest node never forwards.
+    /// The peer keeps sending headers of low-work branches, which an honest node never forwards.
     #[error("floods this node with headers of little work")]
     Flood,
-    /// No answer in time.
+    /// The peer did not respond within the given number of milliseconds.
     #[error("did not answer within {0} ms")]
     TimedOut(u64),
-    /// It did not deliver the tip that it advertised.
+    /// The peer did not deliver the headers up to the tip that it advertised.
     #[error("claims more work than it proves")]
     EmptyPromise,
 }
 
-/// The checks that need no state: counts, and the work of every header in the message.
+/// Performs the stateless checks of a message: element counts, and the proof of work of announced or synced
+/// headers.
 ///
 /// # Errors
-/// The sender's fault.
+/// Returns the sender's fault if a check fails.
 pub(super) fn check(rules: &Rules, message: &Message) -> Result<(), Fault> {
     match message {
         Message::AskHeaders { locator } => within(locator.len(), LOCATOR_LIMIT),

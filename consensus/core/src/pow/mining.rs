@@ -1,9 +1,9 @@
-//! Mining templates. A template is built on the tip, renewed for the time and for new transactions, and
-//! dropped when the tip moves (POW-11).
+//! Manages block templates for mining. A template is built on the tip, refreshed for the timestamp and new
+//! transactions, and dropped when the tip moves (POW-11).
 //!
-//! The protocol itself never hashes. It asks the ledger for a template and gives it to the miner, or through
-//! the RPC to outside miners. A solution is treated like any other block. Nothing is mined while a longer
-//! chain is being fetched, because the tip is about to change.
+//! The protocol does not search for nonces itself. It requests a template from the ledger, and passes it to
+//! the built-in miner or, over RPC, to external miners. A solution is treated like any other block. Mining
+//! pauses while a longer chain is being fetched, because the tip is about to change.
 
 use synod_types::{BlockHash, Height, mutant};
 
@@ -52,7 +52,7 @@ impl ProofOfWork {
         self.assemble(cx);
     }
 
-    /// Asks for a template on the tip.
+    /// Requests a block template on top of the current tip.
     fn assemble(&mut self, cx: &mut Cx<'_>) {
         let tip = self.tree.tip();
         let place = self.tree.place(tip.header.hash()).expect("the tip is known");
@@ -93,7 +93,7 @@ impl ProofOfWork {
         }
     }
 
-    /// Requests a new template after a change of the pool, but not too often.
+    /// Requests a new block template after the mempool changes, subject to a rate limit.
     pub(super) fn on_demand(&mut self, cx: &mut Cx<'_>) {
         if !self.mining.is_on() {
             return;
@@ -113,7 +113,8 @@ impl ProofOfWork {
         }
     }
 
-    /// Takes a solution, of this node's miner or an outside one. It is treated like any other block.
+    /// Handles a block solved by the built-in miner or an external miner. The block is treated like a block
+    /// from a peer.
     pub(super) fn on_solved(&mut self, body: Body, cx: &mut Cx<'_>) {
         let header = *body.header();
         let is_solved = check_work(&header, self.config.rules.limit()).is_ok();

@@ -1,35 +1,40 @@
-//! Proof of work (Nakamoto 2008), in Bitcoin's form, with ASERT difficulty.
+//! Implements Bitcoin-style proof of work (Nakamoto 2008) with the ASERT difficulty adjustment.
 //!
-//! A node that solves a puzzle proposes a block. Every node's tip is the heaviest valid chain that it has.
-//! There are no votes, and no block is ever final: `settled` is a depth, and the most work always wins.
+//! A node that solves the hash puzzle proposes a block. Each node's tip is the end of the heaviest valid
+//! chain that it has. There are no votes, and no block is ever final: `settled` only means a certain depth,
+//! and the most work always wins.
 //!
-//! **The rules**, by number:
-//! - POW-1 [`compact`], [`header`]: a target has one canonical form, and one function compares a hash with
-//!   it.
-//! - POW-2 [`tree`]: the best chain has the most work, counted in 256 bits. Among equals the first seen
-//!   stays. Height decides nothing.
-//! - POW-3 [`header`], [`headers`]: a header's time is later than the median of the last eleven, and on newer
-//!   networks not earlier than its parent's. A header too far in the future waits, and its sender is not
-//!   blamed.
-//! - POW-4 [`asert`]: the difficulty follows an integer rule from a fixed anchor. Only the result is clamped.
-//! - POW-5 [`sync`], [`bodies`]: headers come first. Bodies are fetched only for the heaviest branch.
-//! - POW-6 [`body`], [`bodies`]: if a body does not belong to its header, the sender is at fault, not the
-//!   header.
-//! - POW-7 [`chain`]: a block that the ledger refuses is condemned with its descendants. This is remembered
-//!   over restarts, up to a limit.
-//! - POW-8 [`orphans`]: few headers without a parent are kept. Only their sender is asked for the parent.
+//! **The numbered rules**, and where they are implemented:
+//! - POW-1 [`compact`], [`header`]: a target has one canonical encoding, and a single function compares a
+//!   hash with a target.
+//! - POW-2 [`tree`]: the best chain has the most work, counted in 256 bits. The first-seen chain wins a tie.
+//!   Height is irrelevant.
+//! - POW-3 [`header`], [`headers`]: a header's timestamp is later than the median of the last eleven, and on
+//!   newer networks not earlier than its parent's. A header too far in the future is buffered, and its sender
+//!   is not penalised.
+//! - POW-4 [`asert`]: the difficulty follows an integer formula from a fixed anchor. Only the result is
+//!   clamped.
+//! - POW-5 [`sync`], [`bodies`]: headers are synced first. Bodies are fetched only for the heaviest branch.
+//! - POW-6 [`body`], [`bodies`]: if a body does not match its header, the sender is at fault, and the header
+//!   stays valid.
+//! - POW-7 [`chain`]: a block that the ledger rejects is marked invalid (*condemned*) together with its
+//!   descendants. A bounded number of these marks survive restarts.
+//! - POW-8 [`orphans`]: only a few orphan headers are kept, and their parents are requested only from their
+//!   sender.
 //! - POW-9 [`chain`], [`tree`], [`trunk`]: a reorganisation may have any depth. [`History`] makes a crash
-//!   during one harmless.
-//! - POW-11 [`mining`]: a template lives as long as its tip.
-//! - POW-12, POW-14 [`chain`]: the settled depth is a report. A deeper reorganisation raises an event.
-//! - GEN-8, P2P-9 [`sync`]: lost messages are made up for by asking again, and peers must prove what they
-//!   claim.
+//!   during a reorganisation harmless.
+//! - POW-11 [`mining`]: a template is dropped when the tip changes.
+//! - POW-12, POW-14 [`chain`]: the settled depth is only informational. A deeper reorganisation raises an
+//!   event.
+//! - GEN-8, P2P-9 [`sync`]: repeated requests make up for lost messages, and peers must prove the work that
+//!   they claim.
 //!
-//! After each input's own handler, a step continues in one order: the tip ([`chain`]), the bodies
-//! ([`bodies`]), the template ([`mining`]).
+//! After handling its input, every step updates the tip ([`chain`]), then requests bodies ([`bodies`]), and
+//! finally updates the template ([`mining`]).
 //!
-//! **Limits** (POW-13): selfish mining pays from a third of the hash power on, or from a quarter with a good
-//! position in the network. A node whose peers all lie cannot notice it. No program can change that.
+//! **Inherent limits** (POW-13): selfish mining is profitable with a third of the hash rate, or with a
+//! quarter and good network connectivity. A node whose peers are all dishonest (an eclipse attack) cannot
+//! detect that. No implementation can remove these limits.
 
 pub mod asert;
 mod bodies;
@@ -76,13 +81,13 @@ use crate::time::Time;
 
 type Cx<'a> = Context<'a, ProofOfWork>;
 
-/// The durable chain, as the block log describes it at a start.
+/// The durable chain, as read from the block log at startup.
 #[derive(Debug, Clone, Default)]
 pub struct History {
     /// The headers of the chain that is executed and durable, from height 1 to the tip.
     pub chain: Vec<Header>,
-    /// Headers of blocks that were undone and are still in the log, each after its parent if that is among
-    /// them. After a crash during a reorganisation, the node finds the heavier branch here.
+    /// The headers of reverted blocks that are still in the log, with parents before children. After a crash
+    /// during a reorganisation, the node may find the heavier branch among them.
     pub undone: Vec<Header>,
 }
 
@@ -119,7 +124,8 @@ impl Protocol for ProofOfWork {
         Ok(Verified::new(message))
     }
 
-    /// A node announces and serves only durable blocks, and its journal holds no promises to peers.
+    /// Always true: no message waits for the journal. A node announces and serves only durable blocks, and
+    /// its journal holds no votes.
     fn is_promise_free(_: &Message) -> bool {
         true
     }
@@ -216,14 +222,15 @@ impl ProofOfWork {
         }
     }
 
-    /// Continues after an input: moves the tip, requests bodies, mines.
+    /// Runs after every input to update the tip, request missing bodies, and refresh the mining template.
     fn pursue(&mut self, cx: &mut Cx<'_>) {
         self.pursue_chain(cx);
         self.request_bodies(cx);
         self.mine_on_tip(cx);
     }
 
-    /// Blocks in the log that are not on the chain can return to it without any peer.
+    /// Adds reverted blocks from the block log to the tree, so that they can rejoin the best chain without
+    /// being downloaded again.
     fn restore_undone(&mut self, undone: &[Header]) {
         for header in undone {
             let header = HashedHeader::new(*header);

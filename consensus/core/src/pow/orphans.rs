@@ -1,6 +1,8 @@
-//! Blocks that cannot be checked yet: their parent is unknown (POW-8), or their time is too far ahead
-//! (POW-3). They are kept only in memory, with a limit for each peer and for all. Forgetting one does no
-//! harm, because the headers are asked for again with the peer's tip.
+//! Buffers blocks that cannot be validated yet, because their parent is unknown (POW-8) or their timestamp is
+//! too far ahead (POW-3).
+//!
+//! The blocks are kept only in memory, with a per-peer limit and a total limit. Dropping a block is harmless,
+//! because its header is requested again when the peer reports its tip.
 
 use std::collections::BTreeMap;
 
@@ -15,13 +17,13 @@ use crate::protocol::Peer;
 pub(super) struct Newcomer {
     pub(super) header: HashedHeader,
     pub(super) body: Option<Body>,
-    /// The peer that sent it; `None` for this node's own miner.
+    /// The peer that sent the header, or `None` for this node's own miner.
     pub(super) from: Option<Peer>,
-    /// Whether it answers a request. Otherwise it came by gossip.
+    /// True if the header is a response to a request, and false if it arrived by gossip.
     pub(super) asked: bool,
 }
 
-/// A bounded map of newcomers, with keys of type `K`.
+/// A bounded buffer of received headers, indexed by a key of type `K`.
 #[derive(Debug)]
 struct Bounded<K> {
     waiting: BTreeMap<(K, BlockHash), Newcomer>,
@@ -35,7 +37,7 @@ impl<K: Ord + Copy> Bounded<K> {
         Self { waiting: BTreeMap::new(), by_peer: BTreeMap::new(), bound, bound_per_peer }
     }
 
-    /// Keeps the newcomer; `false` when there is no room for it.
+    /// Buffers a received header. Returns `false` if the total or per-peer limit has been reached.
     fn insert(&mut self, key: K, newcomer: Newcomer) -> bool {
         let hash = newcomer.header.hash();
         if self.waiting.contains_key(&(key, hash)) {
@@ -73,7 +75,8 @@ impl<K: Ord + Copy> Bounded<K> {
     }
 }
 
-/// The newcomers that cannot be checked yet.
+/// The received headers that cannot be validated yet, because their parent is unknown or their timestamp is
+/// in the future.
 #[derive(Debug)]
 pub(super) struct Orphans {
     by_parent: Bounded<BlockHash>,
@@ -81,23 +84,23 @@ pub(super) struct Orphans {
 }
 
 impl Orphans {
-    /// An empty set. It keeps at most `bound` newcomers of each kind, and `bound_per_peer` of them from one
-    /// peer.
+    /// Creates empty buffers for orphan headers and future headers. Each buffer holds at most `bound`
+    /// headers, and at most `bound_per_peer` from one peer.
     pub(super) fn new(bound: usize, bound_per_peer: usize) -> Self {
         Self { by_parent: Bounded::new(bound, bound_per_peer), by_time: Bounded::new(bound, bound_per_peer) }
     }
 
-    /// Keeps a newcomer whose parent is unknown.
+    /// Buffers a header whose parent is unknown.
     pub(super) fn insert(&mut self, newcomer: Newcomer) -> bool {
         self.by_parent.insert(newcomer.header.parent(), newcomer)
     }
 
-    /// Keeps a newcomer from the future.
+    /// Buffers a header whose timestamp is too far in the future.
     pub(super) fn insert_early(&mut self, newcomer: Newcomer) -> bool {
         self.by_time.insert(newcomer.header.header().time, newcomer)
     }
 
-    /// Takes the newcomers that waited for `parent`.
+    /// Removes and returns the orphans that were waiting for `parent`.
     pub(super) fn take_children(&mut self, parent: BlockHash) -> Vec<Newcomer> {
         let range = (parent, BlockHash::default())..;
         let keys: Vec<_> = self
@@ -110,23 +113,23 @@ impl Orphans {
         keys.into_iter().filter_map(|key| self.by_parent.remove(key)).collect()
     }
 
-    /// Takes the newcomers whose time is not above `seconds`.
+    /// Removes and returns the future headers whose timestamps are at most `seconds`.
     pub(super) fn take_due(&mut self, seconds: u64) -> Vec<Newcomer> {
         self.by_time.remove_where(|time, _| u64::from(*time) <= seconds)
     }
 
-    /// The lowest time that is waited for, in seconds.
+    /// Returns the earliest timestamp among the buffered future headers, in seconds.
     pub(super) fn next_due(&self) -> Option<u32> {
         self.by_time.waiting.keys().next().map(|(time, _)| *time)
     }
 
-    /// Drops all newcomers from a peer.
+    /// Drops all buffered headers from a peer.
     pub(super) fn forget(&mut self, peer: Peer) {
         self.by_parent.remove_where(|_, newcomer| newcomer.from == Some(peer));
         self.by_time.remove_where(|_, newcomer| newcomer.from == Some(peer));
     }
 
-    /// The number of newcomers that wait for a parent.
+    /// Returns the number of headers that are waiting for their parent.
     pub(super) fn len(&self) -> usize {
         self.by_parent.waiting.len()
     }

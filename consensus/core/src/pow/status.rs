@@ -1,4 +1,4 @@
-//! The status of a node under proof of work.
+//! Reports the status of a proof-of-work node, and provides read access to its chain state.
 
 use synod_types::{BlockHash, Height};
 
@@ -6,48 +6,49 @@ use super::chain::position;
 use super::compact::Work;
 use super::{ProofOfWork, Protocol, Status};
 
-/// A point of the chain, for readers.
+/// The last block of a chain, with its height and cumulative work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tip {
-    /// The block.
+    /// The hash of the tip.
     pub block_hash: BlockHash,
-    /// Its height.
+    /// The height of the tip.
     pub height: Height,
-    /// Cumulative work up to it.
+    /// The cumulative work of the chain up to the tip.
     pub work: Work,
 }
 
 /// How deep a block is (POW-12).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Confirmations {
-    /// 1 for the tip.
+    /// The number of confirmations, which is 1 for the tip.
     pub depth: u64,
-    /// Work of the blocks above it.
+    /// The total work of the blocks built on top of the block.
     pub work_on_top: Work,
 }
 
 impl ProofOfWork {
-    /// The executed tip.
+    /// Returns the tip of the executed chain.
     pub fn tip(&self) -> Tip {
         let node = self.tree.tip();
         Tip { block_hash: node.header.hash(), height: Height(node.height), work: node.work }
     }
 
-    /// The heaviest block whose whole branch is here. The tip moves towards it.
+    /// Returns the heaviest block whose branch has all its bodies available. The executed tip moves towards
+    /// this block.
     pub fn heaviest_complete(&self) -> Tip {
         let (_, _, hash) = self.tree.heaviest_ready();
         let node = self.tree.node(hash).expect("ready blocks are nodes");
         Tip { block_hash: hash, height: Height(node.height), work: node.work }
     }
 
-    /// How deep an executed block on the chain is.
+    /// Returns the confirmations of a block, or `None` if the block is not on the executed chain.
     pub fn confirmations(&self, block_hash: BlockHash) -> Option<Confirmations> {
         let place = self.tree.place(block_hash).filter(|_| self.tree.is_on_chain(block_hash))?;
         let tip = self.tree.tip();
         Some(Confirmations { depth: tip.height - place.height + 1, work_on_top: tip.work.minus(place.work) })
     }
 
-    /// The recent blocks whose whole branch is here, executed ones among them.
+    /// Returns the recent blocks whose branches have all their bodies available, including executed blocks.
     pub fn complete_blocks(&self) -> impl Iterator<Item = BlockHash> {
         self.tree.complete_blocks()
     }
@@ -62,7 +63,8 @@ impl ProofOfWork {
         self.chain.is_busy()
     }
 
-    /// The numbers of full headers, of those off the chain, of orphans, condemned blocks and requests.
+    /// Returns the numbers of tree nodes, side-branch headers, orphans, known invalid blocks and outstanding
+    /// body requests.
     pub fn sizes(&self) -> [usize; 5] {
         let (nodes, side) = self.tree.sizes();
         [nodes, side, self.orphans.len(), self.condemned.len(), self.bodies.requested()]

@@ -1,10 +1,10 @@
-//! Peers, and the synchronisation of headers (POW-5, P2P-9).
+//! Tracks peers, and synchronises headers with them (POW-5, P2P-9).
 //!
-//! A peer reports its tip when asked, and by announcing blocks. If it claims more work than this node knows,
-//! it is asked for the headers that prove it, in a *session*: one question after another, until its tip is
-//! known. Several sessions can run at once, but a new one starts at most once in each tip interval. So one
-//! honest peer among many liars gets its turn. A session that does not prove the claim demotes its peer for a
-//! while, which doubles each time. Until then, the peer's claims are ignored.
+//! A peer reports its tip on request, and by announcing blocks. If it claims more work than this node knows,
+//! the node starts a *session*: a sequence of header requests that continues until the peer's tip is known.
+//! Several sessions can run concurrently. Beyond a small number, one more starts per tip-polling interval
+//! with a random peer, so a single honest peer among many dishonest ones is eventually queried. A peer that
+//! fails to prove its claim is *demoted*: its claims are ignored for a period that doubles with each failure.
 
 use synod_types::{BlockHash, Height, mutant};
 
@@ -18,32 +18,34 @@ use super::{Cx, ProofOfWork};
 use crate::protocol::Peer;
 use crate::time::Time;
 
-/// Hashes at a locator's dense end.
+/// The number of consecutive blocks at the start of a block locator, before the gaps start to double.
 const LOCATOR_DENSE: u64 = 10;
-/// Sessions that start without a pause between them.
+/// The number of concurrent header syncs up to which a new sync starts immediately.
 const SESSIONS_AT_ONCE: usize = 2;
-/// A demotion doubles this often at most.
+/// The maximum number of times that the back-off period for a failing peer doubles.
 const DEMOTION_DOUBLINGS: u32 = 3;
-/// Peers asked for their tips at a time.
+/// The number of peers that are polled for their tips in each interval.
 const TIPS_ASKED: usize = 8;
 
 /// The state of a connected peer.
 #[derive(Debug, Default)]
 pub(super) struct PeerState {
-    /// The heaviest tip that it claimed.
+    /// The heaviest tip that the peer has advertised.
     pub(super) claim: Option<Claim>,
     pub(super) session: Option<Session>,
-    /// The number of headers no heavier than the tip that it has forwarded since its last heavier one.
+    /// The number of headers no heavier than our tip that the peer has forwarded since its last heavier
+    /// header.
     pub(super) side_headers: usize,
-    /// How many of them had no more work than an earlier one.
+    /// The number of the peer's side-branch headers that had no more total work than a header that it
+    /// forwarded earlier.
     pub(super) steps_back: usize,
-    /// The most work of a header that it has forwarded.
+    /// The highest cumulative work of any header that the peer has forwarded.
     pub(super) passed_on: Work,
-    /// The number of body requests that it has not answered.
+    /// The number of outstanding body requests to the peer.
     pub(super) requests: usize,
-    /// Until this time, the node sends it no requests.
+    /// The end of the back-off period, during which no headers or bodies are requested from the peer.
     pub(super) demoted_until: Time,
-    /// By how much the local clock was ahead of the newest block that it forwarded.
+    /// The number of seconds by which the local clock was ahead of the peer's latest announced block.
     pub(super) clock_ahead_seconds: Option<i64>,
     failures: u32,
 }
@@ -62,7 +64,7 @@ pub(super) struct Session {
     deadline: Time,
     /// The last header that the peer has sent.
     pub(super) last: Option<BlockHash>,
-    /// The number of headers that it may still send without exceeding the tip's work.
+    /// The number of further headers that the peer may send without exceeding our tip's work.
     pub(super) allowance: usize,
 }
 
@@ -84,8 +86,8 @@ impl ProofOfWork {
         self.requests_lost(peer, cx);
     }
 
-    /// The heaviest tip that was executed and durable here. During a reorganisation, the current tip is lower
-    /// for a moment, but the advertised one never falls.
+    /// Builds the `Tip` message for the heaviest block that this node has executed and stored. During a
+    /// reorganisation the current tip is briefly lower, but the advertised work never decreases.
     pub(super) fn own_tip(&self) -> Message {
         let Claim { hash, height, work } = self.advertised;
         Message::Tip { block_hash: hash, height: Height(height), work }
@@ -114,7 +116,7 @@ impl ProofOfWork {
         }
     }
 
-    /// Takes a new block, whole or as a header.
+    /// Handles a newly announced or mined block, which may be only a header.
     pub(super) fn introduce(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) {
         let header = newcomer.header;
         let from = newcomer.from;
@@ -146,12 +148,12 @@ impl ProofOfWork {
     }
 
     pub(super) fn on_headers(&mut self, from: Peer, headers: &[HashedHeader], cx: &mut Cx<'_>) {
-        // This answers an earlier request, perhaps from before a restart. The current request's deadline
-        // stays (GEN-7).
+        // This is a response to an earlier request, perhaps from before a restart. The current request keeps
+        // its deadline (GEN-7).
         if headers.first().is_some_and(|first| !self.tree.contains(first.parent())) {
             return;
         }
-        // An answer that arrives too late is ignored. The peer is asked again when it claims more work.
+        // Ignore a response that arrives too late. The peer is queried again when it claims more work.
         let Some(session) = self.end_session(from) else { return };
         let Some(peer) = self.peers.get_mut(&from) else { return };
         peer.session = Some(session);
@@ -159,7 +161,8 @@ impl ProofOfWork {
             let newcomer = Newcomer { header: *header, body: None, from: Some(from), asked: true };
             match self.admit(newcomer, cx) {
                 Verdict::Known => {}
-                // This is not a fault. The rest is requested once its time has come.
+                // This is not a fault. The remaining headers are requested once their timestamps are
+                // acceptable.
                 Verdict::Early => {
                     self.end_session(from);
                     return;
@@ -176,7 +179,7 @@ impl ProofOfWork {
         self.go_on_after(from, headers, cx);
     }
 
-    /// Requests more headers while answers are full. An answer that is not full ends the session.
+    /// Requests more headers after a full response. A shorter response ends the header sync.
     fn go_on_after(&mut self, from: Peer, headers: &[HashedHeader], cx: &mut Cx<'_>) {
         let last = headers.last().map(|header| header.hash());
         let Some(peer) = self.peers.get_mut(&from) else { return };
@@ -196,7 +199,7 @@ impl ProofOfWork {
         }
         if last.is_some_and(|last| self.tree.rank_of(last).is_some_and(|rank| rank.0 >= self.tree.tip().work))
         {
-            // Its chain has changed since its claim. Its next claim counts.
+            // The peer's chain has changed since it advertised its tip, so wait for its next claim.
             if let Some(peer) = self.peers.get_mut(&from) {
                 peer.claim = None;
             }
@@ -205,7 +208,8 @@ impl ProofOfWork {
         self.fail_session(from, cx);
     }
 
-    /// Requests the headers above ours from `peer`, unless a session with it is running or it is demoted.
+    /// Starts a header sync with `peer`, unless a sync is already running or the peer is in a back-off
+    /// period.
     pub(super) fn begin_session(&mut self, peer: Peer, cx: &mut Cx<'_>) {
         let Some(state) = self.peers.get(&peer) else { return };
         if state.session.is_some() || state.demoted_until > cx.now() {
@@ -228,7 +232,7 @@ impl ProofOfWork {
         cx.send(to, Message::AskHeaders { locator });
     }
 
-    /// Takes the session, if there is one; its deadline no longer counts.
+    /// Removes and returns the running header sync with a peer, and cancels its timeout.
     fn end_session(&mut self, peer: Peer) -> Option<Session> {
         let session = self.peers.get_mut(&peer)?.session.take()?;
         self.timers.clear(session.deadline, Timer::Headers(peer));
@@ -248,7 +252,7 @@ impl ProofOfWork {
         self.demote(peer, cx.now());
     }
 
-    /// Sends the peer no requests for a while, and drops its claim.
+    /// Stops sending requests to a peer for a back-off period, and forgets its advertised tip.
     pub(super) fn demote(&mut self, peer: Peer, now: Time) {
         let pause = self.config.limits.request_timeout_ms;
         if let Some(state) = self.peers.get_mut(&peer) {
@@ -258,8 +262,8 @@ impl ProofOfWork {
         }
     }
 
-    /// Asks some peers for their tips from time to time, and begins one more session. Announcements may get
-    /// lost (GEN-8).
+    /// Polls a few random peers for their tips, and starts another header sync if a peer is ahead. Polling
+    /// recovers from lost announcements (GEN-8).
     pub(super) fn ask_tips(&mut self, cx: &mut Cx<'_>) {
         let pause = self.config.limits.tip_interval_ms;
         let jitter = cx.random().below(pause / 4 + 1);
@@ -286,7 +290,7 @@ impl ProofOfWork {
             && state.claim.is_some_and(|claim| self.is_news(&claim))
     }
 
-    /// Whether the claim has more work than every known block.
+    /// True if a peer's advertised tip has more work than every known block.
     fn is_news(&self, claim: &Claim) -> bool {
         let known = self.tree.heaviest_wanted().map_or(Work::default(), |rank| rank.0);
         claim.work > known.max(self.tree.heaviest_ready().0) && !self.tree.contains(claim.hash)
@@ -310,8 +314,8 @@ impl ProofOfWork {
                 .any(|peer| peer.session.is_some() && peer.claim.is_some_and(|claim| is_ahead(claim.height)))
     }
 
-    /// The most headers that one branch can have by now. The difficulty doubles with each half-life that a
-    /// branch runs ahead of schedule, and 128 doublings are out of reach.
+    /// Returns an upper bound on the length that any branch can have by now. The difficulty doubles with each
+    /// half-life that a branch runs ahead of schedule, and 128 doublings are infeasible.
     fn headers_by_schedule(&self, cx: &Cx<'_>) -> usize {
         let rule = &self.config.rules.asert;
         let age = cx.wall().seconds().saturating_sub(u64::from(self.config.rules.genesis.header().time));
@@ -319,7 +323,8 @@ impl ProofOfWork {
         usize::try_from(age / u64::from(rule.spacing) + ahead).unwrap_or(usize::MAX)
     }
 
-    /// Blocks of our chain from `after` (or else the heaviest known header) down, at growing distances.
+    /// Builds a block locator: hashes at growing distances from `after`, or from the heaviest known header,
+    /// down to the genesis block.
     fn locator(&self, after: Option<BlockHash>) -> Vec<BlockHash> {
         let heaviest = self.tree.heaviest_wanted().into_iter().chain([self.tree.heaviest_ready()]).max();
         let mut at = after.or(heaviest.map(|rank| rank.2)).unwrap_or(self.config.rules.genesis.hash());

@@ -1,4 +1,4 @@
-//! The protocol's deadlines, in order of time.
+//! Keeps the proof-of-work protocol's timers, sorted by deadline.
 
 use std::collections::BTreeSet;
 
@@ -10,21 +10,21 @@ use crate::time::Time;
 /// The purpose of a deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Timer {
-    /// Ask peers for their tips.
+    /// Poll peers for their chain tips.
     Tips,
-    /// A peer has not sent the headers.
+    /// A header request to the peer has timed out.
     Headers(Peer),
-    /// A peer has not sent the body.
+    /// A request for the block's body has timed out.
     Body(BlockHash),
     /// A body that no peer had may be requested again.
     Retry(BlockHash),
-    /// The time of a newcomer from the future may have come.
+    /// A buffered header with a future timestamp may now be acceptable.
     Early,
-    /// The template is old.
+    /// The block template must be refreshed.
     Template,
 }
 
-/// A set of deadlines. A deadline is cleared by the time for which it was set.
+/// A set of timers. To cancel a timer, the caller must supply the deadline that it was set for.
 #[derive(Debug, Default)]
 pub(super) struct Timers(BTreeSet<(Time, Timer)>);
 
@@ -41,7 +41,7 @@ impl Timers {
         self.0.first().map(|(at, _)| *at)
     }
 
-    /// Takes the first deadline that has come.
+    /// Removes and returns the earliest expired timer.
     pub(super) fn take_due(&mut self, now: Time) -> Option<Timer> {
         let first = *self.0.first()?;
         if first.0 > now {

@@ -1,13 +1,13 @@
-//! The tree of known headers, with their cumulative work, and which of their bodies this node has (POW-2,
+//! Holds the tree of known headers, with their cumulative work and the availability of their bodies (POW-2,
 //! POW-5).
 //!
-//! Every header in the tree obeys the header rules. A block is *complete* when the node has its body and
-//! those of all its ancestors, in memory or in the block log. Only a complete block can become the tip. So
-//! there are two orders by work: `ready`, from which the tip is chosen, and `wanted`, from which the next
-//! bodies to fetch are chosen. At equal work the first seen comes first. Height never counts.
+//! Every header in the tree is valid. A block is *complete* when the node has its body and the bodies of all
+//! its ancestors, in memory or in the block log. Only a complete block can become the tip. The tree therefore
+//! keeps two sets sorted by work: `ready`, from which the tip is chosen, and `wanted`, from which the next
+//! bodies to fetch are chosen. The first-seen block wins a tie, and height is irrelevant.
 //!
-//! The executed chain is the *spine*, and its deep part the [`Trunk`]. All other headers are side branches.
-//! Their number is limited, and those with the least work are forgotten first.
+//! The recent part of the executed chain is the *spine*, and the older part is the [`Trunk`]. All other
+//! headers are on side branches. Their number is limited, and those with the least work are dropped first.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -20,19 +20,19 @@ use super::header::{HashedHeader, MEDIAN_SPAN, median_time, work_of};
 use super::trunk::Trunk;
 use crate::protocol::Peer;
 
-/// A known header.
+/// A validated header in the block tree, with its metadata.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) header: HashedHeader,
     pub(super) height: u64,
-    /// Cumulative, without the genesis block.
+    /// The cumulative work up to this block, excluding the genesis block.
     pub(super) work: Work,
     /// Times of this block and its ancestors, newest first.
     times: [u32; MEDIAN_SPAN],
-    /// The order in which headers came.
+    /// The header's arrival sequence number, which breaks ties in work.
     arrival: u64,
     children: Vec<BlockHash>,
-    /// The peer that sent it; `None` for this node's own blocks.
+    /// The peer that sent the header, or `None` for this node's own blocks.
     pub(super) from: Option<Peer>,
     /// The body is in memory.
     pub(super) held: bool,
@@ -43,7 +43,7 @@ pub(super) struct Node {
     pub(super) stalled: bool,
 }
 
-/// A block's figures, against which a child's header is checked. The block may be in the trunk.
+/// The data about a parent block that is needed to validate a child's header. The parent may be at any depth.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Place {
     pub(super) hash: BlockHash,
@@ -55,31 +55,32 @@ pub(super) struct Place {
 }
 
 impl Place {
-    /// The median time past of a child of this block.
+    /// Returns the median time past for a child of this block.
     pub(super) fn median_time(&self) -> u32 {
         median_time(&self.times[..MEDIAN_SPAN.min(self.height as usize + 1)])
     }
 }
 
-/// The order of blocks: more work is higher, then the earlier arrival.
+/// The fork-choice sort key of a block: more work ranks higher, and earlier arrival breaks ties.
 pub(super) type Rank = (Work, Reverse<u64>, BlockHash);
 
-/// The tree.
+/// The tree of all known valid headers, including the executed chain and its side branches.
 #[derive(Debug)]
 pub(super) struct Tree {
     nodes: BTreeMap<BlockHash, Node>,
     trunk: Trunk,
-    /// The executed chain above the trunk, lowest first; never empty.
+    /// The recent blocks of the executed chain, lowest first. The list is never empty, and older blocks are
+    /// in `trunk`.
     spine: VecDeque<BlockHash>,
     ready: BTreeSet<Rank>,
     wanted: BTreeSet<Rank>,
     arrivals: u64,
-    /// The number of blocks off the spine that starts the next search for branches to drop.
+    /// The number of side-branch blocks that triggers the next pruning pass.
     forget_at: usize,
 }
 
 impl Tree {
-    /// The tree after a start: the executed chain above the genesis block, as the block log has it.
+    /// Builds the tree at startup from the executed chain in the block log.
     pub(super) fn new(genesis: HashedHeader, chain: &[Header], recent_blocks: u64) -> Self {
         let mut tree = Self {
             nodes: BTreeMap::new(),
@@ -107,7 +108,8 @@ impl Tree {
         tree
     }
 
-    /// Adds the lowest block of the spine.
+    /// Prepends an executed block to the recent part of the chain, directly above the older blocks in
+    /// `trunk`.
     fn plant(&mut self, header: HashedHeader) {
         let node = self.executed_node(header, self.trunk.len());
         self.ready.insert(rank(&node));
@@ -115,7 +117,8 @@ impl Tree {
         self.nodes.insert(header.hash(), node);
     }
 
-    /// A node for an executed block that stands on the trunk.
+    /// Builds the tree node for an executed block whose ancestors are all in the compact store of old
+    /// headers.
     fn executed_node(&mut self, header: HashedHeader, height: u64) -> Node {
         let below =
             height.checked_sub(1).map(|below| (self.trunk.work_at(below), self.trunk.times_at(below)));
@@ -139,7 +142,8 @@ impl Tree {
         }
     }
 
-    /// The node of a block above the trunk.
+    /// Returns the tree node of a block, unless the block is unknown or is stored only as an old, bare
+    /// header.
     pub(super) fn node(&self, hash: BlockHash) -> Option<&Node> {
         self.nodes.get(&hash)
     }
@@ -149,7 +153,7 @@ impl Tree {
         self.nodes.contains_key(&hash) || self.trunk.height_of(hash).is_some()
     }
 
-    /// A known block's figures, for a child.
+    /// Returns the data about a known block that is needed to validate a child's header.
     pub(super) fn place(&self, hash: BlockHash) -> Option<Place> {
         if let Some(node) = self.nodes.get(&hash) {
             return Some(Place {
@@ -167,7 +171,7 @@ impl Tree {
         Some(Place { hash, time: times[0], height, work, times, complete: true })
     }
 
-    /// The executed tip.
+    /// Returns the tip of the executed chain.
     pub(super) fn tip(&self) -> &Node {
         let hash = self.spine.back().expect("the spine is never empty");
         self.nodes.get(hash).expect("the spine's blocks are nodes")
@@ -181,7 +185,7 @@ impl Tree {
         }
     }
 
-    /// The executed chain's block at `height`.
+    /// Returns the hash of the executed chain's block at `height`.
     pub(super) fn chain_hash(&self, height: u64) -> Option<BlockHash> {
         match height.checked_sub(self.trunk.len()) {
             Some(above) => self.spine.get(usize::try_from(above).ok()?).copied(),
@@ -189,7 +193,7 @@ impl Tree {
         }
     }
 
-    /// The executed chain's header at `height`.
+    /// Returns the executed chain's header at `height`.
     pub(super) fn chain_header(&self, height: u64) -> Option<HashedHeader> {
         match self.trunk.header(height) {
             Some(header) => Some(HashedHeader::new(*header)),
@@ -197,7 +201,7 @@ impl Tree {
         }
     }
 
-    /// The height of an executed block on the chain.
+    /// Returns the height of a block if it is on the executed chain.
     pub(super) fn chain_height(&self, hash: BlockHash) -> Option<u64> {
         match self.nodes.get(&hash) {
             Some(node) => (self.chain_hash(node.height) == Some(hash)).then_some(node.height),
@@ -205,10 +209,10 @@ impl Tree {
         }
     }
 
-    /// Adds a header whose parent is known and which passed the rules.
+    /// Adds a validated header to the tree.
     ///
     /// # Panics
-    /// When the parent is unknown.
+    /// Panics if the header's parent is unknown.
     pub(super) fn insert(&mut self, header: HashedHeader, from: Option<Peer>) {
         let parent = self.place(header.parent()).expect("a header is inserted above a known one");
         self.arrivals += 1;
@@ -234,22 +238,23 @@ impl Tree {
         self.nodes.insert(header.hash(), node);
     }
 
-    /// The heaviest block that can be executed.
+    /// Returns the heaviest block whose branch has all its bodies available.
     pub(super) fn heaviest_ready(&self) -> Rank {
         *self.ready.last().expect("executed blocks are ready")
     }
 
-    /// The heaviest block whose body, or one below it, is missing and not given up.
+    /// Returns the heaviest block whose branch has a missing body, ignoring branches whose download is
+    /// suspended.
     pub(super) fn heaviest_wanted(&self) -> Option<Rank> {
         self.wanted.last().copied()
     }
 
-    /// All blocks above the trunk that can be executed, the lightest first.
+    /// Returns all recent blocks whose branches have all their bodies available, in order of increasing work.
     pub(super) fn complete_blocks(&self) -> impl Iterator<Item = BlockHash> {
         self.ready.iter().map(|rank| rank.2)
     }
 
-    /// The rank of a known block above the trunk.
+    /// Returns the fork-choice sort key of a block that has a tree node.
     pub(super) fn rank_of(&self, hash: BlockHash) -> Option<Rank> {
         self.nodes.get(&hash).map(rank)
     }
@@ -283,7 +288,8 @@ impl Tree {
         self.incomplete_unless_here(hash);
     }
 
-    /// Marks the block complete if it is, and then its descendants.
+    /// Marks a block as ready for execution if its body and all its ancestors' bodies are available, and then
+    /// checks its descendants.
     fn complete(&mut self, hash: BlockHash) {
         let mut open = vec![hash];
         while let Some(hash) = open.pop() {
@@ -315,7 +321,7 @@ impl Tree {
         }
     }
 
-    /// Gives up the block's body for a while. Bodies of its descendants are not requested either.
+    /// Suspends the download of a block's body, and of its descendants' bodies.
     pub(super) fn stall(&mut self, hash: BlockHash) {
         for hash in self.subtree(hash) {
             let Some(node) = self.nodes.get_mut(&hash) else { continue };
@@ -354,7 +360,7 @@ impl Tree {
         removed
     }
 
-    /// The block and its descendants, parents first.
+    /// Returns the block and its descendants, parents first.
     fn subtree(&self, hash: BlockHash) -> Vec<BlockHash> {
         let mut found = vec![hash];
         let mut next = 0;
@@ -368,8 +374,8 @@ impl Tree {
         found
     }
 
-    /// The blocks between the executed chain and `hash`, lowest first, and the block below them. If the path
-    /// meets `stop`, it ends there, and `stop` is the block below.
+    /// Returns the fork point of `hash` from the executed chain, and the blocks from there to `hash`, lowest
+    /// first. If the walk reaches `stop` first, `stop` takes the place of the fork point.
     pub(super) fn branch(&self, hash: BlockHash, stop: Option<BlockHash>) -> (BlockHash, Vec<BlockHash>) {
         let mut at = hash;
         let mut path = Vec::new();
@@ -382,10 +388,11 @@ impl Tree {
         (at, path)
     }
 
-    /// Makes an executed block the tip. Blocks deeper than `recent_blocks` move from the spine to the trunk.
+    /// Makes an executed block the tip. Blocks deeper than `recent_blocks` move to the compact store of old
+    /// headers.
     ///
     /// # Panics
-    /// If its parent is not the tip.
+    /// Panics if the block's parent is not the tip.
     pub(super) fn extend_spine(&mut self, hash: BlockHash, recent_blocks: u64) {
         let tip = self.tip().header.hash();
         let node = self.nodes.get(&hash).expect("an executed block is a node");
@@ -453,7 +460,7 @@ impl Tree {
         forgotten
     }
 
-    /// How many headers are kept in full, and how many of them are off the executed chain.
+    /// Returns the number of tree nodes, and how many of them are on side branches.
     pub(super) fn sizes(&self) -> (usize, usize) {
         (self.nodes.len(), self.nodes.len() - self.spine.len())
     }

@@ -1,5 +1,5 @@
-//! The deep part of the executed chain, as bare headers of about 110 bytes each. So a node can keep every
-//! header of a chain of millions. Blocks return from here to the tree when a reorganisation goes that deep.
+//! Stores the old part of the executed chain as bare headers of about 110 bytes each, so that a node can keep
+//! millions of headers in memory. Blocks move back into the tree if a reorganisation reaches them.
 
 use std::collections::BTreeMap;
 
@@ -17,15 +17,15 @@ pub(super) struct Trunk {
     headers: Vec<Header>,
     /// Cumulative work up to and with the block at every [`WORK_STRIDE`]th height.
     work: Vec<Work>,
-    /// Heights by the middle eight bytes of the hash. If two blocks agree in them, only the later one is
-    /// found, and the other one looks unknown.
+    /// Maps eight bytes from the middle of each block hash to the block's height. If two blocks collide, only
+    /// the later block is found, and the earlier block appears unknown.
     heights: BTreeMap<u64, u32>,
     top: Option<HashedHeader>,
     top_work: Work,
 }
 
 impl Trunk {
-    /// How many blocks it holds; their heights are all below this number.
+    /// Returns the number of stored headers, which is one more than the highest stored height.
     pub(super) fn len(&self) -> u64 {
         self.headers.len() as u64
     }
@@ -44,7 +44,7 @@ impl Trunk {
         self.top_work = work;
     }
 
-    /// Takes the highest block back out.
+    /// Removes and returns the highest header.
     pub(super) fn pop(&mut self) -> Option<HashedHeader> {
         let popped = self.top?;
         self.headers.pop();
@@ -56,12 +56,12 @@ impl Trunk {
         Some(popped)
     }
 
-    /// The header at `height`.
+    /// Returns the header at `height`.
     pub(super) fn header(&self, height: u64) -> Option<&Header> {
         self.headers.get(usize::try_from(height).ok()?)
     }
 
-    /// The hash of the block at `height`, read from its child's header.
+    /// Returns the hash of the block at `height`, which is read from its child's header.
     pub(super) fn hash(&self, height: u64) -> Option<BlockHash> {
         match self.header(height + 1) {
             Some(child) => Some(child.parent),
@@ -70,13 +70,13 @@ impl Trunk {
         }
     }
 
-    /// The height of a block in the trunk.
+    /// Returns the height of a stored block.
     pub(super) fn height_of(&self, hash: BlockHash) -> Option<u64> {
         let height = u64::from(*self.heights.get(&key(hash))?);
         (self.hash(height) == Some(hash)).then_some(height)
     }
 
-    /// Cumulative work up to and with the block at `height`.
+    /// Returns the cumulative work up to and including the block at `height`.
     pub(super) fn work_at(&self, height: u64) -> Work {
         let height = height as usize;
         let start = height / WORK_STRIDE;
@@ -84,7 +84,7 @@ impl Trunk {
         above.iter().fold(self.work[start], |sum, header| sum.plus(work_of(header)))
     }
 
-    /// The times of the block at `height` and its ancestors, newest first.
+    /// Returns the timestamps of the block at `height` and its ancestors, newest first.
     pub(super) fn times_at(&self, height: u64) -> [u32; MEDIAN_SPAN] {
         let mut times = [0; MEDIAN_SPAN];
         for (slot, at) in times.iter_mut().zip((0..=height as usize).rev()) {

@@ -1,12 +1,16 @@
-//! Complaints, which come before a VIEW-CHANGE (PBFT-25).
+//! Implements complaints: non-binding requests for a view change, which precede the VIEW-CHANGE (PBFT-25).
 //!
-//! A VIEW-CHANGE is never taken back, so a member that sends one alone stays alone. A complaint binds nothing. Its
-//! sender keeps voting, repeats it while its cause lasts, and the others forget it soon after.
+//! A VIEW-CHANGE cannot be withdrawn, so a member that sends one alone is left out of the current view. A
+//! complaint has no such cost. Its sender keeps voting and repeats the complaint while the cause lasts, and
+//! the other members forget it soon afterwards.
 //!
-//! - A member complains when one of its timers runs out, or when f + 1 others complain: one of these is honest.
-//! - It leaves the view once a quorum complains. Then f + 1 honest members do, and all others join them.
-//! - A member that has left the view counts as complaining. A member of an older release never complains, so it always
-//!   counts towards the quorum, but towards the f + 1 only once it has left.
+//! - A member complains when one of its timers expires, or when f + 1 other members complain, at least one of
+//!   which is honest.
+//! - A member leaves the view once a quorum complains. The quorum includes f + 1 honest members, so all other
+//!   members join them.
+//! - A member that has left the view counts as complaining.
+//! - A member that runs an older release never complains. It always counts towards the quorum, but counts
+//!   towards the f + 1 only once it has left the view.
 
 use std::collections::BTreeMap;
 
@@ -16,26 +20,26 @@ use super::messages::{Standing, View};
 use crate::committee::{Common, MemberIndex};
 use crate::time::Time;
 
-/// A member's next act.
+/// What a member must do about its current view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Stay,
-    /// It sends its complaint, or repeats it.
+    /// Send or repeat a complaint (a non-binding request for a view change).
     Complain,
-    /// It leaves for the next view.
+    /// Leave the current view and send a VIEW-CHANGE for the next view.
     Leave,
 }
 
-/// The complaints that a member has received and sent.
+/// The complaints (non-binding requests for a view change) that a member has sent and received.
 #[derive(Debug, Default)]
 pub(crate) struct Complaints {
-    /// Each member's complaint about its highest view, and when it last came (GEN-9).
+    /// The highest view that each member has complained about, and when that complaint last arrived (GEN-9).
     heard: BTreeMap<MemberIndex, (View, Time)>,
-    /// This member's complaint, and when it was last sent.
+    /// The view that this member is complaining about, and when it last sent the complaint.
     said: Option<(View, Time)>,
-    /// The view that each member last reported to work in.
+    /// The view in which each member last reported being active.
     working: BTreeMap<MemberIndex, View>,
-    /// When they must be weighed again.
+    /// When this member must next check whether to complain or to leave the view.
     due: Option<Time>,
 }
 
@@ -52,7 +56,7 @@ impl Complaints {
         };
     }
 
-    /// Whether a quorum goes on in a view below `view`, so that nobody will begin that one soon.
+    /// True if a quorum is still active in a view below `view`, so that `view` will not begin soon.
     pub(crate) fn is_alone_in(&self, view: View, quorum: usize) -> bool {
         self.working.values().filter(|theirs| **theirs < view).count() >= quorum
     }
@@ -61,13 +65,14 @@ impl Complaints {
         self.due
     }
 
-    /// Whether this member complains now.
+    /// True if this member is currently requesting a view change.
     pub(crate) fn is_complaining(&self) -> bool {
         self.said.is_some()
     }
 
-    /// Decides what this member does about `view`. `deadline` is when its first timer runs out, and `has_left` tells
-    /// whether a member has sent a VIEW-CHANGE to a higher view.
+    /// Decides whether this member stays in `view`, complains about it, or leaves it. `deadline` is the
+    /// expiry of the earliest view timer, and `has_left` tells whether a member has sent a VIEW-CHANGE for a
+    /// higher view.
     pub(crate) fn weigh(
         &mut self,
         view: View,

@@ -1,10 +1,11 @@
-//! The pairs of statements with which a member contradicts itself:
+//! Builds and verifies evidence of Byzantine behaviour in view-based protocols. Each of these pairs of signed
+//! statements proves that their signer is faulty:
 //!
-//! - two votes of one phase, view and slot for different digests;
-//! - two VIEW-CHANGEs, or two NEW-VIEWs, for one view;
-//! - a vote of the last phase, and a VIEW-CHANGE to a later view without the proof for it. Either the member voted
-//!   after it had left the view (PBFT-6), or it withheld the proof (PBFT-7);
-//! - two attestations for one position.
+//! - two votes for different digests in the same phase, view and slot;
+//! - two different VIEW-CHANGEs, or two different NEW-VIEWs, for the same view;
+//! - a vote in the last phase, and a VIEW-CHANGE for a later view that omits the proof behind that vote.
+//!   Either the member voted after it had left the view (PBFT-6), or it withheld the proof (PBFT-7);
+//! - attestations of two different blocks for the same position.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -13,7 +14,7 @@ use synod_types::codec;
 use super::messages::{Carried, Choice, NewView, Phase, View, ViewChange, Vote};
 use crate::committee::{Committee, Evidence, SignedStatement};
 
-/// The largest statement that evidence carries.
+/// The maximum size of a signed statement in evidence, in bytes.
 pub const STATEMENT_LIMIT: usize = 4 * 1024 * 1024;
 
 impl<P: Phase> From<&Vote<P>> for SignedStatement {
@@ -47,7 +48,7 @@ fn are_double(first: Choice, second: Choice) -> bool {
     (first.view, first.slot) == (second.view, second.slot) && first.digest != second.digest
 }
 
-/// Whether a member's VIEW-CHANGE leaves out this vote of its own.
+/// True if a member's VIEW-CHANGE omits a proposal for which the same member cast a last-phase vote.
 pub fn is_forgotten<P: Phase, C: Carried>(carried: &C, vote: &Vote<P>) -> bool {
     vote.phase == P::ALL[2] && leaves_out(carried, vote.choice)
 }
@@ -57,17 +58,17 @@ fn leaves_out<C: Carried>(carried: &C, voted: Choice) -> bool {
     voted.view < carried.view() && voted.slot > carried.stable_slot() && !carried.proven().any(keeps)
 }
 
-/// Evidence of two contradicting votes.
+/// Builds evidence from two conflicting votes.
 pub fn of_votes<P: Phase>(first: &Vote<P>, second: &Vote<P>) -> Evidence {
     Evidence { member: first.member, first: first.into(), second: second.into() }
 }
 
-/// Evidence of two view changes to one view.
+/// Builds evidence from two different VIEW-CHANGEs for the same view.
 pub fn of_view_changes<C: Carried>(first: &ViewChange<C>, second: &ViewChange<C>) -> Evidence {
     Evidence { member: first.member, first: first.into(), second: second.into() }
 }
 
-/// Evidence of two different beginnings of one view.
+/// Builds evidence from two different NEW-VIEWs for the same view.
 pub fn of_new_views<P: Phase, C: Carried>(
     first: &NewView<P, C>,
     second: &NewView<P, C>,
@@ -77,13 +78,13 @@ pub fn of_new_views<P: Phase, C: Carried>(
     Evidence { member, first: first.into(), second: second.into() }
 }
 
-/// Evidence of a forgotten vote.
+/// Builds evidence from a vote and a later VIEW-CHANGE that omits the proposal voted for.
 pub fn of_forgotten<P: Phase, C: Carried>(change: &ViewChange<C>, vote: &Vote<P>) -> Evidence {
     Evidence { member: change.member, first: change.into(), second: vote.into() }
 }
 
-/// The misbehaviour that the evidence proves; `None` if it proves none. Anyone who knows the committee can
-/// check this.
+/// Describes the misbehaviour that the evidence proves, or returns `None` if the evidence is invalid.
+/// Verification needs only the committee.
 pub fn proves<P: Phase, C: Carried + DeserializeOwned>(
     evidence: &Evidence,
     committee: &Committee,
@@ -97,7 +98,7 @@ pub fn proves<P: Phase, C: Carried + DeserializeOwned>(
         .or_else(|| forgotten_vote::<P, C>(evidence, committee))
 }
 
-/// A statement of the evidence's member, if the member signed it under this tag.
+/// Decodes a statement, provided that the accused member signed it with the given domain tag.
 fn read<T: Serialize + DeserializeOwned>(
     evidence: &Evidence,
     statement: &SignedStatement,

@@ -1,11 +1,12 @@
-//! The range of slots for which a member keeps statements, if members may lie. The checks outside the
-//! ordering thread share this range (PBFT-5, PBFT-17).
+//! Avoids needless signature checks in the Byzantine-fault-tolerant protocols (PBFT-5, PBFT-17).
 //!
-//! A signature check takes about fifty microseconds, a comparison almost nothing. So the machine publishes
-//! its range after each step, and a message for another slot is dropped before its signatures are checked. A
-//! statement that was valid once is not checked again: the hash of its bytes, with all signatures, is
-//! remembered for a while. Both only save work. The machine itself decides what it counts. If a check uses an
-//! old range, the machine ignores the message, or its sender repeats it.
+//! A signature check takes about fifty microseconds, while a comparison is almost free. After each step, the
+//! state machine therefore publishes its *horizon*: the range of slots for which it keeps statements. The
+//! checks outside the ordering thread drop messages for other slots before verifying them. They also cache
+//! the hash of each valid statement, including its signatures, so that duplicates are not verified again.
+//!
+//! Both mechanisms are only optimisations, and the state machine still decides what counts. If a check uses a
+//! stale range, either the state machine ignores the message or the sender retransmits it.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,22 +19,23 @@ use synod_types::{Slot, codec, mutant};
 
 use crate::committee::{Common, Config};
 
-/// The statements remembered in each of two generations. They cover some hundred slots of the largest
-/// committees.
+/// The capacity of each of the two generations of the verified-statement cache. The cache covers a few
+/// hundred slots of the largest committees.
 const REMEMBERED: usize = 8_192;
 
-/// The state that a member's machine shares with its checks. Each start creates a new one.
+/// The accepted slot range and the signature cache, which a member's state machine shares with its message
+/// checks. The value is created afresh at each startup.
 #[derive(Debug)]
 pub struct Horizon {
-    /// The machine keeps statements for slots above this one.
+    /// The exclusive lower bound of the slots for which the state machine keeps statements.
     above: AtomicU64,
-    /// The last slot for which it keeps statements.
+    /// The highest slot for which the state machine keeps statements.
     up_to: AtomicU64,
     checked: AtomicU64,
     held: Mutex<Held>,
 }
 
-/// The hashes of valid statements: the newer generation and the one before it.
+/// A two-generation cache of the hashes of verified statements.
 #[derive(Debug, Default)]
 struct Held {
     newer: BTreeSet<B256>,
@@ -41,7 +43,7 @@ struct Held {
 }
 
 impl Default for Horizon {
-    /// The range has all slots until the machine publishes its own.
+    /// Accepts all slots until the state machine publishes its range.
     fn default() -> Self {
         Self {
             above: AtomicU64::new(0),
@@ -81,7 +83,7 @@ impl Horizon {
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The number of statements whose signatures were checked.
+    /// Returns the number of statements whose signatures have been checked, excluding cache hits.
     pub fn checked(&self) -> u64 {
         self.checked.load(Ordering::Relaxed)
     }
@@ -101,7 +103,7 @@ impl Held {
 }
 
 impl Config {
-    /// Shortens the window to `fits` slots, the most that a member can carry over at once. Members with equal
+    /// Limits the window to `fits` slots, the most that a view change message can carry. Members with equal
     /// limits get equal windows.
     pub(crate) fn with_window_up_to(mut self, fits: u64) -> Self {
         self.limits.window = self.limits.window.min(fits);
@@ -110,26 +112,27 @@ impl Config {
 }
 
 impl Common {
-    /// Publishes this member's range of slots to the checks, after a start and after each step.
+    /// Publishes this member's accepted slot range to the message checks. Called at startup and after each
+    /// step.
     pub(crate) fn show_horizon(&self) {
         let horizon = &self.config.horizon;
         horizon.above.store(self.floor().0, Ordering::Relaxed);
         horizon.up_to.store(self.ceiling().0, Ordering::Relaxed);
     }
 
-    /// Whether this member may vote at the slot.
+    /// True if the slot is between the watermarks, so that this member may vote on it.
     pub(crate) fn is_in_window(&self, slot: Slot) -> bool {
         let low = self.certified().0;
         slot.0 > low && slot.0 <= low.saturating_add(self.config.limits.window)
     }
 
-    /// Whether statements for the slot are kept. They may be above the window, because members that have seen
-    /// a newer checkpoint already send them.
+    /// True if messages for the slot are kept. The range extends above the high watermark, because members
+    /// that have seen a newer checkpoint already vote there.
     pub(crate) fn is_buffered(&self, slot: Slot) -> bool {
         slot > self.floor() && slot <= self.ceiling()
     }
 
-    /// The last slot for which statements are kept.
+    /// Returns the highest slot for which messages are kept.
     fn ceiling(&self) -> Slot {
         let window = self.config.limits.window;
         let above = if mutant!("pbft-5-drop-above-window") { window } else { window.saturating_mul(2) };

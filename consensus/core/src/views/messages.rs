@@ -1,4 +1,4 @@
-//! The signed messages of all orderings with views.
+//! Defines the signed messages that the view-based protocols, PBFT and BPCon, share.
 
 use std::fmt;
 
@@ -10,18 +10,18 @@ use synod_types::{Signature, Slot};
 
 use crate::committee::{Certificate, Committee, MemberIndex, Signatures, Signer};
 
-/// A view. Its number decides which member is primary.
+/// A view number, which determines the member that is the primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct View(pub u64);
 
 impl View {
-    /// The member that leads this view.
+    /// Returns the primary of this view.
     pub fn primary(self, committee: &Committee) -> MemberIndex {
         MemberIndex((self.0 % committee.len() as u64) as u8)
     }
 
-    /// The view after it.
+    /// Returns the next view.
     pub fn next(self) -> Self {
         Self(self.0.saturating_add(1))
     }
@@ -35,19 +35,20 @@ impl fmt::Display for View {
 
 /// The phases of an instance, in which members vote.
 pub trait Phase: Copy + Eq + fmt::Display + Serialize {
-    /// The primary's proposal, the answers to it, and the votes that decide.
+    /// The three phases in order: the primary's proposal, the members' first votes, and the votes that
+    /// decide.
     const ALL: [Self; 3];
 
-    /// The domain tag of this phase's votes (CRY-4).
+    /// Returns the signature domain tag of this phase's votes (CRY-4).
     fn tag(self) -> &'static [u8];
 }
 
 /// A proposal: a digest for a slot in a view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Choice {
-    /// The view.
+    /// The view in which the proposal is made.
     pub view: View,
-    /// The slot.
+    /// The slot (sequence number) that the proposal is for.
     pub slot: Slot,
     /// The payload's digest; `None` for an empty payload (PBFT-9).
     #[serde(with = "fixed::option")]
@@ -57,11 +58,11 @@ pub struct Choice {
 /// A signed vote of any phase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vote<P> {
-    /// The phase.
+    /// The protocol phase that the vote belongs to.
     pub phase: P,
-    /// The proposal.
+    /// The proposal that the vote is for.
     pub choice: Choice,
-    /// The member that signed it.
+    /// The member that signed the vote.
     pub member: MemberIndex,
     /// The signature of the phase's tag and the proposal.
     pub signature: Signature,
@@ -74,18 +75,18 @@ impl<P: Phase> Vote<P> {
         Self { phase, choice, member: signer.index(), signature }
     }
 
-    /// Whether its member signed it.
+    /// True if the vote has a valid signature by the member that it names.
     pub fn is_signed(&self, committee: &Committee) -> bool {
         committee.verify(self.member, self.phase.tag(), &codec::encode(&self.choice), &self.signature)
     }
 }
 
-/// Proof of a decision: a quorum's votes of the last phase.
+/// A commit certificate: a quorum's last-phase votes, which prove that a proposal is decided.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Decision {
     /// The decided proposal.
     pub choice: Choice,
-    /// The members' votes.
+    /// The signatures of the quorum's last-phase votes.
     pub commits: Signatures,
 }
 
@@ -96,15 +97,16 @@ pub trait Carried: Clone + PartialEq + Serialize {
     /// The domain tag of a NEW-VIEW.
     const NEW_VIEW_TAG: &'static [u8];
 
-    /// The view that it moves to.
+    /// Returns the view that the sender moves to.
     fn view(&self) -> View;
-    /// The highest certificate that it knows; `None` for the epoch's start.
+    /// Returns the highest block certificate (stable checkpoint) that the sender knows, or `None` at the
+    /// start of the epoch.
     fn stable(&self) -> Option<&Certificate>;
-    /// The proposals for slots above that certificate, in the order of slots. For each one, the member can
-    /// prove that no other value was decided.
+    /// Returns the prepared proposals above the stable checkpoint, sorted by slot. For each of them, the
+    /// sender has a quorum's proof that no other value was decided in that view.
     fn proven(&self) -> impl Iterator<Item = Choice>;
 
-    /// The slot of the certificate.
+    /// Returns the slot of the stable checkpoint, or 0 if there is none.
     fn stable_slot(&self) -> Slot {
         self.stable().map_or(Slot(0), Certificate::slot)
     }
@@ -113,9 +115,9 @@ pub trait Carried: Clone + PartialEq + Serialize {
 /// VIEW-CHANGE: a member moves to a view, and votes in no lower one any more.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewChange<C> {
-    /// The signed content.
+    /// The target view, and the proofs that the sender carries over from earlier views.
     pub content: C,
-    /// The member that signed it.
+    /// The member that signed the VIEW-CHANGE.
     pub member: MemberIndex,
     /// The signature of [`Carried::VIEW_CHANGE_TAG`] and the content.
     pub signature: Signature,
@@ -128,12 +130,12 @@ impl<C: Carried> ViewChange<C> {
         Self { content, member: signer.index(), signature }
     }
 
-    /// Whether its member signed it.
+    /// True if the VIEW-CHANGE has a valid signature by the member that it names.
     pub fn is_signed(&self, committee: &Committee) -> bool {
         committee.verify(self.member, C::VIEW_CHANGE_TAG, &codec::encode(&self.content), &self.signature)
     }
 
-    /// The view that it moves to.
+    /// Returns the view that the sender moves to.
     pub fn view(&self) -> View {
         self.content.view()
     }
@@ -166,12 +168,13 @@ impl<P: Phase, C: Carried> NewView<P, C> {
         Self { view, view_changes, pre_prepares, signature }
     }
 
-    /// The bytes that the primary signed.
+    /// Returns the bytes that the primary signed.
     pub fn signed_content(&self) -> Vec<u8> {
         Self::content(self.view, &self.view_changes, &self.pre_prepares)
     }
 
-    /// The bytes that a primary signs: the view and the hashes of V and O.
+    /// Returns the bytes that a primary signs for a NEW-VIEW: the view, the hash of the view changes, and the
+    /// hash of the pre-prepares.
     pub fn content(view: View, view_changes: &[ViewChange<C>], pre_prepares: &[Vote<P>]) -> Vec<u8> {
         let changes = sha256(&[&codec::encode(view_changes)]);
         let proposals = sha256(&[&codec::encode(pre_prepares)]);
@@ -179,15 +182,15 @@ impl<P: Phase, C: Carried> NewView<P, C> {
     }
 }
 
-/// How far a member is. Members that are ahead answer with what it lacks.
+/// A member's progress report. Members that are further ahead respond with what the sender lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
-    /// Its view.
+    /// The sender's current view.
     pub view: View,
-    /// Whether the view has begun there.
+    /// True if the sender has entered the view, and false during a view change.
     pub is_active: bool,
-    /// The last block that is durable there.
+    /// The last slot whose block is durable at the sender.
     pub executed: Slot,
-    /// The highest certificate that it knows.
+    /// The slot of the highest block certificate that the sender knows.
     pub certified: Slot,
 }

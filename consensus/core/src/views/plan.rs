@@ -1,11 +1,11 @@
-//! The proposals that a new primary must repeat, as a pure function of a quorum's VIEW-CHANGEs (PBFT-8,
-//! BPX-4).
+//! Computes the proposals that a new primary must repeat, as a pure function of a quorum's VIEW-CHANGEs
+//! (PBFT-8, BPX-4).
 //!
-//! min-s is the highest stable checkpoint in these messages, and max-s the highest slot with a proof. Each
-//! slot between them gets the digest whose proof has the highest view, or an empty payload if there is no
-//! proof (PBFT-9, PBFT-22). A decided value always has such a proof: its quorum shares an honest member with
-//! that of the view changes, and no later view can prove anything else. Every member computes the same
-//! result, so a primary has no choice.
+//! As in the PBFT paper, min-s is the highest stable checkpoint in these messages, and max-s is the highest
+//! slot with a proof (a prepared certificate). Each slot between them gets the digest whose proof has the
+//! highest view, or an empty payload if there is no proof (PBFT-9, PBFT-22). A decided value always has such
+//! a proof: its commit quorum shares an honest member with the view-change quorum, and no later view can
+//! prove a different value. Every member computes the same result, so the primary has no choice.
 
 use std::collections::BTreeMap;
 
@@ -18,26 +18,27 @@ use crate::committee::Certificate;
 /// The proposals that follow from the view changes.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Plan {
-    /// The certificate for min-s.
+    /// The certificate of the highest stable checkpoint in the view changes (the paper's min-s).
     pub(crate) stable: Option<Certificate>,
-    /// The digest for each slot above it, up to max-s.
+    /// The digest to propose for each slot above the stable checkpoint, up to the highest prepared slot (the
+    /// paper's max-s).
     pub(crate) digests: Vec<(Slot, Option<B256>)>,
 }
 
 impl Plan {
-    /// The proposals in `view`.
+    /// Returns the proposals that the primary of `view` must make.
     pub(crate) fn choices(&self, view: View) -> impl Iterator<Item = Choice> {
         self.digests.iter().map(move |(slot, digest)| Choice { view, slot: *slot, digest: *digest })
     }
 
-    /// The last slot of the plan.
+    /// Returns the last slot that is proposed again, or the stable checkpoint's slot if there is none.
     pub(crate) fn last(&self) -> Slot {
         let stable = self.stable.as_ref().map_or(Slot(0), Certificate::slot);
         self.digests.last().map_or(stable, |(slot, _)| *slot)
     }
 }
 
-/// Computes the plan from V.
+/// Computes the proposals for a NEW-VIEW from a quorum of VIEW-CHANGEs.
 pub(crate) fn plan<C: Carried>(changes: &[ViewChange<C>]) -> Plan {
     let stable = if mutant!("pbft-8-min-s-own") {
         changes.first().and_then(|change| change.content.stable())

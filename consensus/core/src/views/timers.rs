@@ -8,13 +8,14 @@ use synod_types::{UnixMillis, mutant};
 use crate::committee::{Common, Limits, Payload};
 use crate::time::Time;
 
-/// If the first sender in line waits for this many timeouts, the primary is slow or censors
-/// (PBFT-18). An executed block waits at least this many base timeouts for its certificate (PBFT-24).
+/// The number of timeouts that the next sender in the mempool queue may wait before the primary is considered
+/// slow or censoring (PBFT-18). Also the minimum number of base timeouts that an executed block waits for its
+/// certificate (PBFT-24).
 const PATIENCE: u64 = 4;
 /// How far a new proposal's time may be ahead of the local clock, in milliseconds.
 const FUTURE_LIMIT_MS: u64 = 10_000;
 
-/// The times from which all deadlines are computed.
+/// The timestamps and the back-off state from which the view-change deadlines are computed.
 #[derive(Debug)]
 pub(crate) struct Timers {
     started: Time,
@@ -23,7 +24,7 @@ pub(crate) struct Timers {
 
     /// The number of views that failed in a row.
     failed: u32,
-    /// When the view that a quorum wants is given up.
+    /// The deadline for the NEW-VIEW, set once a quorum has requested the view.
     wanted_until: Option<Time>,
 }
 
@@ -32,7 +33,7 @@ impl Timers {
         Self { started: now, certified_at: now, failed: 0, wanted_until: None }
     }
 
-    /// How long a view may go without progress (PBFT-20).
+    /// Returns how long a view may go without progress (PBFT-20).
     pub(crate) fn timeout_ms(&self, limits: &Limits) -> u64 {
         limits.timeout_ms(self.failed)
     }
@@ -62,26 +63,27 @@ impl Timers {
         self.certified_at = now;
     }
 
-    /// When this member started.
+    /// Returns when this member started.
     pub(crate) fn started(&self) -> Time {
         self.started
     }
 
-    /// The number of views that failed in a row.
+    /// Returns the number of consecutive failed views.
     pub(crate) fn failed(&self) -> u32 {
         self.failed
     }
 }
 
 impl Payload {
-    /// Whether its time is too far ahead of the local clock for a new proposal.
+    /// True if the payload's timestamp is too far ahead of the local clock for a new proposal.
     pub(crate) fn is_ahead_of(&self, wall: UnixMillis) -> bool {
         self.time().0 > wall.0.saturating_add(FUTURE_LIMIT_MS)
     }
 }
 
 impl Common {
-    /// When this member complains about the current view, or the one that a quorum wants.
+    /// Returns when this member requests a view change, because the current view makes no progress or a
+    /// requested view does not begin.
     pub(crate) fn view_deadline(&self, timers: &Timers, is_active: bool) -> Option<Time> {
         let timeout_ms = timers.timeout_ms(&self.config.limits);
         let progress = self.progress_deadline(timeout_ms).filter(|_| is_active);
@@ -91,16 +93,18 @@ impl Common {
         [timers.wanted_until, progress, patience, turn, certificate].into_iter().flatten().min()
     }
 
-    /// When this member complains about a slow or censoring primary, whose blocks execute nothing of the first sender
-    /// in line (PBFT-18). Full blocks are no excuse: the primary was told whose turn it is.
+    /// Returns the deadline for a slow or censoring primary, whose blocks include nothing from the next
+    /// sender in this member's mempool queue (PBFT-18). Full blocks do not extend the deadline, because this
+    /// member has forwarded that sender's transaction to the primary.
     fn patience_deadline(&self, timers: &Timers) -> Option<Time> {
         let patience_ms = timers.timeout_ms(&self.config.limits).saturating_mul(PATIENCE);
         let due = self.turn_has_waited(patience_ms, self.progress.leader_began());
         due.filter(|_| self.may_blame_leader() && !mutant!("pbft-18-patient"))
     }
 
-    /// When a transaction has waited for a whole turn in this view (PBFT-26). Nothing pauses this timer, so a primary
-    /// that serves one transaction in each period of patience gains a bounded time.
+    /// Returns when the oldest pending transaction reaches the maximum wait under one primary (PBFT-26).
+    /// Nothing pauses this timer, so a primary that serves just enough transactions to evade the other timers
+    /// stays in charge only for a bounded time.
     fn end_of_turn(&self, timers: &Timers) -> Option<Time> {
         let oldest = self.proposing.demand.oldest_since.filter(|_| self.may_blame_leader())?;
         let turn_ms =
@@ -109,12 +113,12 @@ impl Common {
             .filter(|_| !mutant!("pbft-26-endless-turn"))
     }
 
-    /// When this member gives up a view in which its executed blocks get no certificate (PBFT-24).
+    /// Returns when this member gives up on a view in which its executed blocks get no certificate (PBFT-24).
     ///
-    /// Decisions are not durable. After a power cut, a member that lacks one may get it only from a new view,
-    /// and the certificate may need that member. No other timer runs here if no transaction waits, or if the
-    /// block ended the epoch. A quorum accepted the block, so f + 1 honest members run this timer or that of
-    /// an open proposal, and the others join them.
+    /// Decisions are not durable. After a power failure, a member that lacks a decision may get it only from
+    /// a new view, and the certificate may need that member. No other timer runs if no transaction is
+    /// pending, or if the block ended the epoch. A quorum accepted the block, so f + 1 honest members run
+    /// either this timer or the timer of an undecided proposal, and the remaining members join them.
     fn certificate_deadline(&self, timers: &Timers) -> Option<Time> {
         let is_owed = self.votes() && self.executed > self.certified() && !mutant!("pbft-24-content");
         let limits = &self.config.limits;

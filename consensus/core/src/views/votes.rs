@@ -1,4 +1,5 @@
-//! The votes of one phase for one slot. Only each member's vote of the highest view is kept (GEN-7, GEN-9).
+//! Collects the votes of one phase for one slot. For each member, only the vote in the highest view is kept
+//! (GEN-7, GEN-9).
 
 use std::collections::BTreeMap;
 
@@ -8,20 +9,20 @@ use super::evidence::is_double;
 use super::messages::{Choice, Phase, Vote};
 use crate::committee::{MemberIndex, Signatures};
 
-/// One phase's votes.
+/// Each member's latest vote in one phase of one slot.
 pub(crate) type Votes<P> = BTreeMap<MemberIndex, Vote<P>>;
 
-/// The result for a received vote.
+/// The result of recording a received vote.
 pub(crate) enum Cast<P> {
-    /// It is new.
+    /// The vote is new and has been stored.
     Counted,
-    /// It is known, or the member has already voted in a later view.
+    /// The vote is a duplicate, or the member has already voted in a later view.
     Old,
     /// The member voted for something else in the same view.
     Contradicts(Vote<P>),
 }
 
-/// Keeps a member's vote if its view is higher than that of the known one.
+/// Stores a vote if its view is higher than the view of the member's previous vote, and detects equivocation.
 pub(crate) fn cast<P: Phase>(votes: &mut Votes<P>, vote: Vote<P>) -> Cast<P> {
     match votes.get(&vote.member) {
         Some(known) if is_double(known, &vote) => Cast::Contradicts(*known),
@@ -33,7 +34,7 @@ pub(crate) fn cast<P: Phase>(votes: &mut Votes<P>, vote: Vote<P>) -> Cast<P> {
     }
 }
 
-/// The signatures of `needed` members that voted for this choice; `None` if there are fewer.
+/// Returns the signatures of `needed` members that voted for `choice`, or `None` if there are too few votes.
 pub(crate) fn gather<P: Phase>(votes: &Votes<P>, choice: Choice, needed: usize) -> Option<Signatures> {
     let agreeing = votes.values().filter(|vote| vote.choice == choice);
     let signed: BTreeMap<MemberIndex, Signature> =

@@ -1,4 +1,4 @@
-//! Phase 3: proposals, acknowledgements, commits (ZAB-7, ZAB-10).
+//! Implements Zab's phase 3, broadcast: proposals, acknowledgements and commits (ZAB-7, ZAB-10).
 
 use std::cmp::Reverse;
 
@@ -11,7 +11,7 @@ use crate::committee::rules::Rules as _;
 use crate::committee::{Event, MemberIndex, Payload};
 
 impl Leading {
-    /// The leader's heartbeat, once a quorum has promised itself to its epoch.
+    /// Builds the leader's heartbeat. Returns `None` until a quorum has accepted the leader's epoch.
     pub(super) fn ping(&self, committed: Slot) -> Option<Message> {
         let epoch = self.epoch.filter(|_| self.is_syncing)?;
         Some(Message::Ping { epoch, through: self.is_established.then_some(committed) })
@@ -19,18 +19,20 @@ impl Leading {
 }
 
 impl Zab {
-    /// Whether this member is an established leader, and the committee's epoch goes on.
+    /// True if this member is an established leader and the committee's epoch has not ended.
     pub(super) fn may_propose(&self) -> bool {
         self.is_leading() && self.common.ended_at.is_none()
     }
 
-    /// The name of this leader's next proposal; `None` if its counter is used up (ZAB-1).
+    /// Returns the zxid for this leader's next proposal, or `None` if it may not propose or its counter is
+    /// exhausted (ZAB-1).
     pub(super) fn next_zxid(&self) -> Option<Zxid> {
         let epoch = self.leads().filter(|_| self.may_propose())?;
         self.log.last().zxid.next_in(epoch, self.common.limits().counter_limit)
     }
 
-    /// Proposes a payload from the pool to all followers that were sent NEWLEADER (ZAB-6), and logs it here.
+    /// Logs a payload from the mempool, and proposes it to all followers that have been sent NEWLEADER
+    /// (ZAB-6).
     pub(super) fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = Slot(self.log.last().slot.0 + 1);
         let digest = payload.digest();
@@ -55,7 +57,7 @@ impl Zab {
         self.advance_commit(cx);
     }
 
-    /// Appends a transaction to the log, after its payload.
+    /// Appends a transaction to the log, journalling its payload first.
     pub(super) fn log_entry(&mut self, entry: Entry, cx: &mut Cx<'_>) {
         self.common.bodies.extend_to(entry.digest, entry.slot);
         if let Some(payload) = self.common.bodies.begin_journalling(entry.digest) {
@@ -73,7 +75,7 @@ impl Zab {
         let Role::Following(following) = &mut self.role else { return };
         if following.is_synced && slot <= self.log.last().slot {
             return match self.log.get(slot).filter(|known| *known != entry) {
-                // A leader uses each name only once (ZAB-7).
+                // A leader uses each zxid only once (ZAB-7).
                 Some(known) => self.common.diverge(slot, format!("{known:?}"), format!("{entry:?}"), cx),
                 None => self.acknowledge(cx),
             };
@@ -93,8 +95,8 @@ impl Zab {
         }
     }
 
-    /// Logs waiting proposals in order and without gaps (ZAB-7), and acknowledges them, but never before
-    /// ACK-LD. Then the leader's commits count, as far as the log goes.
+    /// Logs buffered proposals in order and without gaps (ZAB-7), and acknowledges them, but never before
+    /// ACK-LD. Then commits the logged slots up to the leader's commit index.
     pub(super) fn log_waiting(&mut self, cx: &mut Cx<'_>) {
         let before = self.log.last().slot;
         while let Some(entry) = self.next_waiting() {
@@ -119,20 +121,20 @@ impl Zab {
         (following.is_synced && may_follow && has_body).then_some(entry)
     }
 
-    /// ACK: acknowledges all slots that are durable here.
+    /// Sends the leader a cumulative ACK for all logged slots. The message is released once they are durable.
     fn acknowledge(&self, cx: &mut Cx<'_>) {
         if let Role::Following(Following { leader, epoch: Some(epoch), .. }) = self.role {
             cx.send(leader.peer(), Message::Ack { epoch, through: self.log.last().slot });
         }
     }
 
-    /// ACK-LD, the first acknowledgement of a follower, and ACK. Before its ACK-LD, a follower's log may differ
-    /// from this one (ZAB-4).
+    /// Handles an ACK, or an ACK-LD if `is_first`. ACKs count only after the follower's ACK-LD, because until
+    /// then its log may differ from the leader's (ZAB-4).
     pub(super) fn on_ack(&mut self, from: MemberIndex, through: Slot, is_first: bool, cx: &mut Cx<'_>) {
         let Role::Leading(leading) = &mut self.role else { return };
         let Some(follower) = leading.followers.get_mut(&from) else { return };
         if is_first && follower.joined.is_some() {
-            // COMMIT-LD answers every ACK-LD, because it may be lost.
+            // Respond to every ACK-LD with a COMMIT-LD, because an earlier COMMIT-LD may have been lost.
             follower.acked = follower.acked.max(Some(through));
             follower.told = None;
         } else if let Some(acked) = &mut follower.acked {
@@ -171,7 +173,7 @@ impl Zab {
         self.committed = self.committed.max(through.min(self.log.last().slot));
     }
 
-    /// COMMIT, COMMIT-LD, and the heartbeats of an established leader.
+    /// Records the commit index from a COMMIT, a COMMIT-LD, or an established leader's heartbeat.
     pub(super) fn on_commit(&mut self, through: Slot, cx: &mut Cx<'_>) {
         let Role::Following(following) = &mut self.role else { return };
         following.told = following.told.max(through);
@@ -183,8 +185,8 @@ impl Zab {
         }
     }
 
-    /// COMMIT-LD for followers that have just taken over the history, and COMMIT for the others. These leave
-    /// with the append, once this leader's own log is durable.
+    /// Sends COMMIT-LD to followers that have just synchronised, and COMMIT to the other followers. The
+    /// messages are released together with the append, once the leader's own log is durable.
     pub(super) fn announce(&mut self, cx: &mut Cx<'_>) {
         let me = self.common.me();
         let through = self.committed;
@@ -229,7 +231,7 @@ impl Zab {
         self.timers.beat(self.common.limits(), now);
     }
 
-    /// A heartbeat of this member's leader.
+    /// Handles a heartbeat from this member's leader.
     pub(super) fn on_ping(&mut self, through: Option<Slot>, cx: &mut Cx<'_>) {
         let Role::Following(Following { leader, epoch: Some(epoch), .. }) = self.role else { return };
         cx.send(leader.peer(), Message::Pong { epoch });
@@ -241,12 +243,13 @@ impl Zab {
     pub(super) fn on_pong(&mut self, from: MemberIndex, cx: &mut Cx<'_>) {
         let Role::Leading(leading) = &self.role else { return };
         if leading.followers.get(&from).is_some_and(|follower| follower.joined.is_none()) {
-            // It was away for so long that it must join again.
+            // The follower was away for so long that it must join again.
             self.feed(from, 0, cx);
         }
     }
 
-    /// A heartbeat of another leader. A member with a role changes to an established leader of a later epoch.
+    /// Handles a heartbeat from a leader that this member does not follow. A member that already leads or
+    /// follows switches only to an established leader of a later epoch.
     pub(super) fn on_rival(&mut self, from: MemberIndex, epoch: ZabEpoch, has_quorum: bool, cx: &mut Cx<'_>) {
         let is_looking = matches!(self.role, Role::Looking(_));
         let is_better = match &self.role {
@@ -259,7 +262,7 @@ impl Zab {
         if is_better && epoch >= self.accepted.0 {
             self.begin_to_follow(from, cx);
         } else if is_looking {
-            // Only a later epoch can win this member back, so its leader should know.
+            // This member can only follow a later epoch, so tell the leader which epoch it has accepted.
             let accepted = self.accepted.0;
             let votes = self.common.votes();
             cx.send(from.peer(), Message::FollowerInfo { accepted, votes });

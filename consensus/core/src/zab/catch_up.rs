@@ -1,9 +1,9 @@
-//! Makes up for lost messages, and helps members that lag (GEN-8).
+//! Retransmits lost Zab messages, and helps lagging members catch up (GEN-8).
 //!
-//! A member repeats a question until it is answered, and answers every repetition. A follower gets missing
-//! transactions from its leader. It fetches blocks after a SNAP, or if it has lost them. Observers without a
-//! leader fetch blocks, too. So do members that find no leader for a long time. The others may be in a later
-//! epoch of the committee, where no member answers questions about the log of this one.
+//! A member repeats a request until it gets a response, and responds to every repetition. A follower gets
+//! missing transactions from its leader. It fetches whole blocks after a SNAP, or if it has lost them.
+//! Observers without a leader also fetch blocks, as do members that find no leader for a long time: the other
+//! members may be in a later committee epoch, where nobody serves the log of this epoch.
 
 use synod_types::{Slot, mutant};
 
@@ -14,12 +14,12 @@ use crate::protocol::Peer;
 use crate::time::Time;
 
 impl Zab {
-    /// Repeats a follower's question to its leader, until the steps to the leader's history are here.
+    /// Repeats a follower's CEPOCH or ACK-E until the leader's NEWLEADER has arrived.
     pub(super) fn ask_again(&mut self, cx: &mut Cx<'_>) {
         let patience = self.timers.timeout_ms(self.common.limits()).saturating_mul(2);
         let Role::Following(following) = &mut self.role else { return };
         if self.common.fetching.is_none() {
-            // The leader no longer has a payload, so it will send other steps.
+            // The leader may no longer have a missing payload, so drop this NEWLEADER and request a new one.
             following.staged.take_if(|staged| cx.now().ms_since(staged.since) >= patience);
         }
         if !following.is_synced && following.staged.is_none() {
@@ -27,7 +27,7 @@ impl Zab {
         }
     }
 
-    /// Sends the messages whose answers this leader waits for, to all followers or to one.
+    /// Retransmits this leader's unacknowledged messages, to the follower `to` or to all followers.
     pub(super) fn feed_all(&self, to: Option<Peer>, cx: &mut Cx<'_>) {
         let Role::Leading(leading) = &self.role else { return };
         if leading.epoch.is_none() {
@@ -40,7 +40,8 @@ impl Zab {
         }
     }
 
-    /// Sends a follower what it lacks next: NEWEPOCH, NEWLEADER, or proposals of at least this age.
+    /// Sends a follower the next thing that it lacks: NEWEPOCH, NEWLEADER, or unacknowledged proposals that
+    /// are at least `age_ms` old.
     pub(super) fn feed(&self, member: MemberIndex, age_ms: u64, cx: &mut Cx<'_>) {
         let now = cx.now();
         let limits = self.common.limits();
@@ -63,13 +64,15 @@ impl Zab {
                 cx.send(member.peer(), Message::Propose { entry, body: None });
             }
         } else if let Some(basis) = self.way_from(state) {
-            // It has not taken over the history, or the log no longer has what it lacks.
+            // The follower has not synchronised yet, or the entries that it lacks have been trimmed from the
+            // log.
             let entries = self.log.above(basis.point().slot).collect();
             cx.send(member.peer(), Message::NewLeader { epoch, basis, entries });
         }
     }
 
-    /// The certificate for the last of the blocks that were lost here and are no longer in the log.
+    /// Returns the certificate up to which blocks must be fetched because this member lacks them and can no
+    /// longer rebuild them from its Zab log.
     pub(super) fn lost_blocks(&self) -> Option<&Certificate> {
         let next = Slot(self.common.delivered.0 + 1);
         let settled = self.settled.as_ref().filter(|settled| settled.slot() >= next)?;
@@ -77,7 +80,8 @@ impl Zab {
         body.is_none().then_some(settled)
     }
 
-    /// The certificate up to which blocks must be fetched, because no leader brings them.
+    /// Returns the certificate up to which blocks must be fetched because no leader will send them as
+    /// proposals.
     pub(super) fn missing_blocks(&self, now: Time) -> Option<&Certificate> {
         let is_missing = |certificate: &&Certificate| certificate.slot() > self.common.executed;
         let snap = if let Role::Following(following) = &self.role

@@ -1,11 +1,12 @@
-//! Checks of a message that need no state: epochs, histories, digests. They run outside the ordering thread.
+//! Stateless validation of Zab messages: epochs, histories and digests. The checks run outside the ordering
+//! thread.
 
 use super::messages::{Basis, ENTRIES_LIMIT, EPOCH_LIMIT, Entry, Message, State, Vote};
 use super::zxid::ZabEpoch;
 use crate::committee::fault::check_digest;
 use crate::committee::{Committee, Fault};
 
-/// Checks one message.
+/// Validates a received Zab message.
 pub(super) fn check(committee: &Committee, message: &Message) -> Result<(), Fault> {
     let is_led = |epoch: &ZabEpoch| (1..=EPOCH_LIMIT).contains(&epoch.0);
     if let Some(epoch) = message.epoch().filter(|epoch| !is_led(epoch)) {
@@ -38,7 +39,8 @@ fn check_state(state: &State) -> Result<(), Fault> {
     check_epoch(state.last.zxid.epoch)
 }
 
-/// Checks that a history has no gaps from its basis on (ZAB-7).
+/// Checks that the history in a NEWLEADER is well formed and has no gaps after its DIFF, TRUNC or SNAP point
+/// (ZAB-7).
 fn check_way(committee: &Committee, epoch: ZabEpoch, basis: &Basis, entries: &[Entry]) -> Result<(), Fault> {
     if entries.len() > ENTRIES_LIMIT {
         return Err(Fault::wrong("history", "it is longer than any log"));

@@ -1,5 +1,5 @@
-//! Phase 1: a quorum promises itself to a new epoch (ZAB-3), and the leader checks that no history in that
-//! quorum is better than its own (ZAB-2).
+//! Implements Zab's phase 1, discovery. A quorum accepts a new epoch (ZAB-3), and the prospective leader
+//! checks that no member of that quorum has a more recent history than its own (ZAB-2).
 
 use synod_types::mutant;
 
@@ -9,8 +9,8 @@ use super::{Cx, Follower, Following, Role, Zab};
 use crate::committee::MemberIndex;
 
 impl Zab {
-    /// CEPOCH, and then ACK-E: asks the leader for its epoch, and for its history. An ACK-E counts only for
-    /// the leader that the epoch was promised to.
+    /// Sends CEPOCH to the leader, or ACK-E once the leader's epoch is known. An ACK-E counts towards the
+    /// quorum only for the leader to which the epoch was promised.
     pub(super) fn join(&self, cx: &mut Cx<'_>) {
         let Role::Following(Following { leader, epoch, .. }) = self.role else { return };
         let accepted = self.accepted;
@@ -30,7 +30,7 @@ impl Zab {
         let now = cx.now();
         let leading = match &mut self.role {
             Role::Looking(looking) if votes => {
-                // Followers do not vote. So this counts as a vote for this member.
+                // Followers send no election votes, so treat the CEPOCH as a vote for this member.
                 let known = looking.votes.get(&from).map(|(vote, _)| *vote);
                 let vote = known.unwrap_or(Vote { accepted, ..Vote::default() });
                 looking.votes.insert(from, (Vote { supports: me, ..vote }, now));
@@ -57,7 +57,8 @@ impl Zab {
         }
     }
 
-    /// NEWEPOCH: an epoch above all that a quorum has accepted. It is durable before the message leaves.
+    /// Sends NEWEPOCH with an epoch higher than any that a quorum has accepted. The epoch is durable before
+    /// the message is sent.
     fn begin_epoch(&mut self, cx: &mut Cx<'_>) {
         let (Some(me), Role::Leading(leading)) = (self.common.me(), &mut self.role) else { return };
         let epoch = ZabEpoch(self.accepted.0.max(self.seen_epoch).0.saturating_add(1));
@@ -94,7 +95,8 @@ impl Zab {
         self.join(cx);
     }
 
-    /// Whether the sender and this member are leader and follower in this epoch. Notes that the sender is alive.
+    /// True if the sender and this member are leader and follower (in either order) in `epoch`. If so,
+    /// records that the sender is alive.
     pub(super) fn shares_epoch(&mut self, from: MemberIndex, epoch: ZabEpoch, cx: &mut Cx<'_>) -> bool {
         match &mut self.role {
             Role::Following(following) if following.leader == from && following.epoch == Some(epoch) => {
@@ -110,7 +112,7 @@ impl Zab {
         }
     }
 
-    /// The leader is alive, so it gets the usual time before it counts as lost.
+    /// Restarts the leader timeout after a message from the leader.
     fn keep_leader(&mut self, cx: &mut Cx<'_>) {
         self.timers.wait_for_leader(self.timers.silence_ms(self.common.limits()), cx);
     }

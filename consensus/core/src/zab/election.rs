@@ -1,16 +1,17 @@
-//! Phase 0: which member should lead (ZAB-2), and what happens when a member leaves a role (ZAB-9).
+//! Implements Zab's phase 0, leader election (ZAB-2), and the transitions between roles (ZAB-9).
 //!
-//! A member without a leader sends its vote to all others: its history, how many members it hears, and the
-//! member that it would follow. This is the one with the best history among those that hear a quorum. A
-//! member that a quorum supports gathers its followers, and announces this. A wrong choice here only costs
-//! time, because discovery compares the histories again.
+//! A member without a leader broadcasts a vote with its history, the number of members that it hears from,
+//! and the candidate that it supports. That candidate has the most recent history among the members that hear
+//! from a quorum. A member that a quorum supports becomes the prospective leader, announces this, and
+//! collects its followers. A wrong choice only costs time, because discovery compares the histories again.
 //!
-//! Followers take no part, so a member that merely does not hear its leader cannot depose it. Members that
-//! still look for a leader do not get the followers' votes. Instead, the announcement of the gathering member
-//! stands for the quorum that supported it.
+//! Followers do not take part in elections, so a member that merely cannot hear its leader cannot depose it.
+//! Members that are still looking therefore do not get the followers' votes. The prospective leader's
+//! announcement stands in for the quorum that supported it.
 //!
-//! A follower leaves a leader that owes progress for long, and ignores its heartbeats until they show progress (GEN-18).
-//! The leader is replaced only if it loses its quorum in this way.
+//! A follower leaves a leader that makes no progress on pending work for too long, and ignores that leader's
+//! heartbeats until they show progress (GEN-18). The leader is replaced only if it loses its quorum in this
+//! way.
 
 use std::collections::BTreeMap;
 
@@ -25,10 +26,10 @@ use crate::time::Time;
 /// The votes that a member without a leader has received.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Looking {
-    /// Since when it has looked for a leader.
+    /// When this member started looking for a leader.
     pub(super) since: Time,
     pub(super) votes: BTreeMap<MemberIndex, (Vote, Time)>,
-    /// Its own last vote, unless that must be repeated.
+    /// The last vote that this member broadcast, or `None` if the vote must be sent again.
     pub(super) said: Option<Vote>,
 }
 
@@ -39,8 +40,8 @@ impl Looking {
 }
 
 impl Zab {
-    /// Takes another role (ZAB-9). Proposals that are not logged are dropped, and so is a history that was
-    /// only partly taken over. Logged ones are durable before the next vote leaves.
+    /// Switches to another role (ZAB-9). Unlogged proposals and an unfinished synchronisation are dropped.
+    /// Logged proposals are durable before the next election vote is sent.
     fn take_role(&mut self, role: Role, cx: &mut Cx<'_>) {
         if let Role::Following(left) = std::mem::replace(&mut self.role, role) {
             self.keep_what_was_left(left, cx);
@@ -50,7 +51,8 @@ impl Zab {
         self.timers.attempt_began(self.common.limits(), cx);
     }
 
-    /// Three deliberate bugs: transactions that were not logged yet still get into the log.
+    /// Implements three mutants (deliberate bugs) in which unlogged transactions enter the log after a role
+    /// change. Does nothing unless one of them is enabled.
     fn keep_what_was_left(&mut self, left: Following, cx: &mut Cx<'_>) {
         let is_logged = mutant!("zab-4712-intake-goes-on");
         let is_kept = is_logged || mutant!("zab-2845-election-from-memory");
@@ -65,13 +67,13 @@ impl Zab {
         }
     }
 
-    /// Looks for a leader.
+    /// Enters the LOOKING state and starts a leader election.
     pub(super) fn look(&mut self, cx: &mut Cx<'_>) {
         self.take_role(Role::Looking(Looking::since(cx.now())), cx);
         self.renew_vote(cx);
     }
 
-    /// When this member leaves its established leader, unless that makes progress.
+    /// Returns when this follower abandons its established leader if the leader makes no progress.
     pub(super) fn patience_deadline(&self) -> Option<Time> {
         let Role::Following(Following { is_active: true, is_synced: true, .. }) = self.role else {
             return None;
@@ -106,13 +108,14 @@ impl Zab {
         self.look(cx);
     }
 
-    /// A member has promised itself to a leader that failed. Only a later epoch can win it back.
+    /// Restarts the election after learning that a member has accepted a later epoch, which the next attempt
+    /// must exceed.
     pub(super) fn fall_behind(&mut self, accepted: ZabEpoch, cx: &mut Cx<'_>) {
         self.seen_epoch = self.seen_epoch.max(accepted);
         self.attempt_failed(cx);
     }
 
-    /// Follows a leader: one that a quorum supports, or one that leads already.
+    /// Starts following `leader`, which either has a quorum's support or already leads.
     pub(super) fn begin_to_follow(&mut self, leader: MemberIndex, cx: &mut Cx<'_>) {
         self.take_role(Role::Following(Following { leader, ..Following::default() }), cx);
         self.join(cx);
@@ -132,8 +135,8 @@ impl Zab {
                 }
             }
             Role::Leading(Leading { epoch: None, .. }) => {
-                // While this member gathers followers, it gives way only to a better history, or to an equal one of
-                // a higher member. So of two that gather, one gives way.
+                // A prospective leader yields only to a more recent history, or to an equal history of a
+                // higher-numbered member. Of two prospective leaders, one therefore always yields.
                 let ours = (self.state().rank(), self.common.me());
                 let is_better = vote.state.is_some_and(|state| (state.rank(), Some(member)) > ours);
                 if is_better && usize::from(vote.hears) >= self.common.quorum() {
@@ -154,14 +157,15 @@ impl Zab {
         }
     }
 
-    /// The vote of a gathering leader that waits for CEPOCH. Members that receive it late see that it is
-    /// supported, and follow.
+    /// Returns the election vote of a prospective leader that is waiting for CEPOCHs. Late receivers learn
+    /// from it that a quorum supports this member, and follow it.
     pub(super) fn vote_for_itself(&self) -> Vote {
         let supports = self.common.me();
         Vote { accepted: self.accepted.0, state: Some(self.state()), supports, hears: Vote::GATHERS }
     }
 
-    /// Chooses whom to support by recent votes, sends the vote if it has changed, and continues if a quorum agrees.
+    /// Picks the best candidate from the recent votes, broadcasts this member's vote if it has changed, and
+    /// starts leading or following once a quorum agrees.
     pub(super) fn renew_vote(&mut self, cx: &mut Cx<'_>) {
         let Some(me) = self.common.me().filter(|_| self.common.end_certificate().is_none()) else { return };
         let now = cx.now();

@@ -1,4 +1,4 @@
-//! The log: transactions without gaps, above a base that is settled.
+//! Holds Zab's transaction log: a gap-free sequence of entries above a certified base.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use synod_types::{Slot, mutant};
 use super::messages::Entry;
 use super::zxid::{Point, Zxid};
 
-/// A member's log, as its journal keeps it.
+/// The in-memory copy of a member's Zab log, which the journal stores durably.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Log {
     base: Point,
@@ -15,12 +15,12 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// The end of the settled part, which is kept only as blocks.
+    /// Returns the point up to which the log has been trimmed. Earlier transactions are kept only as blocks.
     pub(super) fn base(&self) -> Point {
         self.base
     }
 
-    /// The last transaction.
+    /// Returns the slot and zxid of the last transaction.
     pub(super) fn last(&self) -> Point {
         self.entries.last_key_value().map_or(self.base, |(_, entry)| entry.point())
     }
@@ -29,23 +29,23 @@ impl Log {
         self.entries.get(&slot).copied()
     }
 
-    /// The point at a slot that the log still knows.
+    /// Returns the slot and zxid at `slot`, if the log covers that slot.
     pub(super) fn point(&self, slot: Slot) -> Option<Point> {
         if slot == self.base.slot { Some(self.base) } else { self.get(slot).map(|entry| entry.point()) }
     }
 
-    /// Whether the point is one of this log's.
+    /// True if the log has the given zxid at the given slot.
     pub(super) fn has(&self, point: Point) -> bool {
         self.point(point.slot) == Some(point)
     }
 
-    /// The last point that is not above a zxid; `None` if all known ones are above it.
+    /// Returns the last log position whose zxid is at most `zxid`, or `None` if all known zxids are higher.
     pub(super) fn last_up_to(&self, zxid: Zxid) -> Option<Point> {
         let entries = self.entries.values().rev().map(Entry::point);
         entries.chain([self.base]).find(|point| point.zxid <= zxid)
     }
 
-    /// All transactions above a slot, in order.
+    /// Returns all transactions above `slot`, in order.
     pub(super) fn above(&self, slot: Slot) -> impl Iterator<Item = Entry> {
         self.entries.range(Slot(slot.0.saturating_add(1))..).map(|(_, entry)| *entry)
     }
@@ -54,7 +54,7 @@ impl Log {
         self.entries.len()
     }
 
-    /// Whether the transaction is the very next one (ZAB-7).
+    /// True if the transaction directly follows the end of the log (ZAB-7).
     pub(super) fn is_next(&self, entry: &Entry) -> bool {
         self.last().is_followed_by(entry)
     }
@@ -70,12 +70,12 @@ impl Log {
         self.entries.split_off(&Slot(to.0.saturating_add(1)));
     }
 
-    /// Clears the log. It continues above a point.
+    /// Clears the log, which then continues after `base`.
     pub(super) fn reset(&mut self, base: Point) {
         *self = Self { base, entries: BTreeMap::new() };
     }
 
-    /// Trims the log up to a settled slot.
+    /// Removes the transactions up to the certified slot `to`.
     pub(super) fn trim(&mut self, to: Slot) {
         if let Some(base) = self.point(to).filter(|point| point.slot > self.base.slot) {
             self.entries = self.entries.split_off(&Slot(to.0 + 1));

@@ -1,4 +1,4 @@
-//! Messages between members, and records of the journal.
+//! Defines Zab's messages and vote journal records.
 
 use alloy_primitives::B256;
 use serde::{Deserialize, Serialize};
@@ -11,63 +11,66 @@ use crate::committee::{Attestation, Certificate, MemberIndex, Payload, committee
 #[allow(deprecated)]
 pub use crate::deprecated::protocol::Fault;
 
-/// The largest encoding of a message: a proposal with its body.
+/// The maximum size of an encoded message, in bytes. The largest message is a proposal with its payload.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
-/// The most transactions in one NEWLEADER.
+/// The maximum number of log entries in one NEWLEADER.
 pub const ENTRIES_LIMIT: usize = 4_096;
-/// The highest valid epoch. No member reaches it by counting.
+/// The highest valid Zab epoch. It is too large to be reached by incrementing.
 pub const EPOCH_LIMIT: u64 = 1 << 62;
 
-/// A transaction of a log.
+/// An entry of the Zab log. Each entry is one Zab transaction, whose value is a payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Entry {
-    /// Its slot.
+    /// The entry's index in the log.
     pub slot: Slot,
-    /// Its name.
+    /// The entry's transaction ID: the leader's epoch and a counter.
     pub zxid: Zxid,
-    /// Its payload.
+    /// The digest of the entry's payload.
     #[serde(with = "fixed")]
     pub digest: B256,
 }
 
 impl Entry {
-    /// Its point in the log.
+    /// Returns the entry's slot and zxid.
     pub fn point(&self) -> Point {
         Point { slot: self.slot, zxid: self.zxid }
     }
 }
 
-/// A history, for comparison. The better one has the later epoch, or is longer in the same epoch.
+/// A summary of a member's history, for leader election. A history is more recent if it has a later epoch, or
+/// is longer in the same epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct State {
-    /// The last epoch whose leader's history was taken over completely (`currentEpoch`).
+    /// The last epoch in which the member fully synchronised with the leader (ZooKeeper's `currentEpoch`).
     pub current: ZabEpoch,
     /// The last transaction of the log.
     pub last: Point,
 }
 
 impl State {
-    /// The values that are compared.
+    /// Returns the key by which histories are compared: the current epoch, and then the last zxid.
     pub fn rank(&self) -> (ZabEpoch, Zxid) {
         (self.current, self.last.zxid)
     }
 }
 
-/// A vote, which a member without a leader sends to all.
+/// A leader election vote, which a member without a leader broadcasts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Vote {
-    /// The newest epoch that it promised itself to.
+    /// The highest epoch that the sender has accepted (ZooKeeper's `acceptedEpoch`).
     pub accepted: ZabEpoch,
-    /// Its own history, if it can lead.
+    /// A summary of the sender's history, or `None` if the sender cannot lead.
     pub state: Option<State>,
-    /// The member that it would follow.
+    /// The candidate that the sender would follow.
     pub supports: Option<MemberIndex>,
-    /// How many members it hears, including itself. A member that hears no quorum cannot lead.
+    /// The number of members that the sender hears from, including itself. A member that hears from no quorum
+    /// cannot lead.
     pub hears: u16,
 }
 
 impl Vote {
-    /// The value of [`Vote::hears`] for a member that a quorum supported, and that waits for CEPOCH.
+    /// The special value of [`Vote::hears`] that marks a prospective leader: a member that has a quorum's
+    /// support and is waiting for CEPOCHs.
     pub(crate) const GATHERS: u16 = u16::MAX;
 }
 
@@ -76,19 +79,19 @@ impl Vote {
 pub enum Basis {
     /// DIFF: the log stays as it is.
     Diff(Point),
-    /// TRUNC: the log is cut after this point, because the leader does not have the rest.
+    /// TRUNC: the log is truncated after the given point, because the leader does not have the later entries.
     Trunc(Point),
     /// SNAP: blocks up to a certificate replace the log.
     Snap {
-        /// The last of these blocks.
+        /// The slot and zxid of the last block to fetch.
         point: Point,
-        /// The certificate that proves them.
+        /// The certificate of the last block to fetch.
         certificate: Certificate,
     },
 }
 
 impl Basis {
-    /// The point that the leader's transactions follow.
+    /// Returns the log position after which the leader's entries are appended.
     pub fn point(&self) -> Point {
         match self {
             Self::Diff(point) | Self::Trunc(point) | Self::Snap { point, .. } => *point,
@@ -96,30 +99,30 @@ impl Basis {
     }
 }
 
-/// Messages between members. Only attestations are signed, because links are authenticated and members do not
-/// lie.
+/// A Zab message between committee members. Only attestations are signed, because links are authenticated and
+/// the protocol assumes only crash faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Message {
     /// Phase 0: the sender looks for a leader.
     Vote(Vote),
     /// Phase 1, CEPOCH: the sender wants to follow.
     FollowerInfo {
-        /// The newest epoch that it promised itself to.
+        /// The highest epoch that the sender has accepted (ZooKeeper's `acceptedEpoch`).
         accepted: ZabEpoch,
-        /// Whether it votes; an observer does not.
+        /// True if the sender is a voting member rather than an observer.
         votes: bool,
     },
-    /// Phase 1, NEWEPOCH.
+    /// Phase 1, NEWEPOCH: the prospective leader proposes its epoch.
     NewEpoch {
         /// The leader's epoch.
         epoch: ZabEpoch,
     },
-    /// Phase 1, ACK-E: the sender no longer answers leaders of earlier epochs.
+    /// Phase 1, ACK-E: the sender accepts the epoch, and no longer responds to leaders of earlier epochs.
     AckEpoch {
         /// The promised epoch.
         epoch: ZabEpoch,
-        /// Whether it counts. It does not if the sender promised this epoch to another member, or is an
-        /// observer (ZAB-3).
+        /// True if the acknowledgement counts towards the quorum. It does not count if the sender has
+        /// promised this epoch to another member, or is an observer (ZAB-3).
         counts: bool,
         /// The sender's history.
         state: State,
@@ -130,14 +133,14 @@ pub enum Message {
         epoch: ZabEpoch,
         /// The change that the receiver makes to its log first.
         basis: Basis,
-        /// The transactions that follow.
+        /// The leader's log entries that follow `basis`.
         entries: Vec<Entry>,
     },
     /// Phase 2, ACK-LD: the sender has the leader's history, and all of it is durable.
     AckLeader {
         /// The leader's epoch.
         epoch: ZabEpoch,
-        /// The last slot.
+        /// The last slot that the sender has logged durably.
         through: Slot,
     },
     /// Phase 2, COMMIT-LD: the leader is established, and all slots up to `through` are committed.
@@ -149,19 +152,19 @@ pub enum Message {
     },
     /// Phase 3, PROPOSE. A new proposal carries its payload.
     Propose {
-        /// The transaction, in the leader's epoch.
+        /// The proposed log entry, whose zxid has the leader's epoch.
         entry: Entry,
-        /// Its payload.
+        /// The proposed payload, if it is attached.
         body: Option<Payload>,
     },
     /// Phase 3, ACK: all slots up to `through` are durable at the sender.
     Ack {
         /// The leader's epoch.
         epoch: ZabEpoch,
-        /// The last slot.
+        /// The last slot that the sender has logged durably.
         through: Slot,
     },
-    /// Phase 3, COMMIT.
+    /// Phase 3, COMMIT: all slots up to `through` are committed.
     Commit {
         /// The leader's epoch.
         epoch: ZabEpoch,
@@ -170,41 +173,42 @@ pub enum Message {
     },
     /// The leader is alive.
     Ping {
-        /// Its epoch.
+        /// The leader's epoch.
         epoch: ZabEpoch,
         /// The last committed slot, once the leader is established.
         through: Option<Slot>,
     },
-    /// The sender follows the leader.
+    /// The response to a heartbeat: the sender follows the leader.
     Pong {
-        /// Its epoch.
+        /// The leader's epoch.
         epoch: ZabEpoch,
     },
-    /// The sender has promised itself to a later epoch. Only older releases send this. A vote says the same.
+    /// The sender has accepted a later epoch. Only older releases send this message, because an election vote
+    /// carries the same information.
     Refused {
-        /// The refused epoch.
+        /// The rejected epoch.
         epoch: ZabEpoch,
-        /// The later one.
+        /// The later epoch that the sender has accepted.
         accepted: ZabEpoch,
     },
-    /// Asks for a payload.
+    /// Requests a missing payload.
     AskBody {
-        /// Its digest.
+        /// The digest of the requested payload.
         #[serde(with = "fixed")]
         digest: B256,
     },
-    /// A payload.
+    /// A payload, sent in response to `AskBody`.
     Body(Payload),
-    /// A block is durable at the sender.
+    /// The sender's signed statement that it has stored a block durably.
     Attestation(Attestation),
-    /// A certificate, for a member that lags behind it.
+    /// A block certificate, sent to a lagging member.
     Certified(Certificate),
-    /// How far the sender is.
+    /// The sender's progress report, so that peers can help it catch up.
     Standing(Standing),
 }
 
 impl Message {
-    /// The leader's epoch that the message belongs to; `None` if it belongs to none.
+    /// Returns the Zab epoch that the message belongs to, if any.
     pub(super) fn epoch(&self) -> Option<ZabEpoch> {
         match self {
             Self::NewEpoch { epoch }
@@ -223,30 +227,31 @@ impl Message {
     }
 }
 
-/// Records of the journal, in the order in which they must become durable (ZAB-4).
+/// A vote journal record. The variants are listed in the order in which they must become durable (ZAB-4).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Record {
-    /// `acceptedEpoch`, and the leader that it was promised to.
+    /// ZooKeeper's `acceptedEpoch`, and the leader to which that epoch was promised.
     Accepted {
-        /// The epoch.
+        /// The accepted epoch.
         epoch: ZabEpoch,
-        /// Its leader. Only this member gets an ACK-E that counts.
+        /// The leader to which the epoch was promised. Only an ACK-E sent to this leader counts towards a
+        /// quorum.
         leader: MemberIndex,
     },
     /// The payload of a transaction in the log.
     Body {
-        /// The slot that it was proposed for.
+        /// The slot for which the payload was proposed.
         slot: Slot,
-        /// The payload.
+        /// The proposed batch of transactions.
         payload: Payload,
     },
-    /// The log was cut after this slot.
+    /// The log was truncated after the given slot.
     Truncated(Slot),
-    /// The log begins above this point. Blocks up to the certificate replace what was before.
+    /// The log restarts after the given point. Certified blocks replace all earlier entries.
     Base {
-        /// The point.
+        /// The slot and zxid after which the log continues.
         point: Point,
-        /// The certificate that settles it.
+        /// The block certificate that covers all slots up to `point`.
         certificate: Certificate,
     },
     /// Blocks are being fetched that are not in the log. So the executed slots may differ from the logged
@@ -254,7 +259,7 @@ pub enum Record {
     Fetching,
     /// A transaction, appended to the log.
     Logged(Entry),
-    /// `currentEpoch`: the log is its leader's history.
+    /// ZooKeeper's `currentEpoch`: the log now matches the history of this epoch's leader.
     Current(ZabEpoch),
 }
 

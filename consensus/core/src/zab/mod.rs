@@ -1,51 +1,53 @@
-//! Zab, the atomic broadcast of ZooKeeper (Junqueira, Reed, Serafini, "Zab: High-performance broadcast for
-//! primary-backup systems" 2011; Medeiros, "ZooKeeper's atomic broadcast protocol: theory and practice"
-//! 2012).
+//! Implements Zab, ZooKeeper's atomic broadcast protocol (Junqueira, Reed, Serafini, "Zab: High-performance
+//! broadcast for primary-backup systems" 2011; Medeiros, "ZooKeeper's atomic broadcast protocol: theory and
+//! practice" 2012).
 //!
-//! A committee of n members tolerates f = ⌊(n−1)/2⌋ that crash and return with what they had written. A
-//! leader begins an epoch of its own and brings a quorum to its history. Then it broadcasts transactions one
-//! after another, each named by (epoch, counter). Members attest every executed block, as in all committees
-//! ([`crate::committee`]). Here a certificate by a majority is proof only if no member lies.
+//! A committee of n members tolerates f = ⌊(n−1)/2⌋ members that crash and recover with their durable state.
+//! A leader starts its own epoch, and synchronises a quorum with its history. It then broadcasts transactions
+//! in order, each identified by a zxid: (epoch, counter). A Zab transaction is one payload, and a Zab epoch
+//! is distinct from the committee's epoch. Members attest every executed block, as in all committees
+//! ([`crate::committee`]). A majority's certificate is trustworthy only if no member is Byzantine.
 //!
-//! **The phases**, each in its file:
-//! - 0 `election`: the members look for the one with the best history among those that hear a quorum.
-//! - 1 `discovery`: CEPOCH, NEWEPOCH, ACK-E. A quorum promises itself to the epoch.
-//! - 2 `synchronization`: NEWLEADER with DIFF, TRUNC or SNAP, ACK-LD, COMMIT-LD. A quorum takes over the
+//! **The phases**, each in its own file:
+//! - 0 `election`: the members pick the most recent history among the members that hear from a quorum.
+//! - 1 `discovery`: CEPOCH, NEWEPOCH, ACK-E. A quorum accepts the new epoch.
+//! - 2 `synchronization`: NEWLEADER with DIFF, TRUNC or SNAP, ACK-LD, COMMIT-LD. A quorum adopts the leader's
 //!   history.
 //! - 3 `broadcast`: PROPOSE, ACK, COMMIT.
 //!
-//! **The rules**, by number:
-//! - ZAB-1 `zxid`: when a counter is used up, its epoch ends.
-//! - ZAB-2 `election`: compares the durable logs. `discovery` compares them again, and a leader that is
-//!   behind steps down.
-//! - ZAB-3 `discovery`: a member promises an epoch to one leader only.
-//! - ZAB-4 `synchronization`: TRUNC, DIFF or SNAP, then the log, then `currentEpoch`, then ACK-LD.
+//! **The numbered rules**, and where they are implemented:
+//! - ZAB-1 `zxid`: an epoch ends when its counter is exhausted.
+//! - ZAB-2 `election`: elections compare the durable logs. `discovery` compares them again, and a leader that
+//!   is behind steps down.
+//! - ZAB-3 `discovery`: a member promises an epoch to only one leader.
+//! - ZAB-4 `synchronization`: a follower applies TRUNC, DIFF or SNAP, then writes the log, then writes
+//!   `currentEpoch`, and then sends ACK-LD.
 //! - ZAB-5 `synchronization`: the leader's own history and epoch are durable before it counts itself. It
-//!   commits its whole first history before it proposes.
-//! - ZAB-6 `synchronization`: a follower that was sent NEWLEADER is sent every later proposal.
+//!   commits its whole initial history before it proposes.
+//! - ZAB-6 `synchronization`: a follower that has been sent NEWLEADER is sent every later proposal.
 //! - ZAB-7 `log`, `check`: logs and histories have no gaps.
-//! - ZAB-8 `synchronization`: committed transactions are never cut off. A history that was only partly taken
-//!   over is dropped.
-//! - ZAB-9 `election`: a member that leaves a role writes nothing more for it. Its next vote leaves after the
-//!   records that are already on their way.
-//! - ZAB-10 `broadcast`: proposals are acknowledged when durable, and committed in order. A leader without a
+//! - ZAB-8 `synchronization`: committed transactions are never truncated. An unfinished synchronisation is
+//!   discarded.
+//! - ZAB-9 `election`: a member that leaves a role writes nothing more for that role. Its next vote is sent
+//!   only after the outstanding records are durable.
+//! - ZAB-10 `broadcast`: proposals are acknowledged once durable, and committed in order. A leader without a
 //!   quorum steps down.
-//! - ZAB-11 [`crate::committee::reads`]: a read asks a quorum for its height, not the leader.
+//! - ZAB-11 [`crate::committee::reads`]: a read queries a quorum for their heights, instead of going through
+//!   the leader.
 //!
 //! **Departures from the papers:**
-//! - Links may lose and reorder messages. So questions are repeated until they are answered, and a proposal
-//!   that arrives early waits.
-//! - NEWLEADER carries the leader's history, as in the paper, but as the difference to the follower's, as in
-//!   ZooKeeper. It names transactions by digest; payloads are fetched.
-//! - An epoch belongs to the member that it was promised to, so an answer can be repeated.
-//! - SNAP stands for the blocks up to a certificate, which any member can provide.
-//! - A leader's PROPOSE leaves before its own log is durable, because its epoch is durable and never used
-//!   again.
-//! - As under Multi-Paxos ([`crate::paxos`]), no member refuses a transaction for its time.
+//! - Links may lose and reorder messages. Requests are therefore repeated until they get a response, and a
+//!   proposal that arrives early is buffered.
+//! - NEWLEADER carries the leader's history, as in the paper, but as a difference from the follower's
+//!   history, as in ZooKeeper. It lists transactions by digest, and payloads are fetched separately.
+//! - A follower records the leader to which it promised an epoch, so it can safely repeat its response.
+//! - SNAP refers to the blocks up to a certificate, which any member can provide.
+//! - A leader sends PROPOSE before its own log is durable, because its epoch is durable and never reused.
+//! - As under Multi-Paxos ([`crate::paxos`]), no member rejects a transaction because of its timestamp.
 //!
-//! **Durable** are `acceptedEpoch`, `currentEpoch`, and the log with its payloads ([`Record`]). Executed
-//! blocks are in the block log. Records become durable in the order in which they are written, and those of
-//! one step together.
+//! **Durable state:** `acceptedEpoch`, `currentEpoch`, and the log with its payloads ([`Record`]). Executed
+//! blocks are in the block log. Records become durable in the order in which they are written, and the
+//! records of one step do so atomically.
 
 mod broadcast;
 mod catch_up;
@@ -82,14 +84,14 @@ use crate::time::Time;
 
 type Cx<'a> = Context<'a, Zab>;
 
-/// A member's part in leadership.
+/// A member's current Zab role, with the state of that role.
 #[derive(Debug, Clone)]
 enum Role {
-    /// Phase 0.
+    /// The member has no leader, and takes part in an election (phase 0).
     Looking(Looking),
-    /// It follows a leader.
+    /// The member follows a leader.
     Following(Following),
-    /// It leads, or tries to.
+    /// The member is a prospective or established leader.
     Leading(Leading),
 }
 
@@ -99,9 +101,9 @@ struct Following {
     leader: MemberIndex,
     /// The leader's epoch, once NEWEPOCH has arrived.
     epoch: Option<ZabEpoch>,
-    /// The steps to the leader's history, until they are complete.
+    /// A received NEWLEADER that cannot be applied until its payloads or blocks arrive.
     staged: Option<Staged>,
-    /// Whether the leader's history is durable here.
+    /// True once this follower has adopted the leader's history.
     is_synced: bool,
     /// Whether the leader is established.
     is_active: bool,
@@ -111,7 +113,7 @@ struct Following {
     waiting: BTreeMap<Slot, Entry>,
 }
 
-/// The steps to a leader's history, before they are carried out.
+/// The log changes from a NEWLEADER message, before they are applied.
 #[derive(Debug, Clone)]
 struct Staged {
     basis: Basis,
@@ -122,32 +124,32 @@ struct Staged {
 /// A leader's state.
 #[derive(Debug, Clone, Default)]
 struct Leading {
-    /// Its own epoch, once a quorum wants to follow.
+    /// The leader's epoch, which is chosen once a quorum has sent CEPOCH.
     epoch: Option<ZabEpoch>,
-    /// A quorum has sent ACK-E, so NEWLEADER is sent.
+    /// True once a quorum has sent ACK-E, so that the leader sends NEWLEADER.
     is_syncing: bool,
-    /// A quorum has sent ACK-LD, so it may propose.
+    /// True once a quorum has sent ACK-LD, so that the leader may propose.
     is_established: bool,
-    /// The last slot of its initial history.
+    /// The last slot of the leader's initial history.
     history: Slot,
     /// The members that have sent CEPOCH, and this member.
     followers: BTreeMap<MemberIndex, Follower>,
-    /// When each proposal was made that is not committed yet.
+    /// When each uncommitted proposal was made.
     proposed_at: BTreeMap<Slot, Time>,
 }
 
-/// A follower, as its leader knows it.
+/// The leader's state for one follower.
 #[derive(Debug, Clone)]
 struct Follower {
-    /// Whether it votes. An observer does not.
+    /// True if the follower is a voting member rather than an observer.
     votes: bool,
-    /// When it was last heard.
+    /// When the follower's last message arrived.
     heard_at: Time,
-    /// Its history in its ACK-E, and whether that counts.
+    /// The history summary from the follower's ACK-E, and whether that ACK-E counts towards the quorum.
     joined: Option<(State, bool)>,
-    /// The last slot that is durable there, from its ACK-LD on.
+    /// The last slot that the follower has logged durably, or `None` before its ACK-LD.
     acked: Option<Slot>,
-    /// The last slot that it was told is committed, from its COMMIT-LD on.
+    /// The last commit index sent to the follower, or `None` before its COMMIT-LD.
     told: Option<Slot>,
 }
 
@@ -155,30 +157,35 @@ struct Follower {
 #[derive(Debug, Clone)]
 pub struct Zab {
     common: Common,
-    /// `acceptedEpoch`, and the member that it was promised to. Durable.
+    /// ZooKeeper's `acceptedEpoch`, and the member to which it was promised. Both are stored in the vote
+    /// journal.
     accepted: (ZabEpoch, MemberIndex),
-    /// `currentEpoch`. Durable.
+    /// ZooKeeper's `currentEpoch`: the last epoch whose leader's history this member adopted. It is stored in
+    /// the vote journal.
     current: ZabEpoch,
-    /// Durable.
+    /// The transaction log, which is stored in the vote journal.
     log: Log,
-    /// The highest epoch that another member has named. The next one that this member begins is above it.
+    /// The highest epoch that another member has reported. Any epoch that this member starts is higher.
     seen_epoch: ZabEpoch,
     role: Role,
-    /// All slots up to this one are committed, and are in the log or below it.
+    /// The commit index. All slots up to this index are committed, and are either in the log or already
+    /// trimmed.
     committed: Slot,
     /// The newest certificate for a committed slot. The log is trimmed up to it.
     settled: Option<Certificate>,
-    /// A newer certificate, whose slot is not committed here yet.
+    /// A block certificate whose slot this member has not committed yet.
     unsettled: Option<Certificate>,
     timers: Timers,
-    /// The epoch and the leader that this member has left for making no progress, until a leader is established.
+    /// The epoch and leader that this member abandoned for lack of progress. The value is cleared when a
+    /// leader is established.
     given_up: Option<(ZabEpoch, MemberIndex)>,
-    /// Whether blocks beyond the log were fetched. Durable.
+    /// True if blocks beyond the Zab log have been fetched from peers. The flag is stored in the vote
+    /// journal.
     is_beyond_log: bool,
 }
 
 impl Zab {
-    /// This member's history, as its journal has it.
+    /// Returns the summary of this member's history: its current epoch and last logged transaction.
     fn state(&self) -> State {
         State { current: self.current, last: self.log.last() }
     }

@@ -1,7 +1,8 @@
-//! Handles the inputs that [`crate::committee`] passes on, and writes and reads the journal's records.
+//! Connects Zab to [`crate::committee`]: handles inputs, and writes and replays the vote journal.
 //!
-//! Handlers note what has arrived. After each step, `pursue` does everything that has become possible. After
-//! a start, a member neither leads nor follows, because a leader's epoch must not be used again.
+//! Message handlers mostly just record what has arrived. After each input, `pursue` performs every action
+//! that has become possible. After a restart, a member neither leads nor follows, because a leader's epoch
+//! must not be used again.
 
 use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
@@ -27,9 +28,12 @@ impl Rules for Zab {
         check::check(&config.committee, message)
     }
 
-    /// Questions, self-proving messages, signs of life and proposals. A proposal may leave early, because the
-    /// leader's epoch was durable before a quorum answered it, and is never used again. A vote describes the
-    /// durable log, so it waits (ZAB-2, ZAB-9). So do all acknowledgements and commits.
+    /// True for requests, self-certifying messages, heartbeat responses and proposals, which may be sent
+    /// before the journal is synced.
+    ///
+    /// Proposals are safe because the leader's epoch was durable before a quorum accepted it, and is never
+    /// reused. An election vote describes the durable log, so it must wait (ZAB-2, ZAB-9), as must all
+    /// acknowledgements and commits.
     fn is_promise_free(message: &Message) -> bool {
         match message {
             Message::FollowerInfo { .. }
@@ -70,7 +74,7 @@ impl Rules for Zab {
         machine
     }
 
-    /// The records, in the order in which they would be written.
+    /// Returns the records for a compacted journal, in the order in which they would normally be written.
     fn whole_memory(&mut self) -> Vec<Record> {
         let base =
             self.settled.clone().map(|certificate| Record::Base { point: self.log.base(), certificate });
@@ -143,8 +147,8 @@ impl Rules for Zab {
         self.on_settled(cx);
     }
 
-    /// Trims the log. Only certificates for committed slots count. One that is ahead waits, however many newer
-    /// ones come.
+    /// Trims the log using the newest certificate for a locally committed slot. A certificate beyond the
+    /// commit index is kept until its slot is committed, even if newer certificates arrive.
     fn on_settled(&mut self, _: &mut Cx<'_>) {
         for _ in 0..2 {
             let newest = || self.common.attestations.newest().cloned();
@@ -227,7 +231,7 @@ impl Rules for Zab {
         is_role_pending || self.common.is_lagging()
     }
 
-    /// Sends the messages of this member's role at once, and returns only its standing.
+    /// Directly retransmits the messages of this member's current role, and returns only the progress report.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         match &mut self.role {
             Role::Looking(looking) => {
@@ -240,7 +244,7 @@ impl Rules for Zab {
         vec![Message::Standing(self.common.standing())]
     }
 
-    /// The leader, if this member follows one.
+    /// Returns this follower's leader, which is queried first for a missing payload.
     fn holders(&self, _: B256) -> Vec<MemberIndex> {
         if let Role::Following(following) = &self.role { vec![following.leader] } else { Vec::new() }
     }
@@ -266,8 +270,8 @@ impl Zab {
         }
     }
 
-    /// Commits again what the journal shows to be committed. Executed slots are, unless their blocks were
-    /// fetched and the log differs from them (ZAB-8).
+    /// Restores the commit index after a restart. Executed slots count as committed, unless their blocks were
+    /// fetched and may differ from the log (ZAB-8).
     fn commit_again(&mut self, cx: &mut Cx<'_>) {
         let last = self.log.last().slot;
         let executed = self.common.executed;
@@ -277,12 +281,12 @@ impl Zab {
         self.commit(settled, cx);
     }
 
-    /// The slot of the newest certificate for a committed slot.
+    /// Returns the slot of the newest block certificate that is within the commit index.
     pub(super) fn settled(&self) -> Slot {
         self.settled.as_ref().map_or(Slot(0), Certificate::slot)
     }
 
-    /// Writes a record. An observer promises nothing, so it writes none.
+    /// Appends a record to the vote journal. An observer has no voting state, so it writes nothing.
     pub(super) fn persist(&mut self, record: Record, cx: &mut Cx<'_>) {
         if self.common.votes() {
             self.common.persist(record, cx);

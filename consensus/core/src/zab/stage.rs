@@ -1,4 +1,4 @@
-//! Drives one member under Zab by hand, for tests and drills.
+//! A test harness that drives a single Zab member step by step.
 #![allow(clippy::unwrap_used)]
 #![cfg_attr(not(test), allow(dead_code))]
 
@@ -12,12 +12,13 @@ use crate::committee::{CommitteeProtocol as _, MemberIndex, Payload};
 pub(crate) type Stage = crate::committee::stage::Stage<Zab>;
 
 impl Stage {
-    /// A member of a committee of three.
+    /// Creates a harness for member `me` of a committee of three.
     pub(crate) fn new(me: usize) -> Self {
         Self::of(3, me, Limits { window: 12, in_flight: 6, ..Limits::default() })
     }
 
-    /// Makes the member gather these followers and begin an epoch. They vote for it and send CEPOCH.
+    /// Makes the member under test a prospective leader: the `followers` vote for it and send CEPOCH. Returns
+    /// the new epoch.
     pub(crate) fn gather(&mut self, followers: &[u8]) -> ZabEpoch {
         let me = MemberIndex(self.replica.protocol().common().me().unwrap().0);
         for member in followers {
@@ -30,7 +31,7 @@ impl Stage {
         self.begun().unwrap()
     }
 
-    /// The epoch that it began last.
+    /// Returns the epoch in the last NEWEPOCH that the member sent.
     pub(crate) fn begun(&self) -> Option<ZabEpoch> {
         self.said.iter().rev().find_map(|(_, message)| match message {
             Message::NewEpoch { epoch } => Some(*epoch),
@@ -38,7 +39,7 @@ impl Stage {
         })
     }
 
-    /// Makes the member an established leader. Its followers had no history, and take over its own.
+    /// Makes the member under test an established leader, with `followers` that start from empty histories.
     pub(crate) fn lead(&mut self, followers: &[u8]) -> ZabEpoch {
         let epoch = self.gather(followers);
         for member in followers {

@@ -1,4 +1,4 @@
-//! The status of a member under Zab, and its promises, which the simulator checks.
+//! Reports a Zab member's status, and exposes its voting state for the simulator to check.
 
 use synod_types::Slot;
 
@@ -8,23 +8,24 @@ use super::{Following, Role, Zab};
 use crate::committee::MemberIndex;
 use crate::protocol::Status;
 
-/// This member's promises, as its memory has them (A10).
+/// A copy of a member's voting state, which the simulator compares with the messages that the member has sent
+/// (A10).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Promises {
-    /// `acceptedEpoch`: it promises nothing to earlier epochs.
+    /// ZooKeeper's `acceptedEpoch`. The member ignores leaders of earlier epochs.
     pub accepted: ZabEpoch,
-    /// The member to which it has promised that epoch.
+    /// The leader to which the member promised its accepted epoch.
     pub accepted_for: MemberIndex,
-    /// `currentEpoch`: the log is the history of this epoch's leader.
+    /// ZooKeeper's `currentEpoch`: the last epoch whose leader's history the member adopted.
     pub current: ZabEpoch,
-    /// The end of the settled part of the history.
+    /// The point up to which the member's log has been trimmed.
     pub base: Point,
-    /// The log above it.
+    /// The log entries above `base`.
     pub log: Vec<Entry>,
 }
 
 impl Zab {
-    /// This member's promises.
+    /// Returns a copy of this member's voting state.
     pub fn promises(&self) -> Promises {
         let (accepted, accepted_for) = self.accepted;
         let current = self.current;
@@ -32,13 +33,14 @@ impl Zab {
         Promises { accepted, accepted_for, current, base, log: self.log.above(Slot(0)).collect() }
     }
 
-    /// Whether the payload of a transaction is stored, as such or in a settled block.
+    /// True if this member still holds the entry's payload, or the entry's slot is already executed or
+    /// certified.
     pub fn stands_on_body(&self, entry: &Entry) -> bool {
         entry.slot <= self.common.executed.max(self.settled())
             || self.common.bodies.get(entry.digest).is_some()
     }
 
-    /// The established leader that this member is or follows, and its epoch.
+    /// Returns the epoch and index of the established leader, which may be this member.
     pub fn leader(&self) -> Option<(ZabEpoch, MemberIndex)> {
         match self.role {
             Role::Following(Following { epoch, is_active: true, leader, .. }) => epoch.zip(Some(leader)),
@@ -46,27 +48,28 @@ impl Zab {
         }
     }
 
-    /// The epoch that it has begun as a leader, whether the leader is established or not.
+    /// Returns the epoch that this member has started as a prospective or established leader.
     pub fn leads(&self) -> Option<ZabEpoch> {
         if let Role::Leading(leading) = &self.role { leading.epoch } else { None }
     }
 
-    /// The epoch that a quorum promised to this member, whether or not it is established. No earlier leader has a quorum.
+    /// Returns this leader's epoch once a quorum has accepted it, even if the leader is not established yet.
+    /// From then on, no earlier leader has a quorum.
     pub fn was_promised(&self) -> Option<ZabEpoch> {
         self.leads().filter(|_| matches!(&self.role, Role::Leading(leading) if leading.is_syncing))
     }
 
-    /// Whether it leads.
+    /// True if this member is the established leader.
     pub fn is_leading(&self) -> bool {
         matches!(&self.role, Role::Leading(leading) if leading.is_established)
     }
 
-    /// The last slot that it knows to be committed.
+    /// Returns the last slot that this member knows to be committed.
     pub fn committed(&self) -> Slot {
         self.committed
     }
 
-    /// The phase, in the paper's words.
+    /// Returns the name of the current phase, as used in the Zab paper.
     pub fn phase(&self) -> &'static str {
         match &self.role {
             Role::Looking(_) => "election",
@@ -98,7 +101,8 @@ impl Zab {
         self.common.status::<Self>(waits_for.unwrap_or_else(|| self.waits_for()), own, back_off)
     }
 
-    /// The condition that an attempt to lead or to follow waits for.
+    /// Describes what election, discovery or synchronisation is waiting for. Returns `None` in the broadcast
+    /// phase.
     fn attempt(&self) -> Option<String> {
         let phase = self.phase();
         let quorum = self.common.quorum();

@@ -1,8 +1,8 @@
-//! Phase 2: a quorum takes over the leader's history (ZAB-4 to ZAB-8).
+//! Implements Zab's phase 2, synchronisation, in which a quorum adopts the leader's history (ZAB-4 to ZAB-8).
 //!
-//! The leader sends each follower the steps from the follower's history to its own. The follower takes them
-//! once it has all payloads: TRUNC, DIFF or SNAP, then the log, then `currentEpoch`, then ACK-LD. The journal
-//! keeps this order, and the records of one step are kept or lost together.
+//! The leader sends each follower the changes that turn the follower's history into its own. Once the
+//! follower has all payloads, it applies TRUNC, DIFF or SNAP, writes the log, writes `currentEpoch`, and
+//! sends ACK-LD. The journal preserves this order, and writes the records of one step atomically.
 
 use synod_types::{Slot, mutant};
 
@@ -36,7 +36,7 @@ impl Zab {
         self.log.above(slot).all(|entry| self.common.bodies.get(entry.digest).is_some())
     }
 
-    /// The first step from a follower's history to this one.
+    /// Chooses DIFF, TRUNC or SNAP to bring a follower with the given history in line with this leader.
     pub(super) fn way_from(&self, state: State) -> Option<Basis> {
         let common = self.log.last_up_to(state.last.zxid).filter(|point| self.can_serve_above(point.slot));
         if let Some(point) = common {
@@ -47,7 +47,7 @@ impl Zab {
         Some(Basis::Snap { point, certificate })
     }
 
-    /// Receives the way to the leader's history, and asks for what it needs.
+    /// Handles NEWLEADER: stages the leader's history, and requests the missing payloads and blocks.
     pub(super) fn on_new_leader(&mut self, basis: Basis, entries: Vec<Entry>, cx: &mut Cx<'_>) {
         let last = self.log.last();
         let now = cx.now();
@@ -58,8 +58,8 @@ impl Zab {
             return cx.send(leader.peer(), Message::AckLeader { epoch, through: last.slot });
         }
         let since = following.staged.as_ref().map_or(now, |staged| staged.since);
-        // A member that took over this epoch's history has no transaction that the leader lacks, even if it
-        // joins the same leader again. So a TRUNC now answers an earlier state of its log.
+        // A member that has adopted this epoch's history has no transaction that the leader lacks, even if it
+        // rejoins the same leader. Any TRUNC now is therefore a response to an earlier state of its log.
         let has_taken = self.has_taken(epoch);
         let begins_here = match &basis {
             Basis::Diff(point) => last == *point,
@@ -67,7 +67,7 @@ impl Zab {
             Basis::Snap { point, .. } => !has_taken || point.slot > last.slot,
         };
         if !begins_here {
-            // An answer to an earlier state of this log.
+            // This NEWLEADER is a response to an earlier state of the log, so request a new one.
             return self.join(cx);
         }
         if basis.point().slot < self.committed && !mutant!("zab-8-truncate-below-commit") {
@@ -95,7 +95,8 @@ impl Zab {
         self.current == epoch && !mutant!("zab-8-late-truncation")
     }
 
-    /// Takes over the leader's history once all payloads and blocks are here, in the order of ZAB-4.
+    /// Adopts the leader's history once all its payloads and blocks are available. Writes the log before
+    /// `currentEpoch`, and then sends ACK-LD (ZAB-4).
     pub(super) fn take_history(&mut self, cx: &mut Cx<'_>) {
         let Role::Following(following) = &mut self.role else { return };
         let common = &self.common;
@@ -124,7 +125,7 @@ impl Zab {
                     self.persist(Record::Truncated(point.slot), cx);
                 }
             }
-            // Later proposals have already led there.
+            // Later proposals have already brought the log past the snapshot point.
             Basis::Snap { point, .. } if self.has_taken(epoch) && self.log.last().slot >= point.slot => {}
             Basis::Snap { point, certificate } => {
                 self.log.reset(point);
@@ -138,8 +139,9 @@ impl Zab {
                 self.log_entry(entry, cx);
             }
         }
-        // Payloads that this member proposed as a leader, and whose slots were cut off its log, can no longer be
-        // decided there. The pool would hold back their transactions for ever.
+        // Payloads that this member proposed as a leader, and that were truncated from its log, can no longer
+        // be decided in their slots. Release them, or the mempool would hold back their transactions for
+        // ever.
         let log = &self.log;
         let base = self.log.base().slot;
         let is_kept =

@@ -1,4 +1,4 @@
-//! The names of transactions: a leader's epoch, and a counter in it (ZAB-1).
+//! Defines zxids, Zab's transaction IDs, which consist of a leader's epoch and a counter (ZAB-1).
 
 use std::fmt;
 
@@ -7,8 +7,8 @@ use synod_types::Slot;
 
 use super::messages::Entry;
 
-/// An epoch of Zab, which has at most one leader. 0 is before all of them. Many of these epochs fit into one
-/// epoch of the committee.
+/// A Zab epoch, which has at most one leader. Epoch 0 precedes all leaders. One committee epoch can span many
+/// Zab epochs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct ZabEpoch(pub u64);
@@ -19,17 +19,18 @@ impl fmt::Display for ZabEpoch {
     }
 }
 
-/// A transaction's name, in the total order of (epoch, counter).
+/// A Zab transaction ID, totally ordered by (epoch, counter).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Zxid {
-    /// The epoch of the leader that proposed it.
+    /// The epoch of the leader that proposed the transaction.
     pub epoch: ZabEpoch,
-    /// The number in the epoch, from 1. When it is used up, the epoch ends.
+    /// The transaction's number within its epoch, starting at 1. The epoch ends when the counter is
+    /// exhausted.
     pub counter: u32,
 }
 
 impl Zxid {
-    /// The next name for a leader of `epoch`; `None` if the counter is used up.
+    /// Returns the next zxid for the leader of `epoch`, or `None` if the counter is exhausted.
     pub fn next_in(self, epoch: ZabEpoch, limit: u32) -> Option<Self> {
         if self.epoch != epoch {
             return Some(Self { epoch, counter: 1 });
@@ -52,17 +53,17 @@ impl fmt::Display for Zxid {
     }
 }
 
-/// A point of a log: a transaction's name and its slot.
+/// A position in the Zab log: a transaction's slot and zxid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Point {
-    /// Its slot.
+    /// The transaction's index in the log.
     pub slot: Slot,
-    /// Its name.
+    /// The transaction's ID.
     pub zxid: Zxid,
 }
 
 impl Point {
-    /// Whether a transaction may follow directly (ZAB-7).
+    /// True if `next` may directly follow this log position (ZAB-7).
     pub fn is_followed_by(self, next: &Entry) -> bool {
         Some(next.slot.0) == self.slot.0.checked_add(1) && self.zxid.is_followed_by(next.zxid)
     }

@@ -1,8 +1,8 @@
-//! The interface between a committee's simulation and its members' nodes. It covers the rules of the chain,
-//! and each member's block log, journal of votes, ledger and pool. A node can lose power.
+//! Defines the interface between the committee simulator and the simulated nodes. It covers the rules of the
+//! chain, and each member's block log, vote journal, ledger and mempool, including power failures.
 //!
-//! The model ([`super::model`]) is enough to check the ordering. The crate `testnet` implements the same
-//! traits with the real ledger and the real logs on simulated disks.
+//! The simple model in [`super::model`] is enough to check the consensus protocol. The `testnet` crate
+//! implements the same traits with the real ledger and the real logs on simulated disks.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -18,31 +18,33 @@ use synod_consensus_core::protocol::Protocol;
 use synod_consensus_core::random::Random;
 use synod_consensus_core::time::Time;
 
-/// The chain of one run, with everything that its nodes share: the rules, the clients, and the second
-/// bookkeeping that checks the ledgers.
+/// The blockchain of one simulation run, with everything that its nodes share: the rules, the clients, and an
+/// independent reference ledger that checks the nodes' ledgers.
 pub trait Chain: Sized {
-    /// One member's node.
+    /// The type of each member's simulated node.
     type Node: Node<Transaction = Self::Transaction, Record = <Self::Ordering as Protocol>::Record>;
-    /// The protocol that orders its transactions.
+    /// The consensus protocol that orders the chain's transactions.
     type Ordering: Simulated;
     /// A client's signed transaction.
     type Transaction: Clone + Ord + Debug;
-    /// A transaction's approximate size. The limits on bytes are computed from it, so that runs reach them.
+    /// The approximate size of a transaction. The simulator scales its byte limits by this size, so that runs
+    /// reach the limits.
     const TRANSACTION_BYTES: usize;
 
-    /// A new chain of these members.
+    /// Creates a new chain whose committee consists of `members`.
     fn begin(members: &[PublicKey]) -> Self;
-    /// The chain's id in every signed message.
+    /// Returns the genesis hash, which identifies the chain in every signed message.
     fn genesis(&self) -> B256;
-    /// The checks that a payload must pass before a member votes for it.
+    /// Returns the validity check that a payload must pass before a member votes for it.
     fn validity(&self) -> Arc<dyn Validity>;
-    /// A node with an empty disk. The seed determines everything random in it.
+    /// Creates a node with an empty disk. The seed determines all of the node's random behaviour.
     fn open(&self, seed: u64) -> Self::Node;
-    /// A client's next transaction, if it has one. The client may read its account from one of the running
-    /// nodes.
+    /// Generates a client's next transaction, if there is one. The client may read its account from one of
+    /// the running nodes.
     fn wish(&mut self, running: &[&Self::Node], now: Time, random: &mut Random) -> Option<Self::Transaction>;
-    /// The transaction that readmits a member after it lost its disk. It ends the epoch, and the member
-    /// returns in the next one under this incarnation. `None` if the chain's committee never changes.
+    /// Builds the transaction that readmits a member after it has lost its disk. The transaction ends the
+    /// epoch, and the member votes in the next epoch with the given incarnation number. Returns `None` if the
+    /// chain's committee never changes.
     fn rejoin(
         &mut self,
         _member: MemberIndex,
@@ -51,7 +53,7 @@ pub trait Chain: Sized {
     ) -> Option<Self::Transaction> {
         None
     }
-    /// A different valid payload, for a lying primary that sends two proposals.
+    /// Returns a different valid payload, for a Byzantine primary that equivocates.
     fn double(payload: &Payload) -> Payload;
 }
 
@@ -70,7 +72,7 @@ pub struct Wanted {
     pub censors: bool,
 }
 
-/// The pending transactions in a node's pool.
+/// A summary of the pending transactions in a node's mempool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Waiting {
     /// The arrival time of the oldest transaction that a block could include now.
@@ -79,74 +81,79 @@ pub struct Waiting {
     pub bytes: u64,
 }
 
-/// One member's node, without its ordering protocol.
+/// One member's simulated node, apart from the consensus protocol: its vote journal, block log, ledger and
+/// mempool.
 pub trait Node: Sized {
     /// A client's signed transaction.
     type Transaction;
     /// A record in the journal.
     type Record;
 
-    /// The records that the journal kept.
+    /// Returns the durable records of the vote journal.
     fn records(&self) -> Vec<Self::Record>;
-    /// The journal's proof of its last durable frame.
+    /// Returns the proof of the vote journal's last durable frame.
     fn proof(&self) -> Durable;
     /// Writes a frame; it is durable only after [`Node::sync_votes`].
     fn write(&mut self, frame: Frame<Self::Record>);
-    /// Makes the frame durable.
+    /// Syncs the vote journal, and returns the proof that the written frames are durable.
     fn sync_votes(&mut self) -> Durable;
     /// Drops the unsynced frames, as the operating system may do after a failed sync. The process must end
     /// then, but the deliberate bug `gen-4-retry-fsync` lets it continue.
     fn lose_unsynced_votes(&mut self);
 
-    /// The block log's state, as a start in this committee's epoch reads it.
+    /// Returns the summary of the block log that the protocol reads when it starts in this committee's epoch.
     fn history(&self, committee: &Committee) -> History;
-    /// The tip's height.
+    /// Returns the height of the tip.
     fn length(&self) -> u64;
-    /// The block at a height.
+    /// Returns the hash of the block at `height`.
     fn hash_at(&self, height: u64) -> Option<BlockHash>;
-    /// The members' incarnations in the next epoch, if the block at this height ends its epoch.
+    /// If the block at `height` ends its epoch, returns each member's incarnation (rejoin count) in the next
+    /// epoch.
     fn epoch_end(&self, _height: u64) -> Option<Vec<u32>> {
         None
     }
-    /// Builds the payload's block and writes it; it is durable only after [`Node::sync_blocks`].
+    /// Builds and writes the payload's block, which is durable only after [`Node::sync_blocks`].
     ///
     /// # Errors
-    /// The reason why the payload makes no block.
+    /// Returns the reason why no block can be built from the payload.
     fn append(&mut self, body: &Bytes) -> Result<BlockHash, String>;
     /// Makes all blocks durable.
     fn sync_blocks(&mut self);
     /// Keeps a certificate, unless a newer one is known. It need not survive a power cut.
     fn store_certificate(&mut self, certificate: Certificate);
-    /// The durable blocks from this height on, for nodes that catch up.
+    /// Returns the durable blocks from `height` onwards, for nodes that are catching up.
     fn blocks_from(&self, height: u64) -> Vec<Bytes>;
-    /// Writes another node's blocks if they lead from the tip to this hash. Returns whether they do.
+    /// Writes blocks from another node if they extend the tip up to the block `goal`. Returns whether the
+    /// blocks were written.
     fn install(&mut self, blocks: &[Bytes], goal: BlockHash) -> bool;
 
     /// Cuts the power and restores it. Unsynced data is lost, completely or in part.
     fn power_cut(&mut self, random: &mut Random);
-    /// The node's state after a power cut at this moment.
+    /// Returns a copy of the node as it would be after a power failure at this moment.
     fn after_power_cut(&self, random: &mut Random) -> Self;
-    /// Empties the journal of votes, durably: either it was lost (S-B11), or a new epoch begins. No write may
-    /// be in progress.
+    /// Empties the vote journal durably, either to simulate its loss (S-B11) or because a new epoch begins.
+    /// No write may be in progress.
     fn forget_votes(&mut self);
     /// Empties the disk (S-C4). Called after a power cut.
     fn wipe(&mut self);
 
-    /// Adds a client's transaction to the pool.
+    /// Adds a client's transaction to the mempool.
     fn hear(&mut self, transaction: &Self::Transaction, now: Time);
     /// Whether the transaction was executed, or can never be executed.
     fn is_over(&self, transaction: &Self::Transaction) -> bool;
-    /// Sums up the pending transactions.
+    /// Returns a summary of the pending transactions.
     fn waiting(&mut self) -> Waiting;
-    /// Since when the first sender in line waits for its turn. It is asked after each change of the pool.
+    /// Returns since when the next sender in the mempool's queue has been waiting to be served. Called after
+    /// each change of the mempool.
     fn turn_since(&mut self, _now: Time) -> Option<Time> {
         self.waiting().oldest_since
     }
-    /// The transaction whose turn it is, to urge the leader with.
+    /// Returns the next transaction in the mempool's queue, which is forwarded to the leader when it is
+    /// overdue.
     fn urge_with(&mut self) -> Option<Self::Transaction> {
         None
     }
-    /// Takes the transaction that a member urges this leader with.
+    /// Handles an overdue transaction that a member has forwarded to this leader.
     fn urged(&mut self, _member: MemberIndex, transaction: &Self::Transaction, now: Time) {
         self.hear(transaction, now);
     }
@@ -154,7 +161,7 @@ pub trait Node: Sized {
     fn empty_payload(&self, _wanted: Wanted) -> Option<Payload> {
         None
     }
-    /// Builds a payload from the pool.
+    /// Builds a payload from the mempool.
     fn assemble(&mut self, wanted: Wanted) -> Option<Payload>;
     /// Releases the transactions of an abandoned payload, so that another payload can include them.
     fn abandoned(&mut self, digest: B256);
@@ -162,8 +169,9 @@ pub trait Node: Sized {
     /// Releases the transactions of all this node's payloads, because the epoch has ended.
     fn give_up_offers(&mut self);
 
-    /// A violation that the node's own oracles found since the last call (A2, A4, A5, A12, A14).
+    /// Returns a violation that the node's own invariant checks have found since the last call (A2, A4, A5,
+    /// A12, A14).
     fn complaint(&mut self) -> Option<Complaint>;
-    /// The named events since the last call (A15).
+    /// Returns the names of the coverage events that have occurred since the last call (A15).
     fn happened(&mut self) -> Vec<&'static str>;
 }

@@ -1,5 +1,5 @@
-//! A second, simple bookkeeping that checks the model's ledger. It stores all accounts after each block, and
-//! shares only the format of a transfer with the ledger.
+//! An independent reference ledger that checks the model's ledger. It stores all accounts after each block,
+//! and shares only the transfer format with the ledger under test.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ struct Book {
     taken_back: BTreeMap<u8, u16>,
 }
 
-/// The accounts after each block of a run, and all submitted transfers.
+/// The reference ledger: the expected accounts after each block of a run, and all submitted transfers.
 #[derive(Debug, Default)]
 pub(super) struct Books {
     submitted: BTreeSet<Transfer>,
@@ -30,7 +30,7 @@ impl Books {
         self.submitted.insert(transfer);
     }
 
-    /// Compares a node's state after a block with the books (A2, A4).
+    /// Compares a node's state after a block with the reference ledger (A2, A4).
     pub(super) fn compare(
         &mut self,
         parent: BlockHash,

@@ -1,4 +1,4 @@
-//! Causes the faults that the seed has drawn, and ends them.
+//! Injects the faults that the seed has selected, and later heals them.
 
 use super::application::{Chain, Node};
 use super::ordering::{Lies, Simulated};
@@ -9,9 +9,10 @@ use synod_consensus_core::committee::MemberIndex;
 
 /// Milliseconds between two attempts to cause a fault.
 const CHAOS_MS: (u64, u64) = (300, 3_000);
-/// How long a cut lasts.
+/// The minimum and maximum duration of a network partition, in milliseconds.
 const CUT_MS: (u64, u64) = (500, 12_000);
-/// Ledgers hang from this seed on. The searches for mutants use lower ones, and hangs make them several times as long.
+/// The lowest seed whose runs include hanging ledgers. Mutation tests use lower seeds, because hangs would
+/// make those tests several times slower.
 pub(super) const FIRST_SEED_WITH_HANGS: u64 = 200;
 /// How long a primary is cut off, so that the others replace it.
 const ISOLATED_MS: u64 = 3_000;
@@ -73,7 +74,7 @@ impl<C: Chain> World<C> {
         self.cut(cut, lasts);
     }
 
-    /// The leader of the highest view.
+    /// Returns the leader of the highest view that any running process knows.
     pub(super) fn leader(&self) -> Option<MemberIndex> {
         let machines = self.processes.iter().filter_map(|process| process.replica.as_ref());
         let known = machines.filter_map(|replica| replica.protocol().leadership());
@@ -132,7 +133,7 @@ impl<C: Chain> World<C> {
         self.scheduler.schedule(self.scheduler.now().plus_ms(down), Event::Restart { process: at as u8 });
     }
 
-    /// A liar restarts without its journal (S-B11).
+    /// Restarts a Byzantine member without its vote journal (S-B11).
     fn forget(&mut self) {
         let liars: Vec<usize> =
             (0..self.processes.len()).filter(|at| !self.processes[*at].is_honest()).collect();
@@ -165,7 +166,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Lets a sync fail now and then (S-D3). The replica stops then, and its process with it.
+    /// Occasionally injects a sync failure, and returns whether it did (S-D3). The failure stops the replica
+    /// and crashes its process.
     pub(super) fn sync_fails(&mut self, at: usize) -> bool {
         let fails = self.swarm.has(Fault::SyncError) && self.healed_at.is_none() && self.random.chance(3_000);
         if fails {
@@ -192,7 +194,8 @@ impl<C: Chain> World<C> {
         self.processes[at].clock_ms = self.random.between(0, 2 * reach) as i64 - reach as i64;
     }
 
-    /// Draws new lies for the liars, and new connections for the two copies of a twin.
+    /// Picks new attacks for the Byzantine members, and new connections for twins (two processes that share
+    /// one member's key).
     pub(super) fn change_strategies(&mut self) {
         let now = self.scheduler.now();
         let wait = self.random.between(100, 2_500);
@@ -235,8 +238,9 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Ends the faults for a random quorum of honest voters, or for as many as a trial leaves. The other
-    /// honest members lose power for good, if the run may have crashes. Liars continue.
+    /// Ends the faults for a random quorum of honest voters, or for as many members as a fault-model test
+    /// keeps running. If the run allows crashes, the other honest members lose power permanently. Byzantine
+    /// members continue their attacks.
     pub(super) fn heal(&mut self) {
         let now = self.scheduler.now();
         self.trace.line(now, || "healed".to_owned());

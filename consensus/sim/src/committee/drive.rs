@@ -18,8 +18,8 @@ use synod_consensus_core::protocol::{Input, Peer, Protocol};
 use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
 
-/// Clients stop submitting while this many transactions are pending. A6 limits how long members may stand
-/// still, not how long a backlog takes with the small batches of a run.
+/// The number of pending transactions at which clients stop submitting. The liveness check (A6) bounds how
+/// long members may stall, not how long the simulator's small batches need to clear a backlog.
 const PENDING: usize = 48;
 
 impl<C: Chain> World<C> {
@@ -169,7 +169,7 @@ impl<C: Chain> World<C> {
         self.answer();
     }
 
-    /// The block log's sync returned.
+    /// Handles the completion of a block log sync.
     pub(super) fn blocks_synced(&mut self, process: u8, run: u32) {
         let now = self.scheduler.now();
         let at = usize::from(process);
@@ -272,8 +272,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Sends one shared envelope to all, so that the message is checked only once. A liar's messages differ
-    /// for each receiver.
+    /// Broadcasts a message in one shared envelope, so that it is verified only once. A Byzantine member
+    /// sends separately, because its messages differ for each receiver.
     fn broadcast(&mut self, at: usize, message: MessageOf<C>) {
         if self.processes[at].liar.is_some() {
             for member in self.committee.indexes() {
@@ -290,7 +290,7 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Sends a packet to a member. A liar may change, delay or drop it.
+    /// Sends a packet to a member. A Byzantine sender may alter, delay or drop the packet.
     pub(super) fn transmit(&mut self, at: usize, to: Peer, packet: Packet<C::Ordering>) {
         let Some(member) = self.committee.member(to) else { return };
         let (Packet::Protocol(message), true) = (&packet, self.processes[at].liar.is_some()) else {
@@ -370,7 +370,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Whether two processes are connected. Each copy of a twin is connected to only some of the others.
+    /// True if two processes are connected. Each of two twins (processes that share one member's key) is
+    /// connected to only some of the other processes.
     fn is_heard(&self, at: usize, to: usize) -> bool {
         let Some((original, sides)) = self.twins else { return true };
         let copy = self.committee.len();
@@ -427,7 +428,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Answers a request for a payload. A heartbeat has no room for transactions.
+    /// Responds to the protocol's request for a payload. A `max_bytes` of 0 requests an empty heartbeat
+    /// payload.
     pub(super) fn assemble(&mut self, at: usize, max_bytes: usize, max_transactions: usize) {
         // In a real node, the thread that executes blocks also makes payloads.
         let is_executing = self.execution_us > 0 && self.processes[at].syncing.is_some();
@@ -455,7 +457,7 @@ impl<C: Chain> World<C> {
         self.inputs.push_back((at, Input::Done(Outcome::Assembled(offer))));
     }
 
-    /// Reports the pool's pending transactions to the machine.
+    /// Reports the mempool's pending transactions to the protocol.
     pub(super) fn pool_changed(&mut self, at: usize) {
         let Waiting { oldest_since, bytes } = self.processes[at].node.waiting();
         let turn_since = self.processes[at].node.turn_since(self.scheduler.now());
@@ -468,7 +470,7 @@ impl<C: Chain> World<C> {
             self.count(name);
         }
         let complaint = self.processes[at].node.complaint();
-        // A liar's ledger need not be correct.
+        // A Byzantine member's ledger need not be correct.
         if let Some(Complaint { oracle, message }) = complaint.filter(|_| self.processes[at].is_honest()) {
             self.violate(oracle, || format!("process {at}: {message}"));
         }
@@ -508,18 +510,18 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// An honest member must never accuse another honest member (A9).
+    /// Records an accusation, and checks that an honest member never accuses another honest member (A9).
     fn accused(&mut self, at: usize, peer: Peer, fault: &FaultOf<C>) {
         self.trace.deed(self.scheduler.now(), at, |_| format!("accuses {peer}: it {fault}"));
         let Some(member) = self.committee.member(peer) else { return };
-        // A liar's accusations need not be true.
+        // A Byzantine member's accusations need not be true.
         if self.processes[at].is_honest() && self.is_honest(member) {
             self.violate("A9", || format!("process {at} accuses the honest member {peer}: {fault}"));
         }
         self.count("liar accused");
     }
 
-    /// Clients submit some transactions.
+    /// Submits a few client transactions, and schedules the next submission.
     pub(super) fn submit(&mut self) {
         let now = self.scheduler.now();
         self.trace.event(now, 8, 0, 0);
@@ -554,7 +556,7 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// How many transactions the longest honest chain has not executed.
+    /// Returns the number of submitted transactions that the longest honest chain has not executed.
     fn pending(&self) -> usize {
         let honest = self.processes.iter().filter(|process| process.is_honest());
         let Some(longest) = honest.max_by_key(|process| process.node.length()) else { return 0 };

@@ -18,22 +18,22 @@ use synod_consensus_core::protocol::{Input, Peer};
 use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
 
-/// The minimum time between two answers to the same member in another epoch, in milliseconds.
+/// The minimum time between two responses to the same member in another epoch, in milliseconds.
 const SHOWING_MS: u64 = 100;
 /// The time between two rounds in which every process announces its epoch, in milliseconds.
 const SAYING_MS: u64 = 1_000;
 
-/// The incarnation and epoch of the promises in a journal.
+/// The incarnation (rejoin count) and epoch that a member's vote journal belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Memory {
     pub(super) incarnation: u32,
-    /// `None` before this incarnation's first epoch.
+    /// The epoch of the journal's votes, or `None` if the member has not entered an epoch since it rejoined.
     pub(super) epoch: Option<Epoch>,
 }
 
 impl<C: Chain> World<C> {
-    /// The committee of a node's epoch, according to its disk, and whether the tip is that epoch's last
-    /// block.
+    /// Returns the committee of the epoch that a node's disk has reached, and whether the tip is that epoch's
+    /// last block.
     pub(super) fn standing(&self, node: &C::Node, ends: &BTreeMap<Epoch, Certificate>) -> (Committee, bool) {
         let mut committee = self.committee.clone();
         for end in ends.values() {
@@ -109,7 +109,7 @@ impl<C: Chain> World<C> {
         has_ended
     }
 
-    /// The next block's position; `None` if the epoch has ended at this process.
+    /// Returns the position of the process's next block, or `None` if its epoch has ended.
     pub(super) fn next_position(&self, at: usize) -> Option<Position> {
         let process = &self.processes[at];
         let base = process.committee.record().base.0;
@@ -119,7 +119,7 @@ impl<C: Chain> World<C> {
         (!has_ended).then_some(position)
     }
 
-    /// Tells the machine if the tip ends the epoch.
+    /// Notifies the protocol if the process's tip is the last block of the epoch.
     pub(super) fn tell_of_end(&mut self, at: usize, position: Position) {
         let process = &self.processes[at];
         let Some(incarnations) = process.node.epoch_end(process.node.length()) else { return };
@@ -130,7 +130,8 @@ impl<C: Chain> World<C> {
         self.inputs.push_back((at, Input::Done(Outcome::Ended { position })));
     }
 
-    /// Begins the next epoch at a process, once the last block of this one is durable there and certified.
+    /// Starts the next epoch at a process, once the current epoch's last block is certified and durable at
+    /// that process.
     pub(super) fn succeed(&mut self, at: usize) {
         let process = &mut self.processes[at];
         // The messages of the last step must leave first. They wait for their records to be durable.
@@ -154,8 +155,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Answers a message from another epoch. A lagging sender gets the certificate that ended its epoch.
-    /// Otherwise this process lags, and announces its own epoch.
+    /// Responds to a message from another epoch. A lagging sender gets the certificate that ended its epoch.
+    /// If this process lags instead, it announces its own epoch.
     pub(super) fn elsewhere(&mut self, at: usize, from: Peer, epoch: Epoch) {
         let now = self.scheduler.now();
         let process = &mut self.processes[at];
@@ -173,7 +174,7 @@ impl<C: Chain> World<C> {
         self.post_to_member(at, member, &envelope);
     }
 
-    /// Sends the newest certificate to a node that is no member of this epoch's committee.
+    /// Sends the newest certificate to a node that is not in this epoch's committee.
     pub(super) fn tell_follower(&mut self, at: usize, to: Peer) {
         let process = &self.processes[at];
         let replica = process.replica.as_ref().filter(|_| process.committee.member(to).is_none());
@@ -199,8 +200,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Plays an operator who ends the epoch, so that another ordering follows. The change names member 31,
-    /// which does not exist, so no real member's incarnation changes.
+    /// Simulates an operator who occasionally ends the epoch to switch protocols. The change names member 31,
+    /// which does not exist, so it affects no real member.
     pub(super) fn switch_now_and_then(&mut self) {
         if !C::Ordering::SWITCHES || !self.is_submitting() || !self.random.chance(40_000) {
             return;
@@ -213,9 +214,11 @@ impl<C: Chain> World<C> {
         self.hand_in(&change);
     }
 
-    /// Plays an operator who asks the committee to readmit a member under its next incarnation, with an empty
-    /// memory. A real operator must ask a quorum for the current incarnation. A lagging member could name an
-    /// old one, which has already voted and whose promises are lost.
+    /// Simulates an operator who asks the committee to readmit a member with an empty vote journal, under its
+    /// next incarnation number.
+    ///
+    /// A real operator must query a quorum for the current incarnation. A lagging member could report an old
+    /// incarnation, which has already voted and whose journal is lost.
     pub(super) fn rejoin(&mut self, at: usize) {
         if !self.is_submitting() || self.wiped != Some(at) {
             return;

@@ -1,4 +1,4 @@
-//! The cost of a decision in a run without faults: messages, bytes, and consecutive syncs.
+//! Measures the cost of a decision in a fault-free run: messages, bytes, and sequential disk syncs.
 
 use std::collections::BTreeMap;
 
@@ -26,9 +26,9 @@ const SYNC_US: u64 = 1_000;
 /// Counts messages, and measures the time to a certificate.
 #[derive(Debug, Default)]
 pub(super) struct Meter {
-    /// Messages and bytes, by kind.
+    /// The number of messages and bytes sent, by message kind.
     kinds: BTreeMap<&'static str, (u64, u64)>,
-    /// Bytes, by receiver.
+    /// The number of bytes sent to each receiver.
     received: BTreeMap<usize, u64>,
     /// When each payload was proposed.
     proposed: BTreeMap<B256, Time>,
@@ -80,13 +80,13 @@ pub struct Figures {
     pub quorum: usize,
     /// The number of decisions that were counted.
     pub decisions: u64,
-    /// Messages for each decision.
+    /// The average number of messages per decision.
     pub messages: u64,
-    /// Bytes for each decision, including bodies.
+    /// The average number of bytes per decision, including payloads.
     pub bytes: u64,
-    /// Bytes for each decision at the member that receives the most.
+    /// The average number of bytes per decision that the busiest member receives.
     pub received: u64,
-    /// Messages and bytes for each decision, by kind.
+    /// The average number of messages and bytes per decision, by message kind.
     pub kinds: BTreeMap<&'static str, (u64, u64)>,
 }
 
@@ -102,12 +102,13 @@ pub fn syncs<P: Simulated>(members: usize) -> u64 {
     world.meter.and_then(|meter| meter.shortest_us).unwrap_or(0) / SYNC_US
 }
 
-/// The figures of an ordering for several numbers of members; `None` if the subject is not one committee protocol.
+/// Measures a protocol's cost per decision for several committee sizes. Returns `None` unless `subject` is a
+/// single committee protocol.
 pub fn table(subject: Subject) -> Option<Vec<Figures>> {
     fn rows<P: Simulated>(sizes: &[usize], blocks: u64) -> Vec<Figures> {
         sizes.iter().map(|members| figures::<P>(*members, blocks)).collect()
     }
-    /// The committees for which PBFT and BPCon are compared.
+    /// The committee sizes for which PBFT and BPCon are compared.
     const BYZANTINE: &[usize] = &[4, 7, 10, 16, 22, 31];
     Some(match subject {
         Subject::Pbft => rows::<Pbft>(BYZANTINE, 20),
@@ -138,7 +139,7 @@ pub fn figures<P: Simulated>(members: usize, blocks: u64) -> Figures {
     }
 }
 
-/// A run without faults, with a meter.
+/// Creates a fault-free simulation that counts messages.
 pub(super) fn undisturbed<P: Simulated>(members: usize) -> World<ModelChain<P>> {
     let options = Options {
         nodes: Some(members),

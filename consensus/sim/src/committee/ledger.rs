@@ -1,7 +1,7 @@
-//! The model ledger: eight accounts, transfers with nonces, and blocks of payloads.
+//! Implements the model ledger, with eight accounts, transfers with nonces, and one block per payload.
 //!
-//! Like the real ledger, it computes a block from the parent and the payload alone, and leaves out transfers
-//! that cannot be charged. Its log is a list whose unsynced end may be lost.
+//! Like the real ledger, it computes a block from the parent and the payload alone, and omits transfers that
+//! cannot be paid for. Its block log is a list whose unsynced tail may be lost in a power failure.
 
 use alloy_primitives::{Address, B256, Bytes};
 use synod_types::hash::sha256;
@@ -12,39 +12,41 @@ use synod_consensus_core::random::Random;
 
 /// The number of accounts.
 pub(super) const ACCOUNTS: usize = 8;
-/// Each account's first balance.
+/// Each account's initial balance.
 pub(super) const FIRST_BALANCE: u64 = 1_000;
-/// Bytes before the transfers: the payload's time, and a salt that distinguishes two payloads of the same
-/// time.
+/// The size in bytes of a payload's header: the timestamp, and a salt that distinguishes payloads with equal
+/// timestamps.
 const HEAD: usize = 16;
-/// Bytes of a transfer.
+/// The size of an encoded transfer, in bytes.
 pub(super) const TRANSFER: usize = 16;
 
 /// The maximum number of members in the state.
 const MEMBERS: usize = 32;
-/// Marks a change of the committee, in place of a paying account.
+/// The special sender that marks a transaction as a committee change.
 const CHANGE: u8 = u8::MAX;
 
-/// A transfer, or a change of the committee that readmits a member under its next incarnation.
+/// A transfer, or a committee change that readmits a member under its next incarnation (rejoin count).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Transfer {
     /// The paying account.
     pub(super) from: u8,
-    /// The payer's nonce. In a change, the epoch that it ends.
+    /// The payer's nonce. In a committee change, this field holds the epoch that ends.
     pub(super) nonce: u32,
-    /// The paid account. In a change, the member.
+    /// The receiving account. In a committee change, this field holds the readmitted member.
     pub(super) to: u8,
-    /// The amount. In a change, the member's new incarnation.
+    /// The amount transferred. In a committee change, this field holds the member's new incarnation (rejoin
+    /// count).
     pub(super) amount: u16,
 }
 
 impl Transfer {
-    /// A change that ends an epoch. In the next epoch the member has this incarnation.
+    /// Creates a committee change that ends `epoch`, and readmits `member` with the given incarnation (rejoin
+    /// count).
     pub(super) fn change(member: u8, epoch: u32, incarnation: u16) -> Self {
         Self { from: CHANGE, nonce: epoch, to: member, amount: incarnation }
     }
 
-    /// Whether it changes the committee.
+    /// True if the transaction is a committee change rather than a transfer.
     pub(super) fn is_change(self) -> bool {
         self.from == CHANGE
     }
@@ -77,19 +79,19 @@ impl Transfer {
     }
 }
 
-/// A payload of transfers.
+/// Encodes transfers as a payload.
 pub(super) fn payload(time: UnixMillis, salt: u64, transfers: &[Transfer]) -> Payload {
     let mut bytes = [time.0.to_be_bytes(), salt.to_be_bytes()].concat();
     transfers.iter().for_each(|transfer| bytes.extend_from_slice(&transfer.to_bytes()));
     Payload::new(bytes.into()).expect("small, and begins with its time")
 }
 
-/// The transfers of a payload; `None` when it is not valid.
+/// Decodes the transfers in a payload, or returns `None` if the payload is invalid.
 pub(super) fn transfers(bytes: &[u8]) -> Option<Vec<Transfer>> {
     bytes.get(HEAD..)?.chunks(TRANSFER).map(Transfer::from_bytes).collect()
 }
 
-/// The model's checks of a payload.
+/// The model ledger's payload validity check.
 #[derive(Debug)]
 pub(super) struct ModelValidity;
 
@@ -109,14 +111,14 @@ impl Validity for ModelValidity {
     }
 }
 
-/// The accounts.
+/// The model ledger's state: the accounts and the committee's epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct State {
     pub(super) balances: [u64; ACCOUNTS],
     pub(super) nonces: [u32; ACCOUNTS],
     /// The epoch of the next block.
     pub(super) epoch: u32,
-    /// Each member's incarnation in it.
+    /// Each member's incarnation (rejoin count) in the current epoch.
     pub(super) incarnations: [u16; MEMBERS],
 }
 
@@ -141,7 +143,7 @@ impl State {
         transfer.nonce < self.nonces[usize::from(transfer.from)]
     }
 
-    /// Executes a transfer in a block of this epoch.
+    /// Executes a transfer in a block of `epoch`, and returns whether it succeeded.
     fn apply(&mut self, transfer: Transfer, epoch: u32) -> bool {
         if transfer.is_change() {
             return self.change(transfer, epoch);
@@ -184,14 +186,14 @@ impl State {
     }
 }
 
-/// A block.
+/// A block of the model ledger.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Block {
     pub(super) hash: BlockHash,
     /// The payload; empty for a null slot.
     pub(super) body: Bytes,
     pub(super) executed: Vec<Transfer>,
-    /// Each member's incarnation in the next epoch, if this block ends one.
+    /// Each member's incarnation (rejoin count) in the next epoch, if this block ends an epoch.
     pub(super) ends: Option<[u16; MEMBERS]>,
     time: UnixMillis,
 }
@@ -212,17 +214,17 @@ impl ModelLedger {
         &self.state
     }
 
-    /// The number of blocks, which is the tip's height.
+    /// Returns the number of blocks, which is the tip's height.
     pub(super) fn length(&self) -> u64 {
         self.blocks.len() as u64
     }
 
-    /// The block at a height, from 1.
+    /// Returns the block at `height`, where the first block has height 1.
     pub(super) fn block(&self, height: u64) -> Option<&Block> {
         self.blocks.get(usize::try_from(height.checked_sub(1)?).ok()?)
     }
 
-    /// The bodies of durable blocks from this height on.
+    /// Returns the payloads of the durable blocks from `height` onwards.
     pub(super) fn bodies_from(&self, height: u64) -> Vec<Bytes> {
         let first = (height.max(1) - 1) as usize;
         self.blocks[..self.synced].iter().skip(first).map(|block| block.body.clone()).collect()
@@ -263,7 +265,7 @@ impl ModelLedger {
         }
     }
 
-    /// A random prefix of the unsynced blocks survives.
+    /// Simulates a power failure, which only a random prefix of the unsynced blocks survives.
     pub(super) fn power_cut(&mut self, random: &mut Random) {
         let unsynced = (self.blocks.len() - self.synced) as u64;
         let kept = if random.chance(700_000) { 0 } else { random.below(unsynced + 1) };
@@ -277,7 +279,7 @@ impl ModelLedger {
         }
     }
 
-    /// The log's state, as a start in this committee's epoch reads it.
+    /// Returns the summary of the block log that the protocol reads when it starts in this committee's epoch.
     pub(super) fn history(&self, committee: &Committee) -> History {
         let base = committee.record().base;
         let is_of = |known: &&Certificate| known.statement.position.epoch == committee.epoch();

@@ -1,13 +1,13 @@
-//! Simulates a network with a committee: members (some may lie), clients, and an observer. Each ordering has
-//! a folder with its own checks ([`ordering`]).
+//! Simulates a committee network: members, some of which may be Byzantine, clients, and an observer that
+//! checks invariants. Each protocol has a directory with its own checks ([`ordering`]).
 //!
-//! The replicas and their signatures are real. Below them is a model of the node ([`model`]), or the real
-//! ledger and logs that the crate `testnet` provides ([`application`]).
+//! The replicas and their signatures are the production code. They run on a model of the node ([`model`]), or
+//! on the real ledger and logs that the `testnet` crate provides ([`application`]).
 //!
-//! A run has three phases. First, all drawn faults may happen. Then a random quorum of honest members is
-//! healed, and all others lose their power. Finally, every transaction must be executed and final within the
-//! time limit of A6, (f+1)·T_cap + 8Δ. If more members lie than the committee tolerates, the members may
-//! disagree, but then the auditor must name f + 1 liars.
+//! A run has three phases. First, all faults that the seed selects may occur. Then a random quorum of honest
+//! members is healed, and the other honest members lose power. Finally, every transaction must be executed
+//! and final within the liveness bound of A6, (f+1)·T_cap + 8Δ. If more members are Byzantine than the
+//! committee tolerates, the members may disagree, but the auditor must then identify f + 1 Byzantine members.
 
 pub mod application;
 mod books;
@@ -88,15 +88,15 @@ use synod_consensus_core::random::Random;
 use synod_consensus_core::time::Time;
 use synod_consensus_core::zab::Zab;
 
-/// True time at virtual time 0.
+/// The Unix time in milliseconds at which every simulation starts.
 const EPOCH_MS: u64 = 1_700_000_000_000;
-/// The machines' base timeout, which is every ordering's default.
+/// The base timeout of the simulated members, which equals the default of every protocol.
 const BASE_TIMEOUT_MS: u64 = 400;
 /// The longest message delay after healing: sixteen times the mean.
 const DELTA_MS: u64 = 320;
-/// The longest timeout.
+/// The cap on the members' timeouts after back-off, in milliseconds.
 const TIMEOUT_CAP_MS: u64 = 3_200;
-/// The longest first phase of a run, in milliseconds.
+/// The maximum duration of a run's fault-injection phase, in milliseconds.
 const SAFETY_MS: u64 = 90_000;
 /// A run with more events than this is stuck: the members only exchange useless messages.
 const EVENTS: u64 = 3_000_000;
@@ -107,9 +107,9 @@ const EVIDENCE_MS: u64 = 10_000;
 /// How long clients still submit after healing, in milliseconds.
 const AFTER_MS: u64 = 2_000;
 
-/// The messages of a chain's ordering.
+/// The message type of a chain's consensus protocol.
 type MessageOf<C> = <<C as Chain>::Ordering as Protocol>::Message;
-/// The faults that the ordering accuses peers of.
+/// The type with which a chain's consensus protocol reports peer misbehaviour.
 type FaultOf<C> = <<C as Chain>::Ordering as Protocol>::Fault;
 
 /// A message on the network.
@@ -159,18 +159,18 @@ enum Event<T, P: Protocol> {
     Urged { from: u8, to: u8, member: MemberIndex, transaction: T },
 }
 
-/// One run.
+/// The complete state of one simulation run.
 struct World<C: Chain> {
     chain: C,
     seed: u64,
-    /// The first epoch's committee. Later ones may lack its last members, and may differ in their incarnations
-    /// and in the ordering.
+    /// The first epoch's committee. Later committees may omit its last members, readmit members, or use
+    /// another protocol.
     committee: Committee,
     /// The later epochs' committees.
     committees: RefCell<Vec<Committee>>,
     /// The newest epoch that an honest member's chain has reached, and the members' incarnations in it.
     newest: (Epoch, Vec<u32>),
-    /// The members' limits.
+    /// The size limits and timeouts that all members use.
     limits: Limits,
     random: Random,
     swarm: Swarm,
@@ -178,14 +178,15 @@ struct World<C: Chain> {
     scheduler: Scheduler<Event<C::Transaction, C::Ordering>>,
     network: Network,
     trace: Trace,
-    /// Member i is process i. The second copy of a twin comes after all members.
+    /// The simulated processes, where process i runs member i. A twin (a second process with a member's key)
+    /// comes last.
     processes: Vec<Process<C::Node, C::Ordering>>,
-    /// The index of a twin, and the processes that each of its copies is connected to, as bits: [the
-    /// original, the copy].
+    /// The member that runs as two processes with one key, and a bitmap of each process's connections: first
+    /// the original's, then the copy's.
     twins: Option<(usize, [u64; 2])>,
     inputs: VecDeque<(usize, Input<C::Ordering>)>,
     observer: Observer,
-    /// One judge for each epoch.
+    /// The protocol-specific invariant checker of each epoch.
     judges: BTreeMap<Epoch, <C::Ordering as Simulated>::Judge>,
     coverage: BTreeMap<&'static str, u64>,
     violation: Option<Violation>,
@@ -204,17 +205,17 @@ struct World<C: Chain> {
     target_blocks: u64,
     /// How long a ledger takes for each block, apart from its sync, in microseconds.
     execution_us: u64,
-    /// Scripted cuts of the network, instead of random ones.
+    /// Scripted network partitions, which replace the random partitions.
     script: Option<Script>,
     /// Counts the messages, if this run measures them.
     meter: Option<Meter>,
-    /// The cell of the table of models that this run is for.
+    /// The extra conditions that apply if this run tests a cell of the fault-model table.
     trial: Option<Trial>,
     /// Messages that are delayed so that nothing is decided ([`models::flp`]).
     delayed: Option<Delayed<C::Ordering>>,
 }
 
-/// Runs one seed on the model.
+/// Runs the simulation for one seed, using the model ledger.
 pub fn run(options: &Options) -> Report {
     match options.subject {
         Subject::Paxos => run_under::<Paxos>(options),
@@ -227,19 +228,20 @@ pub fn run(options: &Options) -> Report {
     }
 }
 
-/// Runs one seed of an ordering on the model. The command line does not offer all of these orderings.
+/// Runs the simulation of protocol `P` for one seed, using the model ledger. `P` need not be available on the
+/// command line.
 pub fn run_under<P: Simulated>(options: &Options) -> Report {
     run_on::<ModelChain<P>>(options)
 }
 
-/// Runs one seed on some chain.
+/// Runs the simulation for one seed, using the node implementation of `C`.
 pub fn run_on<C: Chain>(options: &Options) -> Report {
     let mut world = World::<C>::new(options);
     world.run_to_end();
     world.report(options)
 }
 
-/// The members' keys in every run.
+/// Returns the fixed secret keys that the members use in every run.
 pub fn known_keys(members: usize) -> Vec<SecretKey> {
     (0..members).map(|index| SecretKey::from_seed(&[index as u8 + 1; 32])).collect()
 }
@@ -248,7 +250,7 @@ pub fn known_keys(members: usize) -> Vec<SecretKey> {
 #[deprecated(since = "0.3.0", note = "use `committee::Limits`")]
 pub type Bounds = synod_consensus_core::committee::Limits;
 
-/// A committee of `members` members with these keys on the chain `genesis`, and its signers.
+/// Creates a committee of size `members` from the simulator's fixed keys, and returns it with its signers.
 pub(super) fn known_committee<P: Simulated>(
     genesis: B256,
     members: usize,
@@ -272,7 +274,7 @@ pub(super) fn known_committee<P: Simulated>(
     (committee, signers)
 }
 
-/// Small limits, so that runs reach them.
+/// Returns limits that are small enough for simulation runs to reach them.
 fn limits(timing: Timing, transaction_bytes: usize) -> Limits {
     let is_unbounded = matches!(timing, Timing::UnknownBound | Timing::Asynchronous);
     Limits {
@@ -438,8 +440,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Whether the run is over. With more liars than the committee tolerates, it continues after a violation
-    /// for a while, to collect evidence.
+    /// True if the run is over. With more Byzantine members than the committee tolerates, the run continues
+    /// for a while after a violation, to collect evidence.
     fn is_finished(&self) -> bool {
         let broken_ms = self.violation.as_ref().map(|violation| violation.at_ms);
         let wait_ms = if self.is_beyond_budget() { EVIDENCE_MS } else { 0 };
@@ -480,14 +482,15 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Handles an event of a run that has clients and faults of its own.
+    /// Handles an event, but ignores the built-in clients, faults and audits. Used by runs that supply their
+    /// own.
     fn handle_undisturbed(&mut self, event: Event<C::Transaction, C::Ordering>) {
         if !matches!(event, Event::Submit | Event::Chaos | Event::Strategies | Event::Audit) {
             self.handle(event);
         }
     }
 
-    /// Starts all members again, with other limits and disks.
+    /// Restarts all members with new limits and a new disk sync latency.
     fn restart_with(&mut self, limits: Limits, sync_us: u64) {
         self.limits = limits;
         self.meter = None;
@@ -498,7 +501,7 @@ impl<C: Chain> World<C> {
         (0..self.processes.len()).for_each(|at| self.start(at));
     }
 
-    /// The wall clock of a process.
+    /// Returns the wall-clock time of a process, including its clock skew.
     fn wall(&self, process: usize) -> UnixMillis {
         let shown = (EPOCH_MS + self.scheduler.now().0 / 1000) as i64 + self.processes[process].clock_ms;
         UnixMillis(shown.max(0) as u64)
@@ -508,12 +511,12 @@ impl<C: Chain> World<C> {
         self.processes.iter().filter(|process| process.member == member).all(Process::is_honest)
     }
 
-    /// How many members lie.
+    /// Returns the number of Byzantine members.
     fn liars(&self) -> usize {
         self.committee.indexes().filter(|member| !self.is_honest(*member)).count()
     }
 
-    /// Whether there are more liars than the committee tolerates.
+    /// True if more members are Byzantine than the committee tolerates.
     fn is_beyond_budget(&self) -> bool {
         let is_lying = C::Ordering::MODEL == FaultModel::Byzantine;
         self.liars() > if is_lying { self.committee.faults() } else { 0 }

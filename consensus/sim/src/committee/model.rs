@@ -1,5 +1,5 @@
-//! The model of a member's node for [`super::application`]: eight accounts, a journal in memory, and a pool
-//! by sender and nonce.
+//! Implements the traits of [`super::application`] with a simple model of a node: eight accounts, an
+//! in-memory vote journal, and a mempool sorted by sender and nonce.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,10 +21,10 @@ use synod_consensus_core::journal::{Durable, Frame};
 use synod_consensus_core::random::Random;
 use synod_consensus_core::time::Time;
 
-/// The chain's id in the model's signed messages.
+/// The genesis hash that identifies the model chain in signed messages.
 pub(super) const GENESIS: B256 = B256::repeat_byte(5);
 
-/// The chain of a run on the model.
+/// The chain that the model nodes of one simulation run share.
 pub(super) struct ModelChain<P> {
     ordering: PhantomData<P>,
     books: Rc<RefCell<Books>>,
@@ -32,23 +32,23 @@ pub(super) struct ModelChain<P> {
     nonces: [u32; ACCOUNTS],
 }
 
-/// One member's node.
+/// A simplified in-memory node of one committee member.
 #[derive(Clone)]
 pub(super) struct ModelNode<R> {
     books: Rc<RefCell<Books>>,
     ledger: ModelLedger,
     journal: ModelJournal<R>,
-    /// The transactions that are in no block here, with their arrival times.
+    /// The pending transactions, with their arrival times.
     pool: BTreeMap<Transfer, Time>,
     /// The transactions that are in one of the node's own payloads.
     offered: BTreeSet<Transfer>,
-    /// The transactions of each such payload, by its digest.
+    /// The transactions in each payload that this node has proposed, by digest.
     offers: BTreeMap<B256, Vec<Transfer>>,
-    /// Each sender's runnable transaction, and since when it is that sender's first.
+    /// Each sender's next executable transaction, and the time at which it became executable.
     firsts: BTreeMap<u8, (Time, Transfer)>,
-    /// When a block last served the first sender in line.
+    /// When a block last executed the transaction at the head of the sender queue.
     served_at: Time,
-    /// The transaction that a member has last urged this node with.
+    /// The last overdue transaction that a member forwarded to this node, which is proposed first.
     urged: Option<Transfer>,
     complaint: Option<Complaint>,
 }
@@ -106,7 +106,7 @@ impl<P: Simulated> Chain for ModelChain<P> {
 }
 
 impl<P> ModelChain<P> {
-    /// An account's next transfer.
+    /// Creates and submits a transfer with the sender's next nonce.
     pub(super) fn pay(&mut self, from: u8, to: u8, amount: u16) -> Transfer {
         let nonce = self.nonces[usize::from(from)];
         self.nonces[usize::from(from)] += 1;
@@ -117,7 +117,7 @@ impl<P> ModelChain<P> {
 }
 
 impl<R> ModelNode<R> {
-    /// The transactions that a block could include now: round robin over senders, and by nonce for each
+    /// Returns the executable transactions, in round-robin order over senders and in nonce order for each
     /// sender (PBFT-19).
     fn executable(&self) -> Vec<(Transfer, Time)> {
         let mut next = self.ledger.state().nonces;
@@ -143,7 +143,7 @@ impl<R> ModelNode<R> {
         found.into_iter().map(|(_, transfer, since)| (transfer, since)).collect()
     }
 
-    /// Drops transactions from the pool that were executed, or can never be executed.
+    /// Drops transactions from the mempool that have been executed or can never be executed.
     fn clean_pool(&mut self) {
         let state = self.ledger.state();
         self.pool.retain(|transfer, _| !state.is_over(transfer));

@@ -1,13 +1,16 @@
-//! The observer: checks at every step that honest members keep the rules.
+//! Implements the observer, which checks throughout a committee simulation that the honest members preserve
+//! these invariants:
 //!
-//! - A1: all honest members have the same block at each height. Each ordering has further checks of its votes
+//! - A1: all honest members have the same block at each height. Each protocol adds checks of its votes
 //!   ([`super::ordering::Judge`]).
-//! - A2: a second execution of the submitted transactions reaches the same state. A4: money neither appears
-//!   nor disappears. Each node checks both with its chain's second bookkeeping.
-//! - A5: certified blocks stay. A7: nothing grows beyond its limit.
+//! - A2: an independent execution of the submitted transactions reaches the same state.
+//! - A4: money is neither created nor destroyed. Each node checks A2 and A4 against its chain's reference
+//!   ledger.
+//! - A5: certified blocks are never lost.
 //! - A6: after healing, every member of the chosen quorum executes every transaction within the time limit.
-//! - A10: after a power cut, a member still keeps everything that it promised. A12, A14: equal heights have
-//!   equal hashes, also after the log was replayed.
+//! - A7: no data structure grows beyond its limit.
+//! - A10: after a power failure, a member still remembers all votes and promises that it has sent.
+//! - A12, A14: equal heights have equal hashes, even after the log has been replayed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +30,7 @@ use synod_consensus_core::random::Random;
 use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
 
-/// An ordinary run makes at least this many blocks.
+/// The minimum number of blocks that an ordinary run produces.
 const ENOUGH_BLOCKS: u64 = 20;
 
 /// The chain as the observer has seen it.
@@ -41,7 +44,7 @@ pub(super) struct Observer {
 }
 
 impl Observer {
-    /// The height of the longest honest chain.
+    /// Returns the height of the longest honest chain.
     pub(super) fn height(&self) -> u64 {
         self.chain.len() as u64
     }
@@ -108,14 +111,14 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Members that are proven to have lied, in any epoch.
+    /// Returns the members that are proven to be Byzantine, in any epoch.
     pub(super) fn named(&self) -> BTreeSet<MemberIndex> {
         self.judges.values().flat_map(Judge::named).collect()
     }
 
     fn accuse_of(&mut self, at: usize, broken: Broken) {
-        // Protocols whose members only crash trust every message, so their judges are useless once a member
-        // lies.
+        // Crash-fault-tolerant protocols trust every message, so their protocol-specific checks are
+        // meaningless once a member is Byzantine.
         if self.is_beyond_budget() && C::Ordering::MODEL == FaultModel::Crash {
             return;
         }
@@ -124,8 +127,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// After a start: checks that the member still remembers all its promises (A10), and still has all
-    /// attested blocks (A5).
+    /// Checks that a restarted member still remembers all votes that it sent (A10), and still has all blocks
+    /// that it attested (A5).
     pub(super) fn check_kept(&mut self, at: usize) {
         let process = &mut self.processes[at];
         let Some(replica) = process.replica.as_ref().filter(|_| process.is_honest()) else { return };
@@ -139,7 +142,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Checks that the member would still keep all its promises after a power cut at this moment (A10).
+    /// Checks that the member would still remember all votes that it has sent if it lost power at this moment
+    /// (A10).
     fn imagine_power_cut(&mut self, at: usize) {
         let process = &self.processes[at];
         if process.replica.is_none() || !process.is_honest() || process.signer.is_none() {
@@ -184,7 +188,7 @@ impl<C: Chain> World<C> {
         if let Some(named) = self.named().into_iter().find(|member| self.is_honest(*member)) {
             self.violate("A9", || format!("the honest member {named} is named a liar"));
         }
-        // For the table of models, the run can end as soon as the members disagree.
+        // For the fault-model table, the run can end as soon as the members disagree.
         self.is_over |= self.trial.is_some() && self.violation.is_some() && self.split().is_some();
         self.say_where_now_and_then(now);
         self.switch_now_and_then();
@@ -199,13 +203,14 @@ impl<C: Chain> World<C> {
         if self.is_undecided() {
             return;
         }
-        // A cell of the table of models keeps to its timing: in a synchronous network, no member is cut off.
-        // Other runs keep to the faults that were asked for.
+        // A cell of the fault-model table must respect its timing model: in a synchronous network, no member
+        // is isolated. Other runs inject only the requested faults.
         let is_strict = match self.trial {
             Some(_) => self.timing == Timing::Synchronous,
             None => !self.ending.cuts && self.script.is_none(),
         };
-        // If there are more liars than the committee tolerates, they get more time to break something.
+        // If more members are Byzantine than the committee tolerates, give them more time to cause a
+        // violation.
         let patience = if self.is_beyond_budget() { 4 } else { 1 };
         let height = self.observer.chain.len() as u64 / patience;
         let is_led_honestly = || self.leader().is_some_and(|leader| self.is_honest(leader));
@@ -231,8 +236,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// The number of blocks below which a run is too short to test much. The table of models has many short
-    /// runs, and a user may ask for one.
+    /// Returns the number of blocks that the run must reach to be meaningful. The number is lower for the
+    /// fault-model table, and if the user requests a short run.
     fn least_blocks(&self) -> u64 {
         if self.trial.is_some() { self.target_blocks } else { self.target_blocks.min(ENOUGH_BLOCKS) }
     }
@@ -249,14 +254,15 @@ impl<C: Chain> World<C> {
         self.healed_at.is_none_or(|healed| is_short || now < healed.plus_ms(after_ms))
     }
 
-    /// A6: (f+1)·T_cap + 8Δ. If the bound on delays is unknown, the timeout doubles until it is long enough.
-    /// The limit then covers all doublings together.
+    /// Returns the time limit for progress after healing (A6): f + 1 maximum timeouts plus eight message
+    /// delays. If the delay bound is unknown, the timeout doubles until it is long enough, and the limit
+    /// covers all the doublings.
     fn bound_ms(&self, healed: Time) -> u64 {
         let faults = self.committee.faults() as u64;
         match self.timing {
             // A timeout that has kept doubling is as long as the whole run so far.
             Timing::Asynchronous => (faults + 2) * (healed.0 / 1000).max(TIMEOUT_CAP_MS),
-            // The runs of the table of models are short, and so are their timeouts.
+            // The runs of the fault-model table are short, and so are their timeouts.
             Timing::UnknownBound => {
                 (faults + 2) * if self.trial.is_some() { 16 } else { 64 } * super::chaos::SLOW_DELTA_MS
             }
@@ -292,8 +298,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Within the time limit of A6, every member of the core must have all certified blocks (A5), and know that
-    /// the executed transactions are final (A6). Then the run is over.
+    /// Checks that, within the liveness bound, every healed member has all certified blocks (A5) and knows
+    /// that the executed transactions are final (A6). Ends the run once both hold.
     fn demand_what_is_certified(&mut self, now: Time, bound: u64) {
         let length = |at: &usize| self.processes[*at].node.length();
         let longest = self.core.iter().map(length).max().unwrap_or(0);
@@ -320,7 +326,7 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// What each process waits for.
+    /// Describes what each process is waiting for.
     fn waits(&self) -> Vec<String> {
         let replicas = self.processes.iter().map(|process| process.replica.as_ref());
         replicas.map(|replica| replica.map_or("down".to_owned(), |it| it.status().waits_for)).collect()
@@ -345,7 +351,8 @@ impl<C: Chain> World<C> {
     }
 }
 
-/// A promise that the member no longer remembers, or an attested block that its log no longer has.
+/// Describes a sent vote that the member has forgotten, or an attested block that its log has lost, if there
+/// is one.
 fn lost_promise<N: Node, P: Simulated>(
     machine: &P,
     node: &N,

@@ -1,5 +1,5 @@
-//! The simulation's view of an ordering, beyond the common interface: the promises in its messages, its leader, and its
-//! liars.
+//! Defines what the simulator needs from a protocol beyond the common interface: checks of the votes in its
+//! messages, its current leader, and its Byzantine members.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -16,59 +16,59 @@ use synod_consensus_core::committee::{
 use synod_consensus_core::protocol::Peer;
 use synod_consensus_core::random::Random;
 
-/// The broken rules, each with its number and a description.
+/// A list of violated invariants, each with its rule ID and a description.
 pub type Broken = Vec<(&'static str, String)>;
 
 #[deprecated(since = "0.3.0", note = "use `Simulated`")]
 pub use self::Simulated as Ordering;
 
-/// An ordering that can be simulated.
+/// A committee protocol that can run in the simulator.
 pub trait Simulated: CommitteeProtocol<Message: Spoken> + 'static {
-    /// Its name on the command line.
+    /// The value that selects this protocol on the simulator's command line.
     const SUBJECT: Subject;
     /// The first view or ballot. Any later one means that the leader has changed.
     const FIRST_VIEW: u64;
     /// Whether all members propose: their own clients' transactions at once, and those of other members'
     /// clients only after a while.
     const EVERYBODY_PROPOSES: bool = false;
-    /// Whether each epoch has another ordering.
+    /// True if the protocol changes from epoch to epoch.
     const SWITCHES: bool = false;
-    /// The promises that a process has sent, and must remember (A10).
+    /// The votes and promises that a simulated process has sent, and must still remember after a crash (A10).
     type Sent: Debug + Default;
-    /// Checks the members' messages.
+    /// The checker of the protocol-specific invariants in the members' messages.
     type Judge: Judge<Self>;
-    /// A member that lies.
+    /// The adversary that controls a Byzantine member.
     type Liar: Lies<Self>;
 
-    /// The ordering of an epoch, and the faults that its members may have.
+    /// Returns the protocol name and the fault model for an epoch.
     fn in_epoch(_seed: u64, _epoch: Epoch) -> (&'static str, FaultModel) {
         (Self::NAME, Self::MODEL)
     }
 
-    /// How many of the nodes are members in an epoch after the first: the first ones.
+    /// Returns the committee size in an epoch after the first. The lowest-numbered nodes are the members.
     fn members_in(_seed: u64, _epoch: Epoch, nodes: usize) -> usize {
         nodes
     }
-    /// The leader of the highest view or ballot that this machine knows.
+    /// Returns the highest view or ballot that this member knows, and its leader.
     fn leadership(&self) -> Option<((u64, u8), MemberIndex)>;
-    /// The same, but also counts leaders that have not finished their election.
+    /// Like `leadership`, but also counts leaders that have not finished their election.
     fn foremost(&self) -> Option<((u64, u8), MemberIndex)> {
         self.leadership()
     }
-    /// Whether a vote can still decide something at this machine, its receiver. Only protocols without a
-    /// leader need this, because the scheduler of [`super::models::flp`] delays such votes there. Elsewhere
-    /// it delays the leaders' messages.
+    /// True if receiving the vote could still lead to a decision at this member. Only leaderless protocols
+    /// implement this method, so that the scheduler of [`super::models::flp`] can delay such votes. For other
+    /// protocols, it delays the leaders' messages.
     fn can_use(&self, _vote: &Self::Message) -> bool {
         false
     }
-    /// A promise that this machine no longer remembers (A10).
+    /// Describes a vote or promise in `sent` that this member has forgotten, if there is one (A10).
     fn lost_promise(&self, sent: &Self::Sent) -> Option<String>;
-    /// After a start: counts promises as sent that are in the journal, but had not left before the power cut.
-    /// Only orderings that repeat votes of earlier ballots need this.
+    /// After a restart, adds the votes to `sent` that were journalled but not sent before the power failure.
+    /// Only protocols that retransmit votes of earlier ballots need this.
     fn note_restored(&self, _sent: &mut Self::Sent) {}
     /// Whether the evidence is valid.
     fn is_proof(evidence: &Evidence, committee: &Committee) -> bool;
-    /// The kind of a message, for counting.
+    /// Returns the name of a message's kind, for statistics.
     fn kind(message: &Self::Message) -> &'static str;
 }
 
@@ -85,39 +85,40 @@ pub trait Judge<P: Simulated>: Default {
     ) -> Broken;
     /// Checks a valid message that an honest member received.
     fn heard(&mut self, message: &P::Message, committee: &Committee) -> Broken;
-    /// Members that are proven to have lied.
+    /// Returns the members that are proven to be Byzantine.
     fn named(&self) -> BTreeSet<MemberIndex>;
-    /// The number of pieces of evidence that failed verification.
+    /// Returns the number of pieces of evidence that failed verification.
     fn worthless(&self) -> u64;
 }
 
-/// A lying member. Its outgoing messages are changed.
+/// An adversary that makes a member Byzantine by altering its outgoing messages.
 pub trait Lies<P: Simulated>: Sized {
-    /// Makes a lying member.
+    /// Creates the adversary for one Byzantine member.
     fn new(signer: Signer, committee: Committee, swarm: &Swarm, another: fn(&Payload) -> Payload) -> Self;
-    /// Continues in the committee of another epoch.
+    /// Moves the adversary to the committee of a new epoch.
     fn enter(&mut self, committee: Committee);
-    /// Draws a new lie.
+    /// Picks a new attack at random.
     fn change_mind(&mut self, random: &mut Random);
-    /// Tells the same lie as other liars, to the same members, given as bits.
+    /// Colludes with the other Byzantine members: uses the attack `now` against the members in the `victims`
+    /// bitmap.
     fn conspire(&mut self, now: Option<Fault>, victims: u64);
-    /// Whether it coordinates its lies with others.
+    /// True if this member colludes with the other Byzantine members.
     fn conspires(&self) -> bool;
-    /// The current lie.
+    /// Returns the current attack, if any.
     fn lie(&self) -> Option<Fault>;
-    /// The messages that it sends instead of this one.
+    /// Returns the messages that this Byzantine member sends to `to` instead of `message`.
     fn alter(&mut self, to: MemberIndex, message: &P::Message, random: &mut Random) -> Vec<P::Message>;
-    /// Its unsolicited answers to a message.
+    /// Returns the extra messages that this Byzantine member sends in response to a received message.
     fn echo(&mut self, heard: &P::Message) -> Vec<P::Message>;
-    /// The messages that it sends on its own initiative.
+    /// Returns the messages that this Byzantine member sends on its own initiative.
     fn volunteer(&mut self, view: u64, random: &mut Random) -> Vec<P::Message>;
-    /// Whether it delays this message.
+    /// True if this Byzantine member delays the message.
     fn holds_back(&self, message: &P::Message) -> bool;
-    /// Damages the blocks that it sends to a member that catches up.
+    /// Corrupts the blocks that this Byzantine member serves to a member that is catching up.
     fn spoil_blocks(&mut self, bodies: &mut Vec<Bytes>, random: &mut Random);
 }
 
-/// The liar of a simulation in which no member lies.
+/// An uninhabited adversary type, for simulations without Byzantine members.
 #[derive(Debug)]
 pub enum Nobody {}
 

@@ -1,5 +1,5 @@
-//! One process of the simulation: a replica, the node below it, and its clock. It runs an honest or a lying
-//! member.
+//! Defines a simulated process: a replica, its storage and mempool, and its clock. A process runs an honest
+//! or a Byzantine member.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -17,51 +17,54 @@ use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
 use synod_types::codec::encoded_length;
 
-/// One process.
+/// A simulated process that runs one committee member.
 pub(super) struct Process<N, P: Simulated> {
     pub(super) member: MemberIndex,
     /// The member's signing key.
     pub(super) voice: Signer,
-    /// The same key while the member may vote. A member that lost its disk cannot vote until the committee
-    /// readmits it.
+    /// The member's signing key, or `None` while it may not vote. A member that has lost its disk cannot vote
+    /// until the committee readmits it.
     pub(super) signer: Option<Signer>,
-    /// The committee of its current epoch.
+    /// The committee of the process's current epoch.
     pub(super) committee: Committee,
-    /// The incarnation and epoch of the promises in its journal; `None` after it lost its disk.
+    /// The incarnation (rejoin count) and epoch that the vote journal belongs to, or `None` after the disk
+    /// was lost.
     pub(super) memory: Option<Memory>,
-    /// The bytes of the records in its journal since the last compaction. After a start, all records count.
+    /// The size in bytes of the journal records written since the last compaction. After a restart, all
+    /// records count.
     pub(super) journal_bytes: usize,
-    /// Whether it has handled an input since its start.
+    /// True if the process has handled an input since it started.
     pub(super) has_stepped: bool,
     /// The durable certificates of the last blocks of past epochs.
     pub(super) ends: BTreeMap<Epoch, Certificate>,
-    /// When it last answered each member that was in another epoch.
+    /// When the process last responded to each member that was in another epoch.
     pub(super) shown: BTreeMap<Peer, Time>,
-    /// Changes its messages if it lies; `None` for an honest member.
+    /// The adversary that alters a Byzantine member's messages, or `None` for an honest member.
     pub(super) liar: Option<P::Liar>,
-    /// `None` while it is down.
+    /// The running replica, or `None` while the process is down.
     pub(super) replica: Option<Replica<P>>,
     pub(super) node: N,
-    /// Milliseconds ahead of true time.
+    /// The offset of the process's wall clock from true time, in milliseconds.
     pub(super) clock_ms: i64,
     /// Counts restarts. Events from before a restart are ignored.
     pub(super) run: u32,
     pub(super) wake: Option<Time>,
     pub(super) paused_until: Time,
     pub(super) sync_us: u64,
-    /// Until then its ledger finishes no block and makes no payload. The rest of the process runs on.
+    /// The end of a simulated ledger hang, during which no block completes and no payload is built. The rest
+    /// of the process keeps running.
     pub(super) hangs_until: Time,
     /// The blocks that are appended but not yet durable.
     pub(super) written: VecDeque<(Position, BlockHash)>,
     pub(super) syncing: Option<usize>,
     pub(super) fetching: Option<Fetching>,
-    /// The promises that it has sent, and must remember (A10).
+    /// The votes and promises that a simulated process has sent, and must still remember after a crash (A10).
     pub(super) sent: P::Sent,
-    /// The blocks that it attested.
+    /// The blocks that the process has attested, by height.
     pub(super) attested: BTreeMap<Height, BlockHash>,
-    /// The configuration of its last start.
+    /// The configuration with which the process last started.
     pub(super) config: Option<P::Config>,
-    /// When it proposes the transactions of other nodes' clients.
+    /// How long the process waits before it proposes transactions that were submitted to other nodes.
     pub(super) pickup: Pickup,
 }
 
@@ -106,7 +109,7 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
         self.liar.is_none()
     }
 
-    /// Whether the committee of its current epoch lists it.
+    /// True if the process is a committee member in its current epoch.
     pub(super) fn is_member(&self) -> bool {
         self.committee.member(self.member.peer()).is_some()
     }
@@ -115,7 +118,7 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
         self.node.length() > 0
     }
 
-    /// The height of the newest certificate that it knows; 0 while it is down.
+    /// Returns the height of the newest certificate that the process knows, or 0 while it is down.
     pub(super) fn certified_height(&self) -> u64 {
         let common = self.replica.as_ref().map(|replica| replica.protocol().common());
         common.map_or(0, |common| common.height(common.certified()).0)
@@ -140,7 +143,8 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
         self.replica = Some(Replica::recover(config, records, history, &proof, seed, now, wall));
     }
 
-    /// Without the four bytes that may name a record's ordering, which that ordering does not count.
+    /// Returns the encoded size of the records, minus four bytes each. Those bytes may be the tag that names
+    /// a record's protocol, which the protocol itself does not count.
     fn bytes_of(records: &[P::Record]) -> usize {
         records.iter().map(|record| encoded_length(record) - 4).sum()
     }

@@ -1,9 +1,10 @@
-//! Measures payments under each ordering when the members are far apart, one in each of five regions. Nothing
-//! fails, and each message takes half of the round trip between its two regions.
+//! Measures payment latency under each protocol in a wide-area network, with one member in each of five
+//! regions. Nothing fails, and each message takes half of the round-trip time between its two regions.
 //!
-//! Each region has a client that submits to its own member, and keeps some payments in flight. A payment ends
-//! when it is certified at that member. The members have the limits and timeouts of real nodes. Where every member
-//! proposes, the others take a payment up after the same wait as real nodes.
+//! Each region has a client that submits to its local member and keeps a fixed number of payments in flight.
+//! A payment completes when it is certified at that member. The members use the limits and timeouts of real
+//! nodes. In protocols where every member proposes, other members pick up a payment after the same delay as
+//! real nodes.
 
 use std::collections::VecDeque;
 
@@ -27,9 +28,9 @@ use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
 use synod_consensus_core::zab::Zab;
 
-/// The regions. Member i is in region i.
+/// The names of the simulated regions. Member i is in region i.
 pub const REGIONS: [&str; 5] = ["Virginia", "Oregon", "Ireland", "Tokyo", "Sydney"];
-/// Usual round trips between them, in milliseconds.
+/// Typical round-trip times between the regions, in milliseconds.
 pub const ROUND_TRIPS_MS: [[u64; 5]; 5] = [
     [0, 60, 70, 150, 200],
     [60, 0, 130, 100, 140],
@@ -40,19 +41,21 @@ pub const ROUND_TRIPS_MS: [[u64; 5]; 5] = [
 /// The duration of every sync to disk, in microseconds.
 const SYNC_US: u64 = 1_000;
 
-/// Payments that are submitted earlier are not counted, because leaders are still being elected.
+/// The warm-up period. Payments submitted during it are not measured, because leaders are still being
+/// elected.
 const WARM_UP_MS: u64 = 8_000;
-/// A run that takes longer is stuck.
+/// The virtual time after which a run is considered stuck.
 const LONGEST_MS: u64 = 6 * 3_600_000;
 
-/// The load of a run.
+/// The client workload of a wide-area simulation.
 #[derive(Debug, Clone, Copy)]
 pub struct Load {
-    /// The payments that each client keeps in flight.
+    /// The number of payments that each client keeps in flight.
     pub in_flight: usize,
     /// A client waits up to this many milliseconds before each payment.
     pub pause_ms: u64,
-    /// How many of a million payments go to an account that pays in another region.
+    /// The fraction of payments, in parts per million, that conflict with another region because they go to
+    /// that region's sending account.
     pub interference_ppm: u64,
     /// How many payments of each client are counted.
     pub payments: usize,
@@ -61,7 +64,7 @@ pub struct Load {
 /// The results of a run.
 #[derive(Debug, Clone, Serialize)]
 pub struct Measured {
-    /// The region of the leader, if the ordering has one.
+    /// The leader's region, or `None` for a leaderless protocol.
     pub leader: Option<&'static str>,
     /// For each region, the times until its client's payments were final, in microseconds, sorted.
     pub times_us: Vec<Vec<u64>>,
@@ -72,11 +75,11 @@ pub struct Measured {
 struct Payment {
     transfer: Transfer,
     since: Time,
-    /// The block that contains it at its client's member.
+    /// The height of the block that contains the payment at the client's local member.
     height: Option<u64>,
-    /// The members that were given it.
+    /// For each member, whether the payment has been passed to its mempool.
     is_at: [bool; REGIONS.len()],
-    /// When each member last received a proposal of it.
+    /// When each member last received a proposal that contains the payment.
     proposed_at: [Option<Time>; REGIONS.len()],
 }
 
@@ -106,10 +109,10 @@ impl Payment {
     }
 }
 
-/// Runs one ordering. `None` for one without a committee, and for `switching`.
+/// Measures one protocol under the given load. Returns `None` for proof of work and for `switching`.
 ///
 /// # Errors
-/// The run broke a rule, or made no progress.
+/// Fails if the run violates an invariant or makes no progress.
 pub fn measure(subject: Subject, load: Load) -> Option<Result<Measured, String>> {
     Some(match subject {
         Subject::Pow | Subject::Switching => return None,
@@ -157,7 +160,7 @@ fn run<P: Simulated>(load: Load) -> Result<Measured, String> {
     })
 }
 
-/// One client in each region.
+/// The simulated clients, one per region.
 struct Clients {
     random: Random,
     load: Load,
@@ -167,7 +170,7 @@ struct Clients {
 }
 
 impl Clients {
-    /// Submits a region's next payment. Accounts above those of the regions never pay.
+    /// Submits a region's next payment. A non-conflicting payment goes to an account that never sends.
     fn pay<P: Simulated>(&mut self, region: usize, world: &mut World<ModelChain<P>>) {
         let regions = REGIONS.len() as u64;
         let others = (region as u64 + 1 + self.random.below(regions - 1)) % regions;
@@ -193,7 +196,7 @@ impl Clients {
         }
     }
 
-    /// Ends the payments that are final, and submits as many new ones.
+    /// Records the latency of each payment that has become final, and replaces it with a new payment.
     fn look<P: Simulated>(&mut self, world: &mut World<ModelChain<P>>) {
         for region in 0..REGIONS.len() {
             while let Some(since) = self.next_final(region, world) {
@@ -220,14 +223,15 @@ impl Clients {
 mod tests {
     use super::*;
 
-    /// The usual time of a lone payment from a region, in milliseconds.
+    /// Returns the median latency of an isolated payment from a region, in milliseconds.
     fn usual_ms(subject: Subject, region: usize) -> u64 {
         let load = Load { in_flight: 1, pause_ms: 30_000, interference_ppm: 0, payments: 7 };
         let times = &measure(subject, load).unwrap().unwrap().times_us[region];
         times[times.len() / 2] / 1_000
     }
 
-    /// The leader in Virginia needs Oregon and Ireland twice: for the decision, and for the certificate.
+    /// Checks that a payment at the leader in Virginia takes two round trips to the nearest quorum (Oregon
+    /// and Ireland): one for the decision and one for the certificate.
     #[test]
     fn a_lone_payment_takes_its_round_trips_and_a_few_syncs() {
         let twice = 2 * ROUND_TRIPS_MS[0][2];

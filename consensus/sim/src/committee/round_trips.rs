@@ -1,4 +1,5 @@
-//! Measures links and disks for the members, as the node's driver does, and carries their urgings to the leader.
+//! Reports network and disk latencies to the simulated members, as the node's driver does, and forwards their
+//! overdue transactions to the leader.
 
 use super::application::{Chain, Node};
 use super::ordering::Simulated;
@@ -31,25 +32,28 @@ impl<C: Chain> World<C> {
         let there = Some(&self.processes[other]).filter(|there| there.replica.is_some())?;
         Some(Reach {
             sync_ms: there.sync_us / 1_000,
-            // An old member leaves a view without asking, like a new one among old ones.
+            // A member of an old release leaves a view without waiting for complaints. A current member does
+            // the same if it sees only old peers.
             is_old: self.is_old(at) || self.is_old(other),
             ..Reach::new(member, self.network.round_trip_us(at, other) / 1_000)
         })
     }
 
-    /// Whether a process runs a release without complaints (S-C7). The seed's bits say which ones do.
+    /// True if the process simulates an old release that does not support complaint messages (S-C7). The bits
+    /// of the seed select these processes.
     fn is_old(&self, at: usize) -> bool {
         self.swarm.has(Fault::OldRelease) && self.seed >> (self.processes[at].member.0 % 8) & 1 == 1
     }
 
-    /// Whether a packet is a complaint, and one end of its link cannot read it.
+    /// True if the packet is a complaint message, and the sender or receiver runs an old release that does
+    /// not support complaints.
     pub(super) fn is_unreadable(&self, at: usize, to: usize, packet: &Packet<C::Ordering>) -> bool {
         let is_complaint = |message: &MessageOf<C>| C::Ordering::kind(message) == "complaint";
         (self.is_old(at) || self.is_old(to))
             && matches!(packet, Packet::Protocol(message) if is_complaint(message))
     }
 
-    /// Sends the transaction whose turn it is at a process to its leader.
+    /// Forwards the overdue transaction at the head of a process's mempool queue to the leader.
     pub(super) fn urge(&mut self, at: usize, leader: MemberIndex) {
         let Some(transaction) = self.processes[at].node.urge_with() else { return };
         let member = self.processes[at].member;

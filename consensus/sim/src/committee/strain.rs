@@ -1,6 +1,7 @@
-//! Committees under strain, with the limits and timeouts of real nodes: far members, slow disks, heavy blocks, narrow
-//! links, ledgers that hang, and primaries that only seem to work.
-//! Nothing is random here, and each scene returns whether its rule holds.
+//! Stress scenarios for committees with the limits and timeouts of real nodes.
+//!
+//! The scenarios cover high latency, slow disks, expensive blocks, low-bandwidth links, hung ledgers, and
+//! primaries that only appear to work. They inject no random faults, and each returns true if its rule holds.
 
 use synod_types::codec;
 
@@ -16,24 +17,24 @@ use synod_consensus_core::epaxos::EPaxos;
 use synod_consensus_core::fast_paxos::FastPaxos;
 use synod_consensus_core::protocol::{Input, Peer};
 
-/// Leaders are elected, and links measured, within this many milliseconds.
+/// The warm-up time in milliseconds, within which a leader is elected and the links are measured.
 const WARM_UP_MS: u64 = 5_000;
-/// A scene that takes longer is stuck.
+/// The virtual time after which a scenario is considered stuck.
 const LONGEST_MS: u64 = 120_000;
 
-/// One run.
+/// A running stress scenario.
 struct Scene<P: Simulated> {
     world: World<ModelChain<P>>,
-    /// The members that are not down for good.
+    /// The members that have not been stopped permanently.
     running: Vec<usize>,
-    /// The bytes of the messages with payloads that have arrived.
+    /// The total size in bytes of the payloads delivered so far.
     carried: usize,
-    /// A wait is given up after this many milliseconds.
+    /// The timeout for each wait in the scenario, in milliseconds.
     longest_ms: u64,
 }
 
 impl<P: Simulated> Scene<P> {
-    /// A committee whose messages take `delay_ms`, once it has a leader.
+    /// Creates a committee whose messages take `delay_ms`, and runs it until it has a leader.
     fn new(members: usize, delay_ms: u64, limits: Limits) -> Self {
         Self::with(members, delay_ms, limits, |_| {})
     }
@@ -54,7 +55,7 @@ impl<P: Simulated> Scene<P> {
         scene
     }
 
-    /// The same on a fast network, where the first primary tells this lie for ever.
+    /// Creates a committee of four on a fast network, whose first primary keeps running the given attack.
     fn with_liar(lie: Fault) -> Self {
         let mut scene = Self::new(4, 1, Limits::default());
         let mut liar = scene.world.liar(&scene.world.processes[0].voice, &Swarm::only(&[]));
@@ -87,7 +88,8 @@ impl<P: Simulated> Scene<P> {
         self.run_until(|scene| scene.now_ms() >= end);
     }
 
-    /// Submits a payment at a member. It reaches the others at once, unless they leave it to that member.
+    /// Submits a payment to `member`. It also immediately reaches the members that propose other nodes'
+    /// transactions without a delay.
     fn submit(&mut self, account: u8, member: usize) -> Transfer {
         let transfer = self.world.chain.pay(account, 0, 0);
         let hears = |at: &usize| *at == member || self.world.processes[*at].pickup == Pickup::AtOnce;
@@ -97,7 +99,7 @@ impl<P: Simulated> Scene<P> {
         transfer
     }
 
-    /// The milliseconds until all running members have executed these payments.
+    /// Runs until all running members have executed the payments, and returns the elapsed milliseconds.
     fn wait_for(&mut self, transfers: &[Transfer]) -> u64 {
         self.run_until(|scene| {
             let mut nodes = scene.running.iter().map(|at| &scene.world.processes[*at].node);
@@ -105,7 +107,7 @@ impl<P: Simulated> Scene<P> {
         })
     }
 
-    /// Makes lone payments at each running member in turn, and returns the longest wait.
+    /// Submits payments one at a time to each running member in turn, and returns the highest latency.
     fn pay_in_turn(&mut self, payments: usize) -> u64 {
         let members: Vec<usize> = self.running.iter().copied().cycle().take(payments).collect();
         let pay = |member| {
@@ -117,8 +119,8 @@ impl<P: Simulated> Scene<P> {
         members.into_iter().map(pay).max().unwrap_or(0)
     }
 
-    /// Whether a lone payment at each running member takes less than `ms`. It stops at the first that does not, because a
-    /// committee that elects without end is slow to simulate.
+    /// True if a single payment at each running member completes in less than `ms`. Stops at the first slow
+    /// payment, because endless elections are slow to simulate.
     fn pays_within(&mut self, ms: u64) -> bool {
         self.longest_ms = ms;
         let is_quick = self.running.clone().into_iter().all(|member| {
@@ -134,18 +136,18 @@ impl<P: Simulated> Scene<P> {
         self.world.violation.is_none() && !self.world.coverage.contains_key("view change")
     }
 
-    /// Cuts the link between two members, or restores it. They do not notice.
+    /// Cuts or restores the link between two members, without notifying them.
     fn cut(&mut self, one: usize, other: usize, is_cut: bool) {
         self.world.network.cut(one, other, is_cut);
         self.world.network.cut(other, one, is_cut);
     }
 
-    /// The leader, or the member that makes the heartbeats where there is none.
+    /// Returns the leader's index. Without a leader, returns member 0, which proposes the heartbeat blocks.
     fn leader(&self) -> usize {
         self.world.leader().map_or(0, |leader| leader.0.into())
     }
 
-    /// Lets a member's ledger hang for the rest of the scene.
+    /// Makes a member's ledger hang for the rest of the scenario.
     fn hang(&mut self, member: usize) {
         self.world.processes[member].hangs_until = self.world.scheduler.now().plus_ms(10 * LONGEST_MS);
         self.running.retain(|at| *at != member);
@@ -159,13 +161,13 @@ impl<P: Simulated> Scene<P> {
         leader
     }
 
-    /// Cuts a member's power for good. The others are not told.
+    /// Stops a member permanently, without notifying the other members.
     fn kill(&mut self, member: usize) {
         self.world.processes[member].power_cut(&mut self.world.random);
         self.running.retain(|at| *at != member);
     }
 
-    /// How many blocks become final within this time.
+    /// Runs for `ms`, and returns the number of blocks that became final in that time.
     fn blocks_within(&mut self, ms: u64) -> u64 {
         let height = |scene: &Self| scene.world.processes[scene.running[0]].certified_height();
         let before = height(self);
@@ -191,7 +193,8 @@ pub fn slow_disks_depose_nobody<P: Simulated>() -> bool {
     scene.pay_in_turn(6) < 4_000 && scene.is_steady()
 }
 
-/// GEN-14, PBFT-18: each transaction fills a block with its gas, and takes the ledger 4 s.
+/// Checks that the leader is not replaced when each transaction fills a block and takes 4 s to execute
+/// (GEN-14, PBFT-18).
 pub fn heavy_blocks_depose_nobody<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 30, Limits { batch_transactions: 1, ..Limits::default() });
     scene.world.execution_us = 4_000_000;
@@ -205,8 +208,8 @@ pub fn heavy_blocks_depose_nobody<P: Simulated>() -> bool {
     scene.wait_for(&transfers) == 0 && scene.is_steady()
 }
 
-/// GEN-15: a burst of 8 MiB over links of 10 Mbit/s changes no leader, travels once to each member, and takes less
-/// than twice as long as the link needs. A byte of the model stands for a KiB.
+/// Checks that a burst of 8 MiB over 10 Mbit/s links causes no leader change, is sent only once to each
+/// member, and takes less than twice the raw transfer time (GEN-15). One simulated byte represents one KiB.
 pub fn narrow_links_carry_each_payload_once<P: Simulated>() -> bool {
     const BYTES: usize = 8_192;
     const US_PER_BYTE: u64 = 820;
@@ -220,7 +223,8 @@ pub fn narrow_links_carry_each_payload_once<P: Simulated>() -> bool {
     took_ms < 2 * BYTES as u64 * US_PER_BYTE / 1_000 && scene.carried < 3 * BYTES * 5 / 4 && scene.is_steady()
 }
 
-/// GEN-15: between far members, a payment does not wait for the instance before it.
+/// Checks that on a high-latency network, a payment does not wait for the previous consensus instance
+/// (GEN-15).
 pub fn small_payloads_overlap<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 100, Limits::default());
     let lone_ms = scene.pay_in_turn(1);
@@ -230,7 +234,8 @@ pub fn small_payloads_overlap<P: Simulated>() -> bool {
     scene.wait_for(&[second]) < lone_ms + 100
 }
 
-/// GEN-16: a transaction that only the followers have reaches the leader, who stays.
+/// Checks that a transaction known only to the followers is forwarded to the leader, without a leader change
+/// (GEN-16).
 pub fn the_leader_is_urged<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
     let transfer = scene.world.chain.pay(1, 0, 0);
@@ -241,7 +246,8 @@ pub fn the_leader_is_urged<P: Simulated>() -> bool {
     scene.wait_for(&[transfer]) < 400 && scene.is_steady()
 }
 
-/// GEN-17: an idle chain makes one block for each heartbeat, and none without.
+/// Checks that an idle chain produces one empty block per heartbeat interval, and no blocks if no interval is
+/// configured (GEN-17).
 pub fn an_idle_chain_has_its_heartbeat<P: Simulated>() -> bool {
     let blocks = |idle_block_ms| {
         let mut scene = Scene::<P>::new(4, 1, Limits { idle_block_ms, ..Limits::default() });
@@ -252,7 +258,7 @@ pub fn an_idle_chain_has_its_heartbeat<P: Simulated>() -> bool {
     matches!((blocks(Some(2_000)), blocks(None)), ((4..=5, true), (0, true)))
 }
 
-/// GEN-17: a long interval between proposals is capped, so that it deposes nobody.
+/// Checks that a long configured block interval is capped, so that it causes no leader change (GEN-17).
 pub fn the_block_interval_is_capped<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits { block_interval_ms: 5_000, ..Limits::default() });
     let mut last = scene.submit(1, 0);
@@ -265,7 +271,7 @@ pub fn the_block_interval_is_capped<P: Simulated>() -> bool {
     waited_ms <= 300 && (9..=15).contains(&blocks) && scene.is_steady()
 }
 
-/// GEN-17: a lone member's interval is capped by its own timeout only.
+/// Checks that in a single-member committee, only the member's own timeout caps the block interval (GEN-17).
 pub fn a_lone_member_keeps_its_interval<P: Simulated>() -> bool {
     let limits = Limits { base_timeout_ms: 2_000, block_interval_ms: 1_000, ..Limits::default() };
     let mut scene = Scene::<P>::new(1, 1, limits);
@@ -276,7 +282,8 @@ pub fn a_lone_member_keeps_its_interval<P: Simulated>() -> bool {
     pay() < 100 && (900..1_100).contains(&pay())
 }
 
-/// GEN-18: a leader that shows signs of life but gets no payload from its ledger is replaced, near and far.
+/// Checks that a leader that sends heartbeats but cannot build payloads is replaced, at both low and high
+/// latency (GEN-18).
 pub fn a_leader_that_proposes_nothing_is_replaced<P: Simulated>() -> bool {
     [(1, 4_000), (150, 15_000)].into_iter().all(|(delay_ms, most_ms)| {
         let mut scene = Scene::<P>::new(4, delay_ms, Limits::default());
@@ -285,7 +292,8 @@ pub fn a_leader_that_proposes_nothing_is_replaced<P: Simulated>() -> bool {
     })
 }
 
-/// GEN-18: the heartbeat goes on when the leader of an idle chain dies, and when its ledger hangs.
+/// Checks that an idle chain keeps producing heartbeat blocks after its leader crashes or the leader's ledger
+/// hangs (GEN-18).
 pub fn the_heartbeat_outlives_its_leader<P: Simulated>() -> bool {
     [true, false].into_iter().all(|dies| {
         let mut scene = Scene::<P>::new(4, 1, Limits { idle_block_ms: Some(3_000), ..Limits::default() });
@@ -298,7 +306,8 @@ pub fn the_heartbeat_outlives_its_leader<P: Simulated>() -> bool {
     })
 }
 
-/// GEN-18: a leader without a heartbeat stays, although all other members have one.
+/// Checks that a leader without heartbeat blocks is not replaced, even if all other members have configured
+/// them (GEN-18).
 pub fn a_leader_may_have_no_heartbeat<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
     let leader = scene.leader();
@@ -311,8 +320,8 @@ pub fn a_leader_may_have_no_heartbeat<P: Simulated>() -> bool {
     scene.blocks_within(15_000) == 0 && scene.leader() == leader
 }
 
-/// GEN-19: a leader whose disk hangs in a sync makes way long before its followers' patience ends. Once the disk is
-/// free, it takes the place of another member in the quorum.
+/// Checks that a leader whose disk hangs in a sync steps down long before its followers time out, and can
+/// vote again once the disk recovers (GEN-19).
 pub fn a_leader_whose_disk_hangs_makes_way<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
     scene.submit(2, 0);
@@ -327,26 +336,29 @@ pub fn a_leader_whose_disk_hangs_makes_way<P: Simulated>() -> bool {
     scene.pays_within(4_000)
 }
 
-/// PBFT-18: a primary that decides blocks which execute nothing is replaced after the members' patience.
+/// Checks that a primary that produces only empty blocks while a transaction is pending is replaced after a
+/// timeout (PBFT-18).
 pub fn empty_blocks_are_no_progress<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::with_liar(Fault::Stuffing);
     let transfer = scene.submit(1, 1);
     (1_600..4_000).contains(&scene.wait_for(&[transfer])) && scene.world.processes[1].node.length() > 3
 }
 
-/// PBFT-26: a primary that serves one transaction at a time, just fast enough, is replaced after one turn.
+/// Checks that a primary that includes one transaction at a time, just fast enough to evade the other timers,
+/// is replaced after `turn_ms` (PBFT-26).
 pub fn a_turn_ends<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::with_liar(Fault::SlowPrimary);
     let transfers: Vec<Transfer> = (0..130).map(|_| scene.submit(1, 1)).collect();
     (30_000..32_000).contains(&scene.wait_for(&transfers[129..]))
 }
 
-/// PBFT-25: one backup after the other is cut off for 3 s while a payment waits at it. All stay in the view, and vote.
+/// Checks that no member leaves the view when each backup in turn is isolated for 3 s with a pending payment
+/// (PBFT-25).
 pub fn a_member_that_was_cut_off_stays<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
     let view = scene.world.processes[0].replica.as_ref().and_then(|replica| replica.protocol().leadership());
     for alone in 1..4 {
-        // Its complaints still leave.
+        // Cut only the incoming links, so that the member's complaints still get out.
         (0..4).for_each(|other| scene.world.network.cut(other, alone, true));
         let transfer = scene.submit(1, alone);
         scene.pass_ms(3_000);
@@ -366,7 +378,8 @@ pub fn without_a_fast_quorum_rounds_are_classic() -> bool {
     scene.pay_in_turn(4) < 20
 }
 
-/// EPX-36: four of five members reach only the fifth. It orders their clients' payments without waiting for recoveries.
+/// Checks that when four of five members can reach only the fifth, that member orders their clients' payments
+/// without waiting for recoveries (EPX-36).
 pub fn one_member_with_a_quorum_is_enough() -> bool {
     let mut scene = Scene::<EPaxos>::new(5, 1, Limits::default());
     for (one, other) in (0..4).flat_map(|one| (0..4).map(move |other| (one, other))) {

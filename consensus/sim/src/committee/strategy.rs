@@ -1,4 +1,4 @@
-//! A lying member's strategy, under every ordering: its current lie, and the members that it deceives.
+//! Holds the protocol-independent strategy of a Byzantine member: its current attack and its victims.
 
 use alloy_primitives::Bytes;
 
@@ -6,7 +6,7 @@ use crate::swarm::{Fault, Swarm};
 use synod_consensus_core::committee::{MemberIndex, Signatures};
 use synod_consensus_core::random::Random;
 
-/// All classes of lies.
+/// All kinds of Byzantine behaviour that a member can choose from.
 const LIES: &[Fault] = &[
     Fault::Equivocate,
     Fault::Silence,
@@ -23,15 +23,15 @@ const LIES: &[Fault] = &[
     Fault::Stuffing,
 ];
 
-/// One liar's strategy.
+/// The attack strategy of one Byzantine member.
 pub(super) struct Strategy {
-    /// The lies that the seed allows.
+    /// The attacks that are enabled in this run.
     lies: Vec<Fault>,
-    /// The current lie. Sometimes there is none.
+    /// The current attack, or `None` while the member behaves honestly.
     pub(super) lie: Option<Fault>,
-    /// The members that it deceives, as bits.
+    /// A bitmap of the members that the attack targets.
     side: u64,
-    /// Whether it coordinates conflicting messages with other liars.
+    /// True if this member coordinates its equivocation with the other Byzantine members.
     pub(super) conspires: bool,
 }
 
@@ -41,7 +41,7 @@ impl Strategy {
         Self { lies, lie: None, side: 0, conspires: false }
     }
 
-    /// Draws a new lie, and new victims in a committee of `members` members.
+    /// Picks a new attack and new victims in a committee of size `members`.
     pub(super) fn change(&mut self, members: usize, random: &mut Random) {
         self.lie = if random.chance(150_000) { None } else { random.pick(&self.lies).copied() };
         self.side = random.next_u64();
@@ -51,21 +51,21 @@ impl Strategy {
         }
     }
 
-    /// Adopts another liar's lie. Together the liars are more than the committee tolerates, and each honest
-    /// member receives only messages that agree with its own. The `victims`, as bits, receive the conflicting
-    /// messages.
+    /// Joins the attack of the other Byzantine members, which together exceed the number that the committee
+    /// tolerates. The members in the `victims` bitmap receive the conflicting messages, and each honest
+    /// member sees only messages that agree with its own votes.
     pub(super) fn conspire(&mut self, lie: Option<Fault>, victims: u64) {
         self.lie = lie;
         self.side = victims;
         self.conspires = lie == Some(Fault::Equivocate);
     }
 
-    /// Whether it deceives this member.
+    /// True if the current attack targets member `to`.
     pub(super) fn is_on_side(&self, to: MemberIndex) -> bool {
         self.side >> to.0 & 1 == 1
     }
 
-    /// Removes or replaces blocks (S-B9).
+    /// Drops or corrupts blocks in a sync response, if that is the current attack (S-B9).
     pub(super) fn spoil_blocks(&self, bodies: &mut Vec<Bytes>, random: &mut Random) {
         if self.lie != Some(Fault::LyingSync) || bodies.is_empty() {
             return;

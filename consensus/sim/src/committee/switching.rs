@@ -1,16 +1,17 @@
-//! A committee that changes its ordering while it runs: each epoch has a different one, and every ordering
-//! follows every other. Most changes also add or remove members: of five nodes, the first three to five vote, and
-//! the others follow the certificates.
+//! Simulates a committee that switches its ordering (consensus protocol) in every epoch, covering every
+//! ordered pair of protocols.
 //!
-//! Members crash but never lie, even under PBFT. Each ordering has its own judge.
+//! Most switches also add or remove members: the first three to five of five nodes vote, and the other nodes
+//! follow the certificates. Members may crash but are never Byzantine, even under PBFT. Each protocol has its
+//! own invariant checker.
 
 #[cfg(feature = "mutants")]
 pub mod mutants {
-    //! The deliberate bug at the boundary between orderings.
+    //! Lists the mutant (deliberate bug) that affects switching between protocols.
 
     use crate::mutants::{Mutant, running};
 
-    /// All of them.
+    /// All mutants (deliberate bugs) that the protocol-switching tests must detect.
     pub const MUTANTS: &[Mutant] = &[running(
         "certificate-of-one-ordering",
         "a certificate is read only out of the own ordering's message",
@@ -44,8 +45,8 @@ const ORDERINGS: [(&str, FaultModel); 6] = [
     (EPaxos::NAME, FaultModel::Crash),
 ];
 
-/// A cycle in which each ordering follows every other one exactly once. It consists of the pairs of an ordering
-/// and a later one: 0 1 0 2 … 0 5, 1 2 1 3 … 1 5, and so on.
+/// A cycle of protocols in which each protocol follows every other protocol exactly once. It consists of each
+/// protocol paired with each later one: 0 1 0 2 … 0 5, 1 2 1 3 … 1 5, and so on.
 const ROUND: [(&str, FaultModel); 30] = {
     let mut round = [ORDERINGS[0]; 30];
     let mut at = 0;
@@ -75,7 +76,8 @@ macro_rules! each {
     };
 }
 
-/// The promises that a process has sent in its epoch, under that epoch's ordering.
+/// The votes that a simulated process has sent in its current epoch. Only the field for that epoch's protocol
+/// is used.
 #[derive(Debug, Default)]
 pub struct Sent {
     pbft: <Pbft as Simulated>::Sent,
@@ -145,7 +147,7 @@ impl Simulated for Agreement {
     }
 }
 
-/// The judges for one epoch. Only the one for that epoch's ordering is used.
+/// The invariant checkers for one epoch. Only the checker for that epoch's protocol is used.
 #[derive(Default)]
 pub struct Observed {
     pbft: pbft::Observed,
@@ -188,7 +190,8 @@ impl Judge<Agreement> for Observed {
         }
     }
 
-    /// Judges check received messages to find liars. There are none here.
+    /// Does nothing. Received messages are checked only to identify Byzantine members, and this simulation
+    /// has none.
     fn heard(&mut self, _: &Message, _: &Committee) -> Broken {
         Vec::new()
     }

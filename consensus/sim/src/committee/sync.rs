@@ -1,5 +1,5 @@
-//! Fetches blocks up to a certificate, as a simplified version of the node's driver. It asks one member after
-//! another. Blocks count only if they lead to the certificate's hash (PBFT-15, S-B9).
+//! Fetches blocks up to a certificate, as a simplified version of the node's catch-up. Members are queried
+//! one after another, and blocks are accepted only if they lead to the certified hash (PBFT-15, S-B9).
 
 use alloy_primitives::Bytes;
 use synod_types::Height;
@@ -11,7 +11,7 @@ use synod_consensus_core::committee::{Certificate, Outcome};
 use synod_consensus_core::protocol::{Input, Peer};
 use synod_consensus_core::time::Time;
 
-/// Milliseconds before another member is asked.
+/// The timeout in milliseconds after which the blocks are requested from another member.
 const ANSWER_MS: u64 = 400;
 
 /// A fetch in progress.
@@ -19,7 +19,7 @@ const ANSWER_MS: u64 = 400;
 pub(super) struct Fetching {
     goal: Certificate,
     asked: u64,
-    /// When the next member is asked.
+    /// When the current block request times out.
     pub(super) until: Time,
     /// Whether the blocks are written and being synced.
     is_writing: bool,
@@ -32,7 +32,7 @@ impl<C: Chain> World<C> {
         self.ask_next(at);
     }
 
-    /// Asks the next member, if the last one has not answered.
+    /// Requests the missing blocks from the next member, once the previous request has timed out.
     pub(super) fn ask_next(&mut self, at: usize) {
         let now = self.scheduler.now();
         let members = self.committee.len() as u64;
@@ -50,7 +50,7 @@ impl<C: Chain> World<C> {
         self.transmit(at, Peer(peer), Packet::AskBlocks { from: Height(from) });
     }
 
-    /// Sends the durable blocks from this height on. A liar changes them.
+    /// Sends the durable blocks from height `from` onwards. A Byzantine member may corrupt them.
     pub(super) fn serve_blocks(&mut self, at: usize, to: Peer, from: Height) {
         let mut bodies = self.processes[at].node.blocks_from(from.0);
         if let Some(liar) = &mut self.processes[at].liar {
@@ -77,7 +77,7 @@ impl<C: Chain> World<C> {
         self.ask_node(at);
     }
 
-    /// The fetched blocks are durable.
+    /// Completes a block fetch: syncs and checks the fetched blocks, and notifies the protocol.
     pub(super) fn installed(&mut self, at: usize, run: u32) {
         let process = &mut self.processes[at];
         if process.run != run {

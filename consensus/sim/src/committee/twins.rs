@@ -1,11 +1,11 @@
-//! Twins (Bano and others 2020): one of four members runs twice, and every way to split the network in two
-//! rounds is tried.
+//! Implements Twins testing (Bano et al. 2020): one of four members runs as two processes, and every
+//! two-round sequence of network partitions is tried.
 //!
-//! Both copies follow the protocol, and they share one key. Together they contradict themselves, forget
-//! votes, and vote twice. A case consists of the twin's index, the two halves of the five processes in each
-//! round, and the length of the first round: until proposals, prepares or commits are on their way, or until
-//! views have failed. After the rounds all processes are connected, and all rules of an ordinary run must
-//! hold, including progress.
+//! Both twins follow the protocol, but they share one key. Together they look like a member that equivocates,
+//! forgets votes and votes twice. A test case consists of the twinned member, the partition of the five
+//! processes in each round, and the length of the first round. That round ends while proposals, prepares or
+//! commits are in flight, or after views have failed. After the two rounds the network heals, and all
+//! invariants of an ordinary run must hold, including liveness.
 
 use super::application::Chain;
 use super::model::ModelChain;
@@ -18,37 +18,37 @@ use synod_consensus_core::pbft::Pbft;
 
 /// The number of members. With the twin there is one process more.
 const MEMBERS: usize = 4;
-/// Ways to put five processes on two sides.
+/// The number of ways to partition five processes into two groups.
 const SPLITS: u64 = 16;
-/// How long the first round lasts, in microseconds.
+/// The possible durations of the first round of partitions, in microseconds.
 const FIRST_ROUND_US: [u64; 4] = [7_000, 9_000, 12_000, 1_300_000];
-/// How long the second lasts, in milliseconds.
+/// The duration of the second round of partitions, in milliseconds.
 const SECOND_ROUND_MS: u64 = 1_300;
-/// The mean delay, in microseconds.
+/// The mean message delay, in microseconds.
 const MEAN_US: u64 = 500;
 
-/// One case's cuts.
+/// The network partitions of one Twins test case.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Script {
-    /// The processes on the first side in each round, as bits.
+    /// For each round, a bitmap of the processes on the first side of the partition.
     sides: [u64; 2],
     first_round_us: u64,
 }
 
-/// The number of cases.
+/// The total number of Twins test cases.
 pub const CASES: u64 = MEMBERS as u64 * SPLITS * SPLITS * FIRST_ROUND_US.len() as u64;
 
-/// Runs one case under PBFT.
+/// Runs one Twins test case under PBFT.
 pub fn run_case(case: u64) -> Report {
     run_case_under::<Pbft>(case)
 }
 
-/// Runs one case under BPCon.
+/// Runs one Twins test case under BPCon.
 pub fn run_bpcon_case(case: u64) -> Report {
     run_case_under::<Bpcon>(case)
 }
 
-/// Runs one case of an ordering whose members may lie.
+/// Runs one Twins test case under the Byzantine-fault-tolerant protocol `P`.
 pub fn run_case_under<P: Simulated>(case: u64) -> Report {
     let member = (case % MEMBERS as u64) as usize;
     let rest = case / MEMBERS as u64;

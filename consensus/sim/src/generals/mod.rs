@@ -1,5 +1,5 @@
 //! The Byzantine generals (Lamport, Shostak and Pease 1982): a commander sends an order to his lieutenants, and some
-//! of them all are traitors.
+//! of the generals are traitors.
 //!
 //! Two conditions must hold, whatever the traitors say:
 //! - IC1: all loyal lieutenants obey the same order.
@@ -27,43 +27,43 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// A general by number.
+/// A general in the Byzantine generals problem, identified by number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct General(pub u8);
 
 /// The general who gives the order. All others are lieutenants.
 pub const COMMANDER: General = General(0);
 
-/// An order. Without one that he can trust, a lieutenant retreats.
+/// An order to attack or retreat. A lieutenant without a trustworthy order retreats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum Order {
-    /// Attack.
+    /// The order to attack.
     Attack,
-    /// Retreat, the default.
+    /// The order to retreat, which is the default.
     #[default]
     Retreat,
 }
 
-/// Both orders.
+/// All possible orders.
 pub const ORDERS: [Order; 2] = [Order::Attack, Order::Retreat];
 
-/// The generals, and the commander's order.
+/// An instance of the Byzantine generals problem: the generals, the traitors, and the commander's order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Army {
-    /// How many generals there are, the commander among them.
+    /// The number of generals, including the commander.
     pub generals: u8,
-    /// The traitors. They act together, and may tell each general something else.
+    /// The traitors, who collude and may send different messages to different generals.
     pub traitors: BTreeSet<General>,
     /// The commander's order if he is loyal.
     pub order: Order,
 }
 
-/// One message, on its way.
+/// A message from one general to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Message<'a> {
     /// The generals who passed the order on, from the commander to the sender. Its length is the round.
     pub path: &'a [General],
-    /// The receiver.
+    /// The general who receives the message.
     pub to: General,
     /// The order that the sender reports; `None` where a traitor says nothing.
     pub order: Option<Order>,
@@ -73,17 +73,18 @@ pub struct Message<'a> {
 pub type Decisions = BTreeMap<General, Order>;
 
 impl Army {
-    /// Whether a general is no traitor.
+    /// True if the general is not a traitor.
     pub fn is_loyal(&self, general: General) -> bool {
         !self.traitors.contains(&general)
     }
 
-    /// All generals but the commander.
+    /// Returns all generals except the commander.
     pub fn lieutenants(&self) -> impl Iterator<Item = General> + use<> {
         (1..self.generals).map(General)
     }
 
-    /// The condition that the loyal lieutenants' decisions break, if any.
+    /// Returns the interactive consistency condition (IC1 or IC2) that the loyal lieutenants' decisions
+    /// violate, if any.
     pub fn broken(&self, decisions: &Decisions) -> Option<&'static str> {
         let orders: BTreeSet<Order> = decisions.values().copied().collect();
         if orders.len() > 1 {

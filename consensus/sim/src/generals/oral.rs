@@ -1,11 +1,13 @@
-//! OM(m), by oral messages: a lieutenant can tell others anything about what he heard (LSP-1).
+//! Implements the oral messages algorithm OM(m). Messages are unsigned, so a traitor can misreport what he
+//! has received (LSP-1).
 
 use synod_types::mutant;
 
 use super::{Army, COMMANDER, Decisions, General, Message, Order};
 use crate::choices::Choices;
 
-/// How many messages OM(m) takes among so many generals: the sum of (n−1)!/(n−2−k)! for k from 0 to m.
+/// Returns the number of messages that OM(m) sends among n generals: the sum of (n−1)!/(n−2−k)! for k from 0
+/// to m.
 pub fn messages(generals: u8, m: u8) -> u64 {
     let receivers = (0..=m).map(|round| u64::from(generals.saturating_sub(1 + round)));
     let in_round = receivers.scan(1_u64, |senders, receivers| {
@@ -15,7 +17,8 @@ pub fn messages(generals: u8, m: u8) -> u64 {
     in_round.fold(0, u64::saturating_add)
 }
 
-/// Runs OM(m). `choices` are the traitors' lies, and `tell` hears every message.
+/// Runs the oral messages algorithm OM(m). `choices` determines what the traitors send, and `tell` is called
+/// for every message.
 pub fn run(army: &Army, m: u8, choices: &mut Choices, tell: &mut dyn FnMut(Message<'_>)) -> Decisions {
     let lieutenants: Vec<General> = army.lieutenants().collect();
     let decided = Oral { army, choices, tell }.om(m, &[COMMANDER], army.order, &lieutenants);
@@ -29,7 +32,8 @@ struct Oral<'a> {
 }
 
 impl Oral<'_> {
-    /// The algorithm among `lieutenants`, with the last of `path` as their commander: what each of them decides.
+    /// Runs one recursive step of OM(m), with the last general in `path` as the commander. Returns each
+    /// lieutenant's decision.
     fn om(&mut self, m: u8, path: &[General], order: Order, lieutenants: &[General]) -> Vec<Order> {
         // (1) The commander sends his order to every lieutenant.
         let heard: Vec<Order> = lieutenants.iter().map(|to| self.send(path, *to, order)).collect();
@@ -50,7 +54,8 @@ impl Oral<'_> {
         orders.iter().map(|orders| majority(orders)).collect()
     }
 
-    /// Sends one message, and returns the order that the receiver hears. No message counts as the default order.
+    /// Sends one message, and returns the order that the receiver gets. A missing message counts as the
+    /// default order.
     fn send(&mut self, path: &[General], to: General, order: Order) -> Order {
         let is_free = path.last().is_some_and(|from| !self.army.is_loyal(*from)) && self.army.is_loyal(to);
         let said = if is_free {
@@ -63,7 +68,7 @@ impl Oral<'_> {
     }
 }
 
-/// The order of more than half of them; otherwise the default, which is the same for everybody.
+/// Returns the order with a strict majority, or the default order in case of a tie.
 fn majority(orders: &[Order]) -> Order {
     let attacks = orders.iter().filter(|order| **order == Order::Attack).count();
     if 2 * attacks == orders.len() && mutant!("lsp-1-tie-is-mine") {

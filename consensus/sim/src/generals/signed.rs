@@ -1,7 +1,8 @@
-//! SM(m), by signed messages: no general can change an order that he passes on (LSP-2).
+//! Implements the signed messages algorithm SM(m), in which no general can alter an order that he relays
+//! (LSP-2).
 //!
-//! The paper assumes that signatures cannot be forged. Here the compiler guarantees it: only a [`Seal`] makes a [`Signed`]
-//! order, and each general, loyal or not, has only his own.
+//! The paper assumes that signatures cannot be forged. Here the type system guarantees it: only a [`Seal`]
+//! can create a [`Signed`] order, and each general, loyal or not, has only his own seal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,11 +11,12 @@ use synod_types::mutant;
 use super::{Army, COMMANDER, Decisions, General, Message, ORDERS, Order};
 use crate::choices::Choices;
 
-/// The means of one general to sign.
+/// A general's unforgeable signing capability, which stands in for a private key.
 #[derive(Debug)]
 pub struct Seal(General);
 
-/// The paper's `v : 0 : j₁ : … : jₖ`: an order, and those who signed it, each over all before him.
+/// An order with its chain of signatures, `v : 0 : j₁ : … : jₖ` in the paper. Each signature covers all
+/// earlier signatures.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Signed {
     battle: u64,
@@ -23,17 +25,17 @@ pub struct Signed {
 }
 
 impl Seal {
-    /// The seals of an army, to be handed out.
+    /// Creates the signing capability of every general in the army.
     fn all(army: &Army) -> Vec<Self> {
         (0..army.generals).map(|general| Self(General(general))).collect()
     }
 
-    /// A new order.
+    /// Creates an order signed by this general.
     pub fn sign(&self, battle: u64, order: Order) -> Signed {
         Signed { battle, order, signers: vec![self.0] }
     }
 
-    /// The same order with this signature behind the others.
+    /// Returns a copy of the signed order with this general's signature appended.
     pub fn countersign(&self, signed: &Signed) -> Signed {
         let signers = [&signed.signers[..], &[self.0]].concat();
         Signed { signers, ..*signed }
@@ -41,8 +43,9 @@ impl Seal {
 }
 
 impl Signed {
-    /// Whether it counts in this round: as many different generals signed it as there were rounds, the commander first.
-    /// Otherwise a traitor could show an order in the last round, when nobody can pass it on any more.
+    /// True if the order belongs to this battle and has exactly `round` distinct signatures, starting with
+    /// the commander's. Otherwise a traitor could reveal an order in the last round, when nobody can relay it
+    /// any more.
     fn is_valid(&self, battle: u64, round: usize) -> bool {
         let different: BTreeSet<General> = self.signers.iter().copied().collect();
         let is_of_battle = self.battle == battle || mutant!("lsp-2-other-battle");
@@ -53,16 +56,19 @@ impl Signed {
     }
 }
 
-/// How many messages SM(m) takes when no general lies: the order to each lieutenant, and from each to all others.
+/// Returns the number of messages that SM(m) sends if all generals are loyal: one to each lieutenant, and one
+/// from each lieutenant to every other.
 pub fn messages(generals: u8, m: u8) -> u64 {
     let lieutenants = u64::from(generals.saturating_sub(1));
     if m == 0 { lieutenants } else { lieutenants * lieutenants }
 }
 
-/// The number of this battle. The traitors still have signed orders of the battle before it.
+/// The ID of the current run of the algorithm. The traitors can try to replay signed orders from the previous
+/// run.
 const BATTLE: u64 = 2;
 
-/// Runs SM(m). `choices` are the traitors' lies, and `tell` hears every message.
+/// Runs the signed messages algorithm SM(m). `choices` determines what the traitors send, and `tell` is
+/// called for every message.
 pub fn run(army: &Army, m: u8, choices: &mut Choices, tell: &mut dyn FnMut(Message<'_>)) -> Decisions {
     let seals = Seal::all(army);
     let traitors: Vec<&Seal> = seals.iter().filter(|seal| !army.is_loyal(seal.0)).collect();
@@ -113,8 +119,9 @@ fn choice(orders: &BTreeSet<Order>) -> Order {
     }
 }
 
-/// The traitors' messages in a round: to each loyal lieutenant, any of the orders that he would believe. One path for each
-/// order is enough: he passes it on to all who have not signed it, and those who have signed it know it.
+/// Returns the traitors' messages in a round: for each loyal lieutenant, a chosen subset of the orders that
+/// he would accept. One signature chain per order is enough, because he relays the order to everyone who has
+/// not signed it, and the signers already know it.
 fn lies<'a>(
     seen: &BTreeSet<Signed>,
     traitors: &[&Seal],
@@ -139,8 +146,8 @@ fn lies<'a>(
     told
 }
 
-/// All orders that the traitors can make with their seals from those that they saw. A traitor signed last, and there are up
-/// to so many signatures.
+/// Returns the signed orders that the traitors can create or extend from the orders that they have seen. Each
+/// order ends with a traitor's signature, and has at most `signatures` signatures.
 fn possible(seen: &BTreeSet<Signed>, traitors: &[&Seal], signatures: usize) -> BTreeSet<Signed> {
     let own = traitors.iter().flat_map(|seal| ORDERS.map(|order| seal.sign(BATTLE, order)));
     let mut made: BTreeSet<Signed> = own.collect();

@@ -1,4 +1,5 @@
-//! Every lie of every traitor among up to four generals, and random lies among more.
+//! Tests every possible behaviour of the traitors for up to four generals, and random behaviour for larger
+//! armies.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,10 @@
-//! One attacker: a peer of every node that has a share of the hash power and knows all blocks.
+//! Simulates a proof-of-work attacker that is connected to every node, has a share of the hash rate, and
+//! knows all blocks.
 //!
-//! It mines a branch in secret and releases it late, bends block times, and publishes invalid blocks, bodies
-//! that do not belong to their headers, and headers without bodies. It floods nodes with orphans and with
-//! headers of little work, and claims chains that it does not have. It cannot break the hash.
+//! The attacker mines a private branch and releases it late (selfish mining), and manipulates timestamps. It
+//! publishes invalid blocks, bodies that do not match their headers, and headers without bodies. It floods
+//! nodes with orphans and low-work headers, and advertises chains that it does not have. It cannot break the
+//! hash function.
 
 use std::rc::Rc;
 
@@ -16,27 +18,28 @@ use synod_consensus_core::pow::{Body, HashedHeader, Message, Work};
 use synod_consensus_core::protocol::Peer;
 use synod_consensus_core::random::Random;
 
-/// Hashes in one mining event of the attacker.
+/// The number of hashes that the attacker tries in one mining event.
 const HASHES: u32 = 1;
-/// Milliseconds between two floods.
+/// The minimum and maximum time between two header floods, in milliseconds.
 const ATTACK_MS: (u64, u64) = (200, 2_000);
-/// Headers in one flood.
+/// The number of headers in one flood.
 const FLOOD: usize = 12;
 
-/// The attacker.
+/// The state of the simulated attacking miner.
 pub(super) struct Attacker<L> {
     ledger: L,
-    /// Hash power, in hashes in a thousand seconds.
+    /// The hash rate, in hashes per thousand seconds.
     power: u64,
-    /// The tip of the branch that it serves to other nodes.
+    /// The tip of the branch that the attacker serves to other nodes.
     shown: Option<BlockHash>,
-    /// Secret blocks, lowest first.
+    /// The blocks that the attacker has mined but not released, lowest first.
     private: Vec<Body>,
-    /// The number of secret blocks at which it releases them.
+    /// The length at which the attacker releases its private branch.
     patience: u64,
-    /// If set, it never gives up its first branch, and keeps it secret until the public chain is higher than this.
+    /// If set, the attacker never abandons its first branch, and keeps it private until the public chain
+    /// exceeds this height.
     deeper_than: Option<u64>,
-    /// The block that it mines, the next nonce, and whether execution will accept the block.
+    /// The block that the attacker is mining, the next nonce, and whether the block is valid.
     search: Option<(Block, u32, bool)>,
 }
 
@@ -49,7 +52,7 @@ pub(super) fn is_wanted(swarm: &Swarm) -> bool {
 }
 
 impl<L: Ledger> Attacker<L> {
-    /// An attacker with 10 to 45 % of all power.
+    /// Creates an attacker with 10% to 45% of the total hash rate.
     pub(super) fn new(ledger: L, random: &mut Random) -> Self {
         let percent = random.between(10, 45);
         let power = super::POWER * percent / (100 - percent);
@@ -57,7 +60,8 @@ impl<L: Ledger> Attacker<L> {
         Self { ledger, power, shown: None, private: Vec::new(), patience, deeper_than: None, search: None }
     }
 
-    /// Lets it work with this power, and only on replacing blocks with `depth` others on top.
+    /// Gives the attacker the hash rate `power`, and makes it aim only to revert blocks that are `depth`
+    /// blocks deep.
     pub(super) fn replace_settled(&mut self, power: u64, depth: u64) {
         self.power = power;
         self.deeper_than = Some(depth);
@@ -138,7 +142,8 @@ impl<L: Ledger> World<'_, L> {
         attacker.search = Some((block, nonce, !spoils));
     }
 
-    /// The lowest or highest time that the rules allow, a time just below the lowest, or the true time.
+    /// Picks the timestamp for the attacker's next block: the lowest or highest valid time, a time just below
+    /// the lowest, or the true time.
     fn attacker_time(&mut self, parent: BlockHash) -> UnixMillis {
         let true_ms = self.true_ms();
         let lowest = self.lowest_time(parent);
@@ -154,8 +159,8 @@ impl<L: Ledger> World<'_, L> {
         UnixMillis(seconds.max(lowest) * 1000)
     }
 
-    /// The lowest time that the rules allow: one second above the median of eleven blocks. If times must not
-    /// go back, it is at least the parent's time.
+    /// Returns the lowest valid timestamp for a child of `parent`: one second above the median of the last
+    /// eleven blocks, and at least the parent's timestamp if time must be monotonic.
     fn lowest_time(&self, parent: BlockHash) -> u64 {
         let mut times = Vec::new();
         let mut at = parent;
@@ -273,7 +278,8 @@ impl<L: Ledger> World<'_, L> {
         self.count("orphan flood");
     }
 
-    /// Floods a node with a branch from the genesis block. Its late times make it easy to mine.
+    /// Floods a node with the headers of a branch from the genesis block. Late timestamps lower the branch's
+    /// difficulty, so it is cheap to mine.
     fn flood_light_headers(&mut self) {
         let node = self.random.below(self.nodes.len() as u64);
         let mut parent = self.facts.genesis();
@@ -296,7 +302,7 @@ impl<L: Ledger> World<'_, L> {
             .find(|header| target.is_met_by(header.hash()))
     }
 
-    /// Answers a node's requests with the branch that it has released.
+    /// Responds to a node's request from the branch that the attacker has released.
     pub(super) fn attacker_hears(&mut self, from: u8, message: &Message) {
         let Some(shown) = self.attacker.as_ref().and_then(|attacker| attacker.shown) else { return };
         let answer = match message {

@@ -1,12 +1,15 @@
-//! The observer: checks at every step that each node keeps the rules.
+//! Implements the observer, which checks throughout a proof-of-work simulation that each node preserves these
+//! invariants:
 //!
-//! - A1: a node's appends and rewinds make one chain, and its tip is the heaviest valid chain that it has, by
-//!   the observer's own sums. A rewind of settled blocks raises an event.
-//! - A2: no invalid block is executed, and no valid one refused. Headers obey the rules.
-//! - A5, A10: a node still has the blocks that it announced or condemned after a power cut.
-//! - A6, in `ending`: after healing, all chains agree up to six blocks below the tips within ten block
-//!   intervals, and grow.
-//! - A7: nothing grows beyond its limit. A9: an honest node is accused of nothing but slowness.
+//! - A1: a node's appends and rewinds form one chain, which is the heaviest valid chain that the node has, by
+//!   the observer's own calculation. Reverting settled blocks raises an event.
+//! - A2: no invalid block is executed, and no valid block is rejected. Headers obey the rules.
+//! - A5, A10: after a power failure, a node still has the blocks that it announced, and remembers those that
+//!   it marked invalid.
+//! - A6, in `ending`: within ten block intervals of healing, all chains agree except for their last six
+//!   blocks, and they keep growing.
+//! - A7: no data structure grows beyond its limit.
+//! - A9: an honest node is never accused of anything except slowness.
 
 use synod_types::BlockHash;
 
@@ -111,7 +114,7 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    /// After a start: checks that the node still has the block that it announced (A5, A10).
+    /// Checks that a restarted node still has the heaviest block that it announced (A5, A10).
     pub(super) fn check_kept(&mut self, node: usize) {
         let Some(told) = self.nodes[node].told else { return };
         if told != self.facts.genesis() && self.nodes[node].ledger.load(told).is_none() {
@@ -119,7 +122,7 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    /// After a start: checks that a condemned block is still condemned (A10).
+    /// Checks that a restarted node still remembers the last block that it marked invalid (A10).
     pub(super) fn check_condemned(&mut self, node: usize) {
         let (Some(replica), Some(hash)) = (&self.nodes[node].replica, self.nodes[node].condemned) else {
             return;

@@ -1,4 +1,5 @@
-//! Causes the drawn faults (partitions, stalls, crashes, pauses, wrong clocks, failing syncs), and ends them.
+//! Injects the faults that the seed has selected (partitions, stalls, crashes, pauses, wrong clocks and
+//! failing syncs), and later heals them.
 
 use super::node::Clock;
 use super::{Event, World};
@@ -8,17 +9,17 @@ use synod_consensus_core::{Input, Peer};
 
 /// Milliseconds between two attempts to cause a fault.
 const CHAOS_MS: (u64, u64) = (500, 4_000);
-/// How far a clock may be behind. It may not be as far ahead, because the chain's times would then lie in the
-/// future until long after the run.
+/// The maximum amount by which a faulty clock lags. Clocks never run this far ahead, because block timestamps
+/// would then stay in the future until long after the run.
 const HOUR_MS: i64 = 3_600_000;
 /// How long a partition lasts.
 const PARTITION_MS: (u64, u64) = (1_000, 40_000);
 
-/// The end of one fault.
+/// An action that ends an injected fault.
 pub(super) enum Mend {
-    /// These directions are joined again.
+    /// Restore the given one-way links.
     Join(Vec<(usize, usize)>),
-    /// This node's disk has room again.
+    /// Free up space on the given node's full disk.
     Free(usize),
 }
 
@@ -133,7 +134,7 @@ impl<L: Ledger> World<'_, L> {
         self.scheduler.schedule(self.scheduler.now().plus_ms(down), Event::Restart { node: node as u8 });
     }
 
-    /// The power may fail between a write and the end of its sync (S-C1).
+    /// Occasionally schedules a power failure between a write and the end of its sync (S-C1).
     pub(super) fn crash_within(&mut self, node: usize, sync_us: u64) {
         if self.swarm.has(Fault::Crash) && self.has_faults() && self.random.chance(20_000) {
             let at = self.scheduler.now().plus_us(self.random.below(sync_us));
@@ -141,8 +142,8 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    /// Most clocks are off by less than the future limit; with the fault, some by much more, and some stand
-    /// still.
+    /// Gives a node a random clock offset and drift. Most offsets are within the limit for future timestamps.
+    /// With the clock fault enabled, some offsets are much larger, and some clocks stop.
     pub(super) fn draw_clock(&mut self, node: usize) {
         let is_wild = self.swarm.has(Fault::Clock) && self.random.chance(200_000);
         let (reach, drift) = match (self.swarm.has(Fault::Clock), is_wild) {

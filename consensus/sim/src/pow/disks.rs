@@ -1,9 +1,9 @@
-//! Faults of disks: failing syncs (S-D3), full disks (S-D4), empty ones (S-C4), older ones (S-C5), and
-//! damaged bytes (S-D5).
+//! Injects disk faults: failing syncs (S-D3), full disks (S-D4), wiped disks (S-C4), restores of old backups
+//! (S-C5), and bit rot (S-D5).
 //!
-//! A failed sync ends the process (GEN-4). A full disk does not: the node takes no new blocks, still answers,
-//! and continues when there is room. Under proof of work there are no votes. So a node with an empty or old
-//! disk only has to find the chain again, which A6 checks.
+//! A failed sync ends the process (GEN-4). A full disk does not: the node stores no new blocks, keeps
+//! responding, and continues once there is free space. Proof of work has no votes, so a node with a wiped or
+//! outdated disk only has to sync the chain again, which A6 checks.
 
 use super::chaos::Mend;
 use super::{Event, World};
@@ -14,7 +14,7 @@ use crate::swarm::Fault;
 const RETRY_MS: u64 = 250;
 /// How long a disk stays full, in milliseconds.
 const FULL_MS: (u64, u64) = (500, 20_000);
-/// The height from which on a disk may be wiped or copied. A shorter chain is too easy to find again.
+/// The minimum height at which a disk is wiped or backed up. A shorter chain would be too easy to sync again.
 const WORTH_LOSING: u64 = 3;
 
 impl<L: Ledger> World<'_, L> {
@@ -131,7 +131,8 @@ impl<L: Ledger> World<'_, L> {
         self.listen_to_ledger(node);
     }
 
-    /// Counts a wiped disk as filled again, because all tips agree: the node got the chain from others (A6).
+    /// Records the coverage event that a node with a wiped disk has synced the chain again, once the chains
+    /// have converged (A6).
     pub(super) fn count_wiped(&mut self) {
         if self.nodes.iter().any(|node| node.wiped_at.is_some()) {
             self.count("wiped disk filled again");

@@ -14,10 +14,10 @@ use synod_consensus_core::pow::{Body, Event as Told, Fault, Job, Message, Outcom
 use synod_consensus_core::protocol::{Input, Peer, Protocol};
 use synod_consensus_core::time::Time;
 
-/// Hashes in one mining event. With more, miners that restart together at a new tip would also find blocks
-/// together, and easier targets would not make blocks come faster.
+/// The number of hashes tried in one mining event. With more, miners that restart together at a new tip would
+/// also find blocks together, and easier targets would not speed up blocks.
 const HASHES: u64 = 1;
-/// Milliseconds between two calls of clients.
+/// The minimum and maximum time between two client actions, in milliseconds.
 const CLIENT_MS: (u64, u64) = (50, 1_500);
 
 impl<L: Ledger> World<'_, L> {
@@ -124,7 +124,7 @@ impl<L: Ledger> World<'_, L> {
             .schedule(at.max(state.paused_until), Event::Mine { node, search: state.search_number });
     }
 
-    /// The block log's sync returned, so the blocks that it covered are durable.
+    /// Handles the completion of a block log sync, and reports the synced blocks to the protocol.
     pub(super) fn synced(&mut self, node: u8, run: u32) {
         let now = self.scheduler.now();
         let index = usize::from(node);
@@ -378,7 +378,7 @@ impl<L: Ledger> World<'_, L> {
         self.count(if is_soft { "peer slow" } else { "attacker accused" });
     }
 
-    /// The true time, without the error of any node's clock.
+    /// Returns the true Unix time in milliseconds, without any node's clock error.
     pub(super) fn true_ms(&self) -> u64 {
         EPOCH_MS + self.scheduler.now().0 / 1000
     }

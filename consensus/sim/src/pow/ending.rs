@@ -1,15 +1,15 @@
-//! The end of a run: the faults stop, and then the network must make progress (A6).
+//! Drives the end of a proof-of-work run: the faults stop, and the network must then make progress (A6).
 //!
-//! 1. The faults end when the chain is long enough, or after some time. If no branch was abandoned by then,
-//!    the network is split once more until both parts have mined. So every run contains a reorganisation.
-//! 2. Healing. After wrong clocks, the difficulty needs some time to recover, and the time limit of A6 starts
-//!    only then.
-//! 3. Within ten block intervals, all chains must agree up to six blocks below the tips, and grow. The run
-//!    must contain enough blocks and a reorganisation.
-//! 4. Finally one more block is found, its announcement is lost for all nodes, and mining stops. The other
-//!    nodes get the block only if they ask again for lost messages (GEN-8).
+//! 1. The faults end when the chain is long enough, or after a time limit. If no reorganisation has occurred
+//!    by then, the network is partitioned once more until both sides have mined a block.
+//! 2. The network heals. After clock faults, the difficulty needs some time to recover, and the time limit of
+//!    A6 starts only then.
+//! 3. Within ten block intervals, all chains must agree except for their last six blocks, and must grow. The
+//!    run must contain enough blocks and a reorganisation.
+//! 4. One more block is mined, its announcement is lost, and mining stops. The other nodes get the block only
+//!    if they poll their peers (GEN-8).
 //!
-//! The split and the loss are left out if the options exclude partitions and lost messages.
+//! The partition and the message loss are skipped if the options exclude those faults.
 
 use synod_types::BlockHash;
 
@@ -27,18 +27,19 @@ const DECIDED: u64 = 20;
 const SAFETY_MS: u64 = 240_000;
 /// The time in which both parts of a split network should find a block, in milliseconds.
 const PARTED_MS: u64 = 300_000;
-/// The maximum number of splits in a run.
+/// The maximum number of partitions that are injected to force a reorganisation.
 const PARTINGS: u64 = 5;
-/// The time for the difficulty to recover after healing, in milliseconds. Clocks that were a minute ahead
-/// leave block times in the future, which must pass first. After a standstill, the network catches up with
-/// its schedule in blocks of two hashes each. A6 applies only when mining a block takes longer than sending
-/// it.
+/// The time allowed for the difficulty to recover after healing, in milliseconds.
+///
+/// Clocks that were a minute ahead leave block timestamps in the future, which must pass first. After a
+/// stall, the network catches up with its schedule using blocks of two hashes each. The liveness check (A6)
+/// applies only when mining a block takes longer than sending it.
 const CALM_MS: u64 = 180_000;
 /// The nodes have ten block intervals to converge, and must stay together for five more.
 const CONVERGE_MS: u64 = 10 * super::SPACING * 1000;
 const STAY_MS: u64 = 5 * super::SPACING * 1000;
-/// The time for the blocks that are still missing, in milliseconds. At the ordinary pace this is more than
-/// enough.
+/// The time allowed after healing to reach the required number of blocks, in milliseconds. It is generous at
+/// the normal block rate.
 const DECIDE_MS: u64 = 300_000;
 /// How long messages are lost after the last block, in milliseconds.
 const HUSH_MS: u64 = 2_000;
@@ -48,17 +49,17 @@ const LAST_WORDS_MS: u64 = 60_000;
 /// The stage of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// All drawn faults may happen.
+    /// All faults that the seed selected may occur.
     Faults,
     /// The network is split in two until both parts have found a block.
     Parted { since: Time },
     /// The faults are over.
     Healed { since: Time },
-    /// The difficulty has recovered. The heaviest tip had this height then.
+    /// The difficulty has recovered. `height` is the height of the heaviest tip at that moment.
     Calm { since: Time, height: u64, converged: bool, apart: Option<Time> },
-    /// The next block will be the last.
+    /// The next mined block will be the last of the run.
     LastBlock,
-    /// The last block was found.
+    /// The last block has been mined, and all nodes must now obtain it.
     LastWords { since: Time },
     /// The run is over.
     Over,
@@ -210,7 +211,7 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    /// Checks that the transactions submitted before the network was calm are executed.
+    /// Checks that all transactions submitted before the network recovered have been executed.
     fn check_waiting(&mut self, calm: Time) {
         let tip = self.public_tip();
         let Some(node) = self.nodes.iter().position(|node| node.ledger.tip() == tip) else { return };
@@ -263,7 +264,7 @@ impl<L: Ledger> World<'_, L> {
         self.violate("A6", || format!("the tips differ by {spread} blocks {when}: {}", tips.join(", ")));
     }
 
-    /// The number of blocks from the highest common ancestor of all tips to the highest tip.
+    /// Returns the number of blocks from the highest common ancestor of all tips to the highest tip.
     fn spread(&self) -> u64 {
         let tips: Vec<BlockHash> = self.nodes.iter().map(|node| node.ledger.tip()).collect();
         let common = tips.iter().fold(tips[0], |common, tip| self.facts.common(common, *tip));
@@ -271,7 +272,7 @@ impl<L: Ledger> World<'_, L> {
         highest - self.facts.height(common)
     }
 
-    /// The lowest tip's height.
+    /// Returns the height of the lowest tip among the nodes.
     pub(super) fn lowest(&self) -> u64 {
         self.nodes.iter().map(|node| self.facts.height(node.ledger.tip())).min().unwrap_or(0)
     }

@@ -1,5 +1,7 @@
-//! The observer's facts about every block that was mined in a run. It computes work, medians and ancestors
-//! with its own arithmetic, and shares nothing with the protocol but the header's bytes.
+//! Holds the observer's record of every block mined in a run.
+//!
+//! Work, median times and ancestry are computed independently. The observer shares only the header's bytes
+//! with the protocol under test.
 
 use std::collections::BTreeMap;
 
@@ -8,40 +10,40 @@ use synod_types::{BlockHash, Header};
 
 use synod_consensus_core::pow::Body;
 
-/// One block.
+/// The observer's independently computed data about one mined block.
 pub(super) struct Fact {
-    /// The header.
+    /// The block's header.
     pub(super) header: Header,
-    /// The number of blocks below it.
+    /// The block's height.
     pub(super) height: u64,
-    /// Summed work, without the genesis block.
+    /// The cumulative work up to the block, excluding the genesis block.
     pub(super) work: U512,
-    /// Whether execution must accept it.
+    /// True if the block is valid, so that execution must accept it.
     pub(super) valid: bool,
     /// The body that belongs to the header.
     pub(super) body: Option<Body>,
 }
 
-/// All blocks.
+/// The observer's record of all blocks mined in a simulation run.
 pub(super) struct Facts {
     blocks: BTreeMap<BlockHash, Fact>,
     genesis: BlockHash,
 }
 
 impl Facts {
-    /// Starts with the genesis block.
+    /// Creates a record that contains only the genesis block.
     pub(super) fn new(genesis: Header) -> Self {
         let hash = genesis.hash();
         let fact = Fact { header: genesis, height: 0, work: U512::ZERO, valid: true, body: None };
         Self { blocks: [(hash, fact)].into(), genesis: hash }
     }
 
-    /// The genesis block.
+    /// Returns the hash of the genesis block.
     pub(super) fn genesis(&self) -> BlockHash {
         self.genesis
     }
 
-    /// A block's facts.
+    /// Returns the recorded data about a block.
     pub(super) fn get(&self, hash: BlockHash) -> Option<&Fact> {
         self.blocks.get(&hash)
     }
@@ -60,23 +62,23 @@ impl Facts {
         self.blocks.insert(body.hash(), fact);
     }
 
-    /// Summed work up to a block; zero when it is unknown.
+    /// Returns the cumulative work up to a block, or zero if the block is unknown.
     pub(super) fn work(&self, hash: BlockHash) -> U512 {
         self.blocks.get(&hash).map_or(U512::ZERO, |fact| fact.work)
     }
 
-    /// A block's height; zero when it is unknown.
+    /// Returns a block's height, or zero if the block is unknown.
     pub(super) fn height(&self, hash: BlockHash) -> u64 {
         self.blocks.get(&hash).map_or(0, |fact| fact.height)
     }
 
-    /// Its parent; the genesis block is its own.
+    /// Returns the hash of a block's parent. The genesis block counts as its own parent.
     pub(super) fn parent(&self, hash: BlockHash) -> BlockHash {
         let fact = self.blocks.get(&hash).filter(|fact| fact.height > 0);
         fact.map_or(self.genesis, |fact| fact.header.parent)
     }
 
-    /// The highest common ancestor of both blocks.
+    /// Returns the highest common ancestor of two blocks.
     pub(super) fn common(&self, left: BlockHash, right: BlockHash) -> BlockHash {
         let mut left = left;
         let mut right = right;
@@ -90,7 +92,7 @@ impl Facts {
         left
     }
 
-    /// The latest time in any header of this chain.
+    /// Returns the latest header timestamp in the chain that ends at `hash`.
     pub(super) fn latest_time(&self, hash: BlockHash) -> u32 {
         let mut latest = 0;
         let mut at = hash;
@@ -101,13 +103,13 @@ impl Facts {
         latest
     }
 
-    /// Whether `ancestor` is `hash` or below it.
+    /// True if `ancestor` is the block `hash` or one of its ancestors.
     pub(super) fn is_below(&self, ancestor: BlockHash, hash: BlockHash) -> bool {
         self.common(ancestor, hash) == ancestor
     }
 
-    /// The rule that a block's header breaks, if any. It concerns the header's work, the median of its
-    /// ancestors' times, or, if times must not go back, its parent's time.
+    /// Describes the rule that a block's header violates, if any. Checks the proof of work, the median time
+    /// past and, if time must be monotonic, the parent's timestamp.
     pub(super) fn header_fault(&self, hash: BlockHash, monotonic_time: bool) -> Option<String> {
         let fact = self.blocks.get(&hash)?;
         let number = U256::from_le_bytes(hash.0.0);
@@ -131,7 +133,7 @@ impl Facts {
     }
 }
 
-/// The target of compact bits, by shifting bytes.
+/// Decodes a compact target independently of the production code.
 pub(super) fn target(bits: u32) -> U512 {
     let mantissa = U512::from(bits & 0x00ff_ffff);
     let length = (bits >> 24) as usize;

@@ -1,7 +1,8 @@
-//! Damaged frames (S-N4). The received bytes go through the real decoder and the real checks.
+//! Injects corrupted network frames (S-N4). The received bytes go through the real decoder and the real
+//! checks.
 //!
-//! Between honest nodes, authentication detects the damage: the frame is dropped with its connection, and the
-//! peers connect again. A damaged frame from the attacker counts as the attacker's own message.
+//! Between honest nodes, transport authentication detects the corruption: the frame is dropped, and the peers
+//! reconnect. A corrupted frame from the attacker counts as a message that the attacker sent deliberately.
 
 use std::rc::Rc;
 
@@ -66,7 +67,8 @@ impl<L: Ledger> World<'_, L> {
     }
 }
 
-/// Flips bits, cuts short, adds bytes, lies about a length, or replaces everything.
+/// Corrupts a message: flips bits, truncates it, appends bytes, overwrites a possible length field, or
+/// replaces all bytes.
 fn garble(mut bytes: Vec<u8>, random: &mut Random) -> Vec<u8> {
     let length = bytes.len() as u64;
     match random.below(5) {

@@ -41,17 +41,18 @@ use synod_consensus_core::pow::{Body, Config, Message};
 use synod_consensus_core::protocol::Peer;
 use synod_consensus_core::random::Random;
 
-/// True time at virtual time 0: the genesis block's.
+/// The Unix time in milliseconds at which every simulation starts, which is also the genesis block's
+/// timestamp.
 pub const EPOCH_MS: u64 = 1_700_000_000_000;
 /// Seconds between blocks.
 const SPACING: u64 = 2;
-/// The genesis target: 32 hashes a block.
+/// The compact genesis target, which takes 32 hashes per block on average.
 const GENESIS_BITS: u32 = 0x2007_ffff;
-/// The total hash power of the honest nodes, in hashes in a thousand seconds: 32 hashes in one block
+/// The total hash rate of the honest nodes, in hashes per thousand seconds. It equals 32 hashes per block
 /// interval.
 const POWER: u64 = 16_000;
-/// A run has a few thousand events. With more events than this it is stuck: the nodes only exchange useless
-/// messages.
+/// The number of events after which a run is considered stuck in an exchange of useless messages. A normal
+/// run has a few thousand events.
 pub(crate) const EVENTS: u64 = 1_000_000;
 /// Milliseconds between the observer's audits.
 const AUDIT_MS: u64 = 500;
@@ -74,7 +75,7 @@ enum Event {
     Audit,
 }
 
-/// One run.
+/// The complete state of one proof-of-work simulation run.
 struct World<'a, L> {
     config: Config,
     random: Random,
@@ -95,12 +96,12 @@ struct World<'a, L> {
     target_blocks: u64,
     healed_height: Option<u64>,
     ending: Ending,
-    /// The cell of the table of models that this run is for.
+    /// The extra state that is kept if this run tests a cell of the fault-model table.
     trial: Option<Trial>,
     setting: &'a Setting<'a, L>,
 }
 
-/// Runs one seed.
+/// Runs the proof-of-work simulation for one seed.
 pub fn run<L: Ledger>(options: &Options, setting: &Setting<'_, L>) -> Report {
     let mut world = World::new(options, setting, None);
     let blocks = world.run_to_end();
@@ -234,12 +235,12 @@ impl<'a, L: Ledger> World<'a, L> {
         }
     }
 
-    /// The wall clock of a node.
+    /// Returns the wall-clock time of a node, including its clock error.
     fn wall(&self, node: usize) -> synod_types::UnixMillis {
         self.nodes[node].clock.wall(EPOCH_MS, self.scheduler.now())
     }
 
-    /// The heaviest block that an honest node has executed.
+    /// Returns the heaviest tip of any honest node.
     fn public_tip(&self) -> BlockHash {
         let tips = self.nodes.iter().map(|node| node.ledger.tip());
         tips.max_by_key(|tip| self.facts.work(*tip)).unwrap_or(self.facts.genesis())
@@ -282,12 +283,12 @@ impl<'a, L: Ledger> World<'a, L> {
     }
 }
 
-/// The address that gets a node's rewards.
+/// Returns the address that receives a node's mining rewards.
 pub(crate) fn recipient(node: usize) -> Address {
     Address::repeat_byte(node as u8 + 1)
 }
 
-/// A short name for a block.
+/// Returns a 64-bit abbreviation of a block hash, for the trace.
 fn short(hash: BlockHash) -> u64 {
     u64::from_le_bytes(hash.0.0[8..16].try_into().expect("eight bytes"))
 }

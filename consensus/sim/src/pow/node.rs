@@ -1,4 +1,5 @@
-//! One honest node of the simulation: a replica, its ledger, journal, clock and miner.
+//! Defines an honest node of the proof-of-work simulation: a replica with its ledger, journal, clock and
+//! miner.
 
 use std::collections::VecDeque;
 
@@ -13,17 +14,18 @@ use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
 use synod_consensus_core::{Durable, Input};
 
-/// A wall clock that is wrong.
+/// A simulated wall clock with an offset and a drift.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Clock {
-    /// Milliseconds ahead of true time.
+    /// The clock's offset from true time, in milliseconds.
     pub(super) offset_ms: i64,
-    /// Microseconds gained in a second.
+    /// The clock's drift, in microseconds gained per second.
     pub(super) drift_ppm: i64,
 }
 
 impl Clock {
-    /// The time that the clock shows at virtual time `now`. True time at virtual time 0 is `epoch_ms`.
+    /// Returns the time that the clock shows at virtual time `now`. `epoch_ms` is the true time at virtual
+    /// time 0.
     pub(super) fn wall(&self, epoch_ms: u64, now: Time) -> UnixMillis {
         let elapsed = (now.0 / 1000) as i64;
         let shown = epoch_ms as i64 + elapsed + elapsed * self.drift_ppm / 1_000_000 + self.offset_ms;
@@ -33,65 +35,65 @@ impl Clock {
 
 /// A block that is being mined.
 pub(super) struct Search {
-    /// The template.
+    /// The block template that is being mined.
     pub(super) block: Block,
-    /// The next nonce.
+    /// The next nonce to try.
     pub(super) nonce: u32,
 }
 
 /// A block that the log has written but not yet synced.
 pub(super) type Written = (Position, BlockHash);
 
-/// One node.
+/// A simulated honest proof-of-work node.
 pub(super) struct Node<L> {
-    /// `None` while it is down.
+    /// The running replica, or `None` while the node is down.
     pub(super) replica: Option<Replica<ProofOfWork>>,
-    /// Its ledger and block log.
+    /// The node's ledger and block log.
     pub(super) ledger: L,
-    /// Its journal.
+    /// The node's journal, which records invalid blocks.
     pub(super) journal: ModelJournal<Record>,
-    /// Its clock.
+    /// The node's wall clock.
     pub(super) clock: Clock,
     /// Counts restarts. Events from before a restart are ignored.
     pub(super) run: u32,
-    /// The wake-up that is scheduled.
+    /// The time of the node's next scheduled wake-up.
     pub(super) wake: Option<Time>,
-    /// When its current pause ends.
+    /// The time at which the node's current pause ends.
     pub(super) paused_until: Time,
-    /// Hash power, in hashes in a thousand seconds.
+    /// The hash rate, in hashes per thousand seconds.
     pub(super) power: u64,
-    /// The block that its miner works on.
+    /// The block that the node's miner is working on.
     pub(super) search: Option<Search>,
-    /// Counts mined templates. Mining events of earlier ones are ignored.
+    /// The sequence number of the current nonce search. Mining events of earlier searches are ignored.
     pub(super) search_number: u64,
-    /// The template made last.
+    /// The most recently assembled block template.
     pub(super) template: Option<Block>,
     /// The blocks that are appended but not yet durable.
     pub(super) written: VecDeque<Written>,
-    /// How many of these blocks the running sync covers.
+    /// The number of blocks in `written` that the running sync covers, or `None` if no sync is running.
     pub(super) syncing: Option<usize>,
     /// Microseconds that a sync takes.
     pub(super) sync_us: u64,
-    /// The heaviest block that it announced.
+    /// The heaviest block that the node has announced.
     pub(super) told: Option<BlockHash>,
-    /// The highest height that it reported as settled and did not reverse.
+    /// The highest height that the node has reported as settled and has not reverted.
     pub(super) settled: u64,
-    /// Whether it has rewound below that height, and must still report it.
+    /// True if the node has reverted settled blocks and has not yet raised the event that reports it.
     pub(super) owes_event: bool,
-    /// The newest block that it reported as condemned.
+    /// The last block that the node reported as invalid.
     pub(super) condemned: Option<BlockHash>,
-    /// Whether its disk is full.
+    /// True if the node's disk is full.
     pub(super) is_full: bool,
-    /// Whether there is a copy of its disk, to be restored later.
+    /// True if a backup image of the node's disk exists, to be restored later.
     pub(super) has_image: bool,
-    /// The height of its tip when its disk was wiped.
+    /// The height of the node's tip when its disk was wiped.
     pub(super) wiped_at: Option<u64>,
-    /// Its peers.
+    /// The peers to which the node connects.
     pub(super) peers: Vec<Peer>,
 }
 
 impl<L: Ledger> Node<L> {
-    /// A node that is down.
+    /// Creates a node that has not been started yet.
     pub(super) fn new(ledger: L, power: u64, sync_us: u64, peers: Vec<Peer>) -> Self {
         Self {
             replica: None,
@@ -119,7 +121,7 @@ impl<L: Ledger> Node<L> {
         }
     }
 
-    /// Starts it from its log and journal.
+    /// Starts the node's replica from its block log and journal.
     pub(super) fn start(&mut self, config: Config, seed: u64, now: Time, wall: UnixMillis) {
         let proof = Durable::proven_by(&self.journal);
         let history = self.ledger.history();
@@ -129,7 +131,7 @@ impl<L: Ledger> Node<L> {
         self.wake = None;
     }
 
-    /// Cuts its power.
+    /// Simulates a power failure of the node.
     pub(super) fn power_cut(&mut self, random: &mut Random) {
         self.replica = None;
         self.run += 1;
@@ -144,8 +146,8 @@ impl<L: Ledger> Node<L> {
         self.ledger.power_cut(random);
     }
 
-    /// Restores the copy of its disk, or an empty disk if there is none, while the node is off. The node has
-    /// then forgotten what it announced since, and need not keep it.
+    /// Restores a stopped node's disk from the backup image, or wipes the disk if there is no image. The node
+    /// is then no longer expected to have the blocks that it announced.
     pub(super) fn restore_image(&mut self) {
         self.journal.restore_image();
         self.ledger.restore_image();
@@ -153,7 +155,7 @@ impl<L: Ledger> Node<L> {
         self.condemned = None;
     }
 
-    /// Whether all its blocks are executed and durable.
+    /// True if the node is running and all its appended blocks are executed and durable.
     pub(super) fn is_quiet(&self) -> bool {
         self.written.is_empty()
             && self.replica.as_ref().is_some_and(|replica| !replica.protocol().is_executing())

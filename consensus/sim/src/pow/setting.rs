@@ -1,4 +1,5 @@
-//! The chain of the simulated networks: its parameters, its genesis block, and the nodes' limits.
+//! Defines the chain of the proof-of-work simulations: its parameters, its genesis block, and the nodes'
+//! limits.
 
 use alloy_primitives::B256;
 use synod_types::genesis::ProofOfWork as Parameters;
@@ -7,7 +8,7 @@ use synod_types::{BlockHash, Header};
 use super::{EPOCH_MS, GENESIS_BITS};
 use synod_consensus_core::pow::{Config, Limits, Rules};
 
-/// Blocks are settled early, so that short runs contain reversals.
+/// The depth at which blocks count as settled. It is small, so that even short runs revert settled blocks.
 const SETTLED_DEPTH: u64 = 8;
 
 /// The chain's parameters and ledgers, for all runs.
@@ -16,16 +17,16 @@ pub struct Setting<'a, L> {
     pub parameters: Parameters,
     /// The genesis block's header.
     pub genesis: Header,
-    /// Makes an empty ledger. The number determines everything random in it.
+    /// Creates an empty ledger from a seed, which determines all of the ledger's random behaviour.
     pub open: &'a dyn Fn(u64) -> L,
 }
 
-/// The parameters of the simulated networks.
+/// Returns the proof-of-work parameters of the simulated networks.
 pub fn parameters() -> Parameters {
     Parameters { settled_depth: SETTLED_DEPTH, ..Parameters::testnet(GENESIS_BITS) }
 }
 
-/// The genesis header of chains on the model ledger.
+/// Returns the genesis header of chains that use the model ledger.
 pub fn genesis() -> Header {
     Header {
         version: 1,
@@ -37,7 +38,7 @@ pub fn genesis() -> Header {
     }
 }
 
-/// The network's rules, and small limits, so that runs reach them.
+/// Returns the nodes' configuration, with limits that are small enough for simulation runs to reach them.
 pub(super) fn config<L>(setting: &Setting<'_, L>) -> Config {
     let limits = Limits {
         orphans: 24,

@@ -1,4 +1,4 @@
-//! Whole runs.
+//! Tests complete runs of the proof-of-work simulation.
 #![allow(clippy::unwrap_used)]
 
 use crate::{Options, run};

@@ -1,12 +1,12 @@
-//! Runs the cells of the table of models for proof of work. Nothing fails but what the cell says:
+//! Runs the proof-of-work cells of the fault-model table. Only the faults that the cell specifies occur:
 //!
-//! - Miners that lie work on one secret branch, from the genesis block on. They publish it once it has the most
-//!   work and the others have settled a block.
-//! - Messages between two halves of the honest nodes are as late as the timing allows.
-//! - After a while some miners stop for good, and a transaction is submitted. It must be settled in time at all
-//!   honest nodes that still run.
+//! - The Byzantine miners work on one private branch from the genesis block. They publish it once it has the
+//!   most work and the honest nodes have settled a block.
+//! - Messages between two halves of the honest nodes are delayed as long as the timing model allows.
+//! - After a while, some miners stop permanently, and a transaction is submitted. It must be settled in time
+//!   at all honest nodes that are still running.
 //!
-//! The cell is unsafe if honest nodes ever settle different blocks at one height.
+//! The cell is unsafe if honest nodes ever settle different blocks at the same height.
 
 use std::rc::Rc;
 
@@ -27,7 +27,7 @@ const SUBMITTED_MS: u64 = 250_000;
 /// The time in which the transaction must be settled, in milliseconds: twice the average.
 const SETTLING_MS: u64 = 400_000;
 
-/// A cell, and the events of its run so far.
+/// The parameters and observations of a run that tests one cell of the fault-model table.
 pub(super) struct Trial {
     /// The number of miners, honest or not. All have the same hash power.
     miners: usize,
@@ -38,14 +38,15 @@ pub(super) struct Trial {
     chains: Vec<Vec<BlockHash>>,
     /// The first block that was settled at each height from 1 on, and the node that settled it.
     settled: Vec<(BlockHash, usize)>,
-    /// The honest nodes at which the transaction is settled.
+    /// For each honest node, whether the test transaction is settled there.
     served: Vec<bool>,
     /// How honest nodes came to settle different blocks.
     split: Option<String>,
 }
 
-/// Runs one seed. `options` has the number of all miners, of those that lie, and the timing; `stopped` others stop.
-/// Also says how honest nodes came to settle different blocks, if they did.
+/// Runs one seed of a fault-model test. `options` gives the total and Byzantine numbers of miners and the
+/// timing model, and `stopped` is the number of honest miners that crash. Also describes how honest nodes
+/// settled different blocks, if they did.
 pub(crate) fn run(options: &Options, stopped: usize) -> (Report, Option<String>) {
     let miners = options.nodes.unwrap_or(1).max(1);
     let liars = options.byzantine.unwrap_or(0).min(miners - 1);
@@ -77,18 +78,18 @@ pub(crate) fn run(options: &Options, stopped: usize) -> (Report, Option<String>)
 }
 
 impl Trial {
-    /// The hash power of one miner.
+    /// Returns the hash rate of one miner.
     pub(super) fn power(&self) -> u64 {
         POWER / self.miners as u64
     }
 
-    /// Limits that are large enough for branches of hundreds of blocks.
+    /// Returns limits that are large enough for branches of hundreds of blocks.
     pub(super) fn limits(&self) -> Limits {
         Limits { recent_blocks: 12, ..Limits::default() }
     }
 
-    /// When a message arrives that the network would deliver at `at`. It is late if it passes between the two
-    /// halves of the honest nodes, and the timing allows it.
+    /// Returns the arrival time of a message that would normally arrive at `at`. Messages between the two
+    /// halves of the honest nodes are delayed as long as the timing model allows.
     pub(super) fn arrival(&self, from: usize, to: usize, at: Time) -> Time {
         let honest = self.miners - self.liars;
         if from >= honest || to >= honest || from % 2 == to % 2 {
@@ -105,7 +106,8 @@ impl Trial {
 }
 
 impl<L: Ledger> World<'_, L> {
-    /// Notes a block that an honest node has executed, and the one far below that is settled by it.
+    /// Records a block that an honest node has executed, and checks that all nodes agree on the ancestor that
+    /// thereby becomes settled.
     pub(super) fn note_settled(&mut self, node: usize, executed: BlockHash) {
         let Some(trial) = &mut self.trial else { return };
         let depth = self.config.rules.settled_depth as usize;
@@ -132,7 +134,8 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    /// Whether an honest miner began the block after the transaction was submitted. Liars leave it out.
+    /// True if the block counts as containing the test transaction, because an honest miner started it after
+    /// the submission. Byzantine miners censor the transaction.
     fn has_transaction(&self, hash: BlockHash) -> bool {
         let Some(fact) = self.facts.get(hash) else { return false };
         let is_later = u64::from(fact.header.time) > (EPOCH_MS + SUBMITTED_MS) / 1000;

@@ -1,28 +1,30 @@
-//! By n-register assignment, which writes n words at once: here for n processes.
+//! Solves consensus for n processes with n-register assignment, which writes n words atomically.
 //!
-//! Each process writes its proposal and, in the same moment, its name into one word for each pair that it belongs to.
-//! The later of a pair overwrites the earlier, so every process can tell which one was first.
+//! Each process atomically writes its proposal, and writes its ID into one word for each pair of processes
+//! that it belongs to. The later process of a pair overwrites the earlier one, so every process can tell
+//! which was first.
 //!
-//! Herlihy's full construction serves 2n − 2 processes, and he proves that no more are possible. For n = 2 this one does as
-//! much.
+//! Herlihy's full construction serves 2n − 2 processes, and he proves that no more are possible. For n = 2,
+//! this construction is equally strong.
 
 use synod_types::mutant;
 
 use super::memory::{Answer, Memory};
 
-/// Memory that can write several words at once. No processor has it; the simulated memory does.
+/// Shared memory that can write several words atomically. Only the simulated memory supports this, because
+/// processors do not.
 pub trait Assign: Memory {
-    /// Writes all of `words`, as one operation.
+    /// Writes all of `words` atomically.
     ///
     /// # Errors
-    /// When the process crashes.
+    /// Fails if the process crashes.
     fn assign(&mut self, words: &[(usize, u64)]) -> Answer<()>;
 }
 
-/// Decides what the first of `processes` proposes.
+/// Runs consensus among `processes` processes, and returns the proposal of the process that wrote first.
 ///
 /// # Errors
-/// When the process crashes.
+/// Fails if the process crashes.
 pub fn decide(memory: &mut dyn Assign, me: usize, processes: usize, proposal: u64) -> Answer {
     let others = (0..processes).filter(|other| *other != me);
     let mut words: Vec<(usize, u64)> = others.map(|other| (pair(me, other), 1 + me as u64)).collect();
@@ -42,7 +44,7 @@ pub fn decide(memory: &mut dyn Assign, me: usize, processes: usize, proposal: u6
     unreachable!("somebody was first: this process has written")
 }
 
-/// The proposal of `candidate`, if it wrote before all others.
+/// Returns the proposal of `candidate` if it wrote before all other processes.
 fn first(memory: &mut dyn Assign, candidate: usize, processes: usize) -> Answer<Option<u64>> {
     let proposal = memory.read(candidate)?;
     if proposal == 0 {
@@ -57,7 +59,7 @@ fn first(memory: &mut dyn Assign, candidate: usize, processes: usize) -> Answer<
     Ok(Some(proposal))
 }
 
-/// The word of two processes, behind their proposals.
+/// Returns the address of the word that two processes share. These words come after the proposals.
 fn pair(one: usize, other: usize) -> usize {
     let low = one.min(other);
     let high = one.max(other);

@@ -1,26 +1,29 @@
-//! By registers alone and a coin (Aspnes and Herlihy 1990): every process decides with probability 1.
+//! Solves randomised consensus with only registers and coin flips (Aspnes and Herlihy 1990). Every process
+//! decides with probability 1.
 //!
-//! Without the coin it is impossible: registers have consensus number 1 (SHM-1). Processes race in rounds, each with
-//! a preference. A leading process decides once all that disagree with it are two rounds behind. Leaders that disagree
-//! flip a shared coin: all vote at random until the sum of the votes is so far from 0 that a few more hardly change its
-//! sign. If two processes still see the coin fall differently, another round follows.
+//! Deterministic consensus is impossible here, because registers have consensus number 1 (SHM-1). Processes
+//! race through rounds, each with a preferred value. A leading process decides once all processes that
+//! disagree with it are two rounds behind. Leaders that disagree flip a shared coin: all vote at random until
+//! the sum is so far from 0 that a few more votes are unlikely to change its sign. If two processes still see
+//! different outcomes, another round follows.
 
 use synod_types::mutant;
 
 use super::memory::{Answer, Memory};
 use synod_consensus_core::Random;
 
-/// The word that a process shows to all. `prefers` is `None` while it has no preference.
+/// The round and preferred value that a process publishes in its register. `prefers` is `None` while the
+/// process has no preference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Runner {
     round: u64,
     prefers: Option<bool>,
 }
 
-/// Decides between `false` and `true`.
+/// Runs randomised binary consensus, and returns the decided value.
 ///
 /// # Errors
-/// When the process crashes.
+/// Fails if the process crashes.
 pub fn decide(
     memory: &mut dyn Memory,
     random: &mut Random,
@@ -52,7 +55,7 @@ pub fn decide(
     }
 }
 
-/// The shared coin of a round: a random walk that all processes make together.
+/// Flips the shared coin of a round, using a random walk to which all processes contribute.
 fn flip(
     memory: &mut dyn Memory,
     random: &mut Random,

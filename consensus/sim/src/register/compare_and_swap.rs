@@ -1,14 +1,16 @@
-//! By compare-and-swap: wait-free for any number of processes (SHM-3).
+//! Solves consensus with compare-and-swap, which is wait-free for any number of processes (SHM-3).
 
 use super::memory::{Answer, Memory};
 
-/// The process that was first, counted from 1; 0 before.
+/// The address of the word that holds the winning process's number, counted from 1. The word is 0 until a
+/// process wins.
 const FIRST: usize = 0;
 
-/// Decides what the first process proposes. Each process proposes at most once.
+/// Runs consensus, and returns the proposal of the process whose compare-and-swap succeeded. Each process may
+/// propose at most once.
 ///
 /// # Errors
-/// When the process crashes.
+/// Fails if the process crashes.
 pub fn decide(memory: &mut dyn Memory, me: usize, proposal: u64) -> Answer {
     memory.write(FIRST + 1 + me, proposal)?;
     match memory.compare_and_swap(FIRST, 0, 1 + me as u64)? {

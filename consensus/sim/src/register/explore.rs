@@ -1,4 +1,4 @@
-//! Every interleaving of a few processes, operation by operation.
+//! Explores every interleaving of a few shared-memory processes, one operation at a time.
 //!
 //! [`Step`] lets a process perform one operation. A process that crashes takes no further step.
 
@@ -8,7 +8,7 @@ use super::assignment::Assign;
 use super::memory::{Answer, Memory, Operation, Stopped};
 use super::step::Step;
 
-/// The code of a process. It must depend on nothing but the answers.
+/// The code of a process. It must be deterministic, and depend only on the results of its memory operations.
 pub(super) type Algorithm<'a> = Box<dyn Fn(&mut Step<'_>) -> Answer + 'a>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,8 +54,8 @@ impl World {
         self.processes[who].answers.len()
     }
 
-    /// How many steps a process needs from here on when no other moves; `None` if more than `patience`. One that ended
-    /// without a decision goes on.
+    /// Returns how many steps a process needs to decide if it runs alone from this state, or `None` if it
+    /// exceeds the given step limit. A process that was stopped without a decision resumes.
     pub(super) fn alone(&self, algorithms: &[Algorithm<'_>], who: usize, patience: usize) -> Option<usize> {
         let mut world = self.clone();
         world.processes[who].decided = None;
@@ -66,7 +66,7 @@ impl World {
         })
     }
 
-    /// Two processes decided differently. 0 is no decision.
+    /// True if two processes have decided different values. The value 0 means no decision.
     fn disagrees(&self) -> bool {
         let decided = self.processes.iter().filter_map(|process| process.decided);
         decided.filter(|value| *value != 0).collect::<BTreeSet<u64>>().len() > 1
@@ -76,20 +76,20 @@ impl World {
 /// The result of an exploration.
 pub(super) struct Explored {
     pub(super) worlds: BTreeSet<World>,
-    /// A process reached the bound of its steps and was not followed further.
+    /// True if some process reached the step limit, so that the exploration is incomplete.
     pub(super) is_cut: bool,
     /// A shortest schedule after which two processes decided differently.
     pub(super) disagreement: Option<Vec<usize>>,
 }
 
 impl Explored {
-    /// The most steps that a process took.
+    /// Returns the largest number of steps that any process took.
     pub(super) fn steps(&self) -> usize {
         let steps = |world: &World| world.processes.iter().map(|process| process.answers.len()).max();
         self.worlds.iter().filter_map(steps).max().unwrap_or(0)
     }
 
-    /// The worlds in which every process has decided.
+    /// Returns the decisions in each explored state in which every process has decided.
     pub(super) fn ends(&self) -> impl Iterator<Item = Vec<u64>> {
         let decided = |world: &World| world.processes.iter().map(|process| process.decided).collect();
         self.worlds.iter().filter_map(decided)
@@ -121,8 +121,8 @@ pub(super) fn explore(algorithms: &[Algorithm<'_>], bound: usize) -> Explored {
     found
 }
 
-/// A scheduler that looks one step ahead: no process may decide while another can move instead. Answers the number of
-/// steps until none can, or `limit`.
+/// Runs an adversarial scheduler that looks one step ahead, and never lets a process decide while another can
+/// move without deciding. Returns the number of steps until a decision is unavoidable, or `limit`.
 pub(super) fn delay(algorithms: &[Algorithm<'_>], limit: usize) -> usize {
     let mut world = World::new(algorithms.len());
     let mut last = 0;
@@ -140,8 +140,8 @@ pub(super) fn delay(algorithms: &[Algorithm<'_>], limit: usize) -> usize {
     limit
 }
 
-/// Memory for algorithms that wait: a compare-and-swap that failed is forgotten, since the process tries it again as if
-/// it had not moved. So a loop that waits is one state, and not endlessly many.
+/// A memory wrapper for algorithms that spin. It discards a failed compare-and-swap, because the process
+/// retries from the same state. A spin loop therefore counts as one state instead of infinitely many.
 pub(super) struct Waiting<'a, 'b>(pub(super) &'a mut Step<'b>);
 
 impl Memory for Waiting<'_, '_> {

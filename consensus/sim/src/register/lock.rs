@@ -1,4 +1,5 @@
-//! By a lock: safe, but if its holder stops, all others wait for ever (SHM-2).
+//! Solves consensus with a lock. The algorithm is safe, but if the lock holder crashes, all other processes
+//! wait for ever (SHM-2).
 
 use synod_types::mutant;
 
@@ -7,10 +8,11 @@ use super::memory::{Answer, Memory};
 const LOCK: usize = 0;
 const VALUE: usize = 1;
 
-/// Decides `proposal`, unless something was decided before.
+/// Returns the decided value, which is `proposal` unless another value was decided earlier.
 ///
 /// # Errors
-/// When the process crashes. If it holds the lock then, no other process ever gets it.
+/// Fails if the process crashes. If it holds the lock at that point, no other process can ever acquire the
+/// lock.
 pub fn decide(memory: &mut dyn Memory, proposal: u64) -> Answer {
     lock(memory)?;
     let mut decided = memory.read(VALUE)?;

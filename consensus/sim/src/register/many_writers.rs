@@ -1,29 +1,29 @@
-//! A register for many writers, made of one register for each (SHM-4).
+//! Builds a multi-writer register from one single-writer register per process (SHM-4).
 //!
-//! A writer reads all stamps and writes a higher one. The register's value is the one with the highest stamp; of equal
-//! stamps the higher writer's counts. Two reads with equal stamps saw the same write, even if the value went from A to B
-//! and back between them.
+//! A writer reads all timestamps and writes a higher one. The register's value is the value with the highest
+//! timestamp, and the higher writer ID breaks ties. Two reads with equal timestamps saw the same write, so a
+//! change from A to B and back to A is always detected.
 
 use synod_types::mutant;
 
 use super::memory::{Answer, Memory};
 use super::reused::successor;
 
-/// One write. The order of stamps is the order of writes.
+/// A written value with its timestamp. Timestamps order the writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Stamped {
-    /// Higher than all that the writer saw.
+    /// The write's sequence number, which is higher than any that the writer had seen.
     pub sequence: u32,
-    /// The process that wrote it.
+    /// The process that wrote the value.
     pub writer: usize,
-    /// The value.
+    /// The written value.
     pub value: u32,
 }
 
-/// Reads the register.
+/// Reads the multi-writer register.
 ///
 /// # Errors
-/// When the process crashes.
+/// Fails if the process crashes.
 pub fn read(memory: &mut dyn Memory, writers: usize) -> Answer<Stamped> {
     let mut newest = Stamped::default();
     for writer in 0..writers {
@@ -32,10 +32,10 @@ pub fn read(memory: &mut dyn Memory, writers: usize) -> Answer<Stamped> {
     Ok(newest)
 }
 
-/// Writes the register.
+/// Writes the multi-writer register.
 ///
 /// # Errors
-/// When the process crashes, or after 2³² − 1 writes.
+/// Fails if the process crashes, or after 2³² − 1 writes.
 pub fn write(memory: &mut dyn Memory, writers: usize, me: usize, value: u32) -> Answer<()> {
     let seen = if mutant!("shm-4-own-sequence") { read_one(memory, me)? } else { read(memory, writers)? };
     let sequence = successor(seen.sequence)?;

@@ -1,17 +1,18 @@
-//! Shared memory as the theory has it: atomic words, and processes that may stop after any operation.
+//! Defines the theoretical shared-memory model: atomic words, and processes that may crash after any
+//! operation.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use synod_types::mutant;
 use thiserror::Error;
 
-/// Why a process got no answer.
+/// The reason why a process stopped without a result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum Stopped {
-    /// It crashed, and takes no further step.
+    /// The process crashed, and takes no further step.
     #[error("the process crashed")]
     Crashed,
-    /// A number that must grow has reached its end. After 0 it would repeat numbers that were used before.
+    /// A sequence number has reached its maximum. Wrapping around would reuse earlier numbers.
     #[error("the sequence numbers are used up")]
     UsedUp,
 }
@@ -22,35 +23,35 @@ pub type Answer<T = u64> = Result<T, Stopped>;
 /// One atomic operation on one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Operation {
-    /// Answers the word.
+    /// Returns the word's value.
     Read,
-    /// Replaces the word and tells nothing of what it held.
+    /// Overwrites the word without returning its previous value.
     Write(u64),
-    /// Replaces the word and answers what it held.
+    /// Overwrites the word and returns its previous value.
     Swap(u64),
-    /// Adds to the word and answers what it held.
+    /// Adds to the word and returns its previous value.
     FetchAdd(u64),
-    /// Replaces the word if it holds what is expected, and answers what it held.
+    /// Overwrites the word if it holds the expected value, and returns its previous value.
     CompareAndSwap {
         /// The value that the word must hold.
         expected: u64,
-        /// The value that replaces it.
+        /// The value to store if the comparison succeeds.
         new: u64,
     },
 }
 
-/// Words that several processes share. All begin at 0.
+/// Memory words that several processes share. All words are initially 0.
 pub trait Memory {
-    /// Performs one operation. After a crash there is no answer, whether it took effect or not.
+    /// Performs one atomic operation and returns its result.
     ///
     /// # Errors
-    /// When the process crashes.
+    /// Fails if the process crashes. The operation may or may not have taken effect.
     fn apply(&mut self, word: usize, operation: Operation) -> Answer;
 
     /// Reads a word.
     ///
     /// # Errors
-    /// When the process crashes.
+    /// Fails if the process crashes.
     fn read(&mut self, word: usize) -> Answer {
         self.apply(word, Operation::Read)
     }
@@ -58,34 +59,35 @@ pub trait Memory {
     /// Writes a word.
     ///
     /// # Errors
-    /// When the process crashes.
+    /// Fails if the process crashes.
     fn write(&mut self, word: usize, value: u64) -> Answer<()> {
         self.apply(word, Operation::Write(value)).map(drop)
     }
 
-    /// Writes `new` where `expected` stands, and answers what stood there.
+    /// Writes `new` if the word holds `expected`, and returns the word's previous value.
     ///
     /// # Errors
-    /// When the process crashes.
+    /// Fails if the process crashes.
     fn compare_and_swap(&mut self, word: usize, expected: u64, new: u64) -> Answer {
         self.apply(word, Operation::CompareAndSwap { expected, new })
     }
 }
 
-/// An atomic word of a real machine, or of `loom`, which tries every order that the machine may choose.
+/// An atomic word, either of the real machine or of `loom`, which explores every ordering that the memory
+/// model allows.
 pub trait Atomic {
-    /// As [`AtomicU64::load`].
+    /// Loads the value, like [`AtomicU64::load`].
     fn load(&self, order: Ordering) -> u64;
-    /// As [`AtomicU64::store`].
+    /// Stores a value, like [`AtomicU64::store`].
     fn store(&self, value: u64, order: Ordering);
-    /// As [`AtomicU64::swap`].
+    /// Stores a value and returns the previous value, like [`AtomicU64::swap`].
     fn swap(&self, value: u64, order: Ordering) -> u64;
-    /// As [`AtomicU64::fetch_add`].
+    /// Adds to the value and returns the previous value, like [`AtomicU64::fetch_add`].
     fn fetch_add(&self, value: u64, order: Ordering) -> u64;
-    /// As [`AtomicU64::compare_exchange`].
+    /// Stores `new` if the value equals `expected`, like [`AtomicU64::compare_exchange`].
     ///
     /// # Errors
-    /// The value that the word holds instead.
+    /// Returns the current value if it differs from `expected`.
     fn compare_exchange(
         &self,
         expected: u64,
@@ -123,11 +125,11 @@ impl Atomic for AtomicU64 {
     }
 }
 
-/// The memory of a real machine, for one thread.
+/// One thread's handle to shared memory that consists of real atomics.
 ///
-/// Reads and writes are sequentially consistent: the algorithms from registers alone write one word and then read
-/// another, which weaker orders let a processor exchange. Where an operation reads and writes at once, acquire
-/// and release are enough: a process that sees the effect also sees what was written before (SHM-3).
+/// Reads and writes are sequentially consistent, because the register-only algorithms write one word and then
+/// read another, which weaker orderings allow the processor to reorder. Read-modify-write operations need
+/// only acquire and release: a process that sees their effect also sees everything written before (SHM-3).
 #[derive(Debug)]
 pub struct Shared<'a, A>(pub &'a [A]);
 

@@ -1,9 +1,9 @@
-//! Consensus on one machine, between processes that share memory: where the committee protocols come from.
+//! Implements consensus between processes that share memory, as an introduction to the committee protocols.
 //!
-//! Each process proposes a value, and all must decide the same one of them, although any process may stop at any
+//! Each process proposes a value, and all must agree on one proposal, although any process may stop at any
 //! moment. How well they can do this depends on the operations of the memory:
 //!
-//! | by | a process decides | if another one stops | processes |
+//! | algorithm | a process decides | if another one stops | processes |
 //! |---|---|---|---|
 //! | [`lock`] | when the holder goes on | the others may wait for ever | any |
 //! | [`compare_and_swap`] | after 3 steps (*wait-free*) | the others decide | any |

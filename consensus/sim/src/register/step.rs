@@ -1,8 +1,8 @@
-//! One operation of a process.
+//! Runs a shared-memory algorithm one operation at a time.
 //!
-//! An algorithm's next operation depends only on the earlier answers of memory. So a process is the list of these answers.
-//! To take a step, the algorithm runs again on the list, performs one more operation, and is cut off. A process that
-//! crashes takes no further step.
+//! An algorithm's next operation depends only on the results of its earlier operations, so the list of those
+//! results is the whole state of a process. To take a step, the algorithm is replayed from the list, performs
+//! one more operation, and is then interrupted. A process that crashes takes no further step.
 
 use std::collections::BTreeMap;
 

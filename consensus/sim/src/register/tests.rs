@@ -1,6 +1,7 @@
-//! Which algorithm is wait-free, which blocks, which is safe and no more: every interleaving of a few processes.
+//! Tests which algorithms are wait-free, which can block, and which are only safe, by exploring every
+//! interleaving of a few processes.
 //!
-//! Each search prints its number of states. A process that reaches the bound on its steps fails the test.
+//! Each search prints its number of states. A process that reaches the step limit fails the test.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,8 @@
-//! By test-and-set, swap or fetch-and-add: wait-free for two processes, and for no third.
+//! Solves consensus with test-and-set, swap or fetch-and-add, which is wait-free for two processes but not
+//! for three.
 //!
-//! The first process learns that it is first. Another one learns only that it is not, and takes the proposal of the
-//! other. With three processes there are two others.
+//! The first process learns that it won. A later process learns only that it lost, and adopts the other
+//! process's proposal. With three processes, a loser cannot tell which of the other two won.
 
 use super::memory::{Answer, Memory, Operation};
 
@@ -10,18 +11,18 @@ const ORDER: usize = 0;
 /// The operation that tells the first process that it is the first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Object {
-    /// Sets a bit and answers whether it was set.
+    /// Sets a bit, and returns whether the bit was already set.
     TestAndSet,
-    /// Puts one's own name and answers the last one.
+    /// Stores the process's ID, and returns the previously stored ID.
     Swap,
-    /// Counts.
+    /// Increments a counter, and returns its previous value.
     FetchAndAdd,
 }
 
-/// Decides what the first of two processes proposes. `me` is 0 or 1.
+/// Runs consensus between two processes, and returns the first process's proposal. `me` is 0 or 1.
 ///
 /// # Errors
-/// When the process crashes.
+/// Fails if the process crashes.
 pub fn decide(memory: &mut dyn Memory, object: Object, me: usize, proposal: u64) -> Answer {
     memory.write(ORDER + 1 + me, proposal)?;
     let operation = match object {

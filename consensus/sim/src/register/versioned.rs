@@ -1,37 +1,40 @@
-//! By versions, without a lock: safe, and a process that runs alone for a while decides.
+//! Solves consensus with version numbers instead of a lock. The algorithm is safe and obstruction-free: a
+//! process that runs alone for long enough decides.
 //!
-//! The procedure for a process with the number N: stop if the register's version is above N; write N there; read the
-//! value; write ours only if it is unset. [`torn`] does this with four operations, and two processes can decide
-//! differently. [`attempt`] does it in two halves, each of them atomic. The same two halves on a majority of several
-//! machines are Paxos: see [`synod_consensus_core::paxos`], where they are called PREPARE and ACCEPT.
+//! A process with version number N aborts if the register's version is above N. Otherwise it writes N, reads
+//! the value, and writes its own proposal only if the value is unset. [`torn`] uses four separate operations
+//! for this, so two processes can decide differently. [`attempt`] uses two phases, each of which is atomic.
+//! The same two phases on a majority of several machines are Paxos: see [`synod_consensus_core::paxos`],
+//! where they are called PREPARE and ACCEPT.
 
 use synod_types::mutant;
 
 use super::memory::{Answer, Memory, Stopped};
 
-/// The state of one machine, in one word, so that it is read and written at once.
+/// The state of one Paxos-style acceptor, packed into one word so that it is read and written atomically.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 struct Register {
-    /// The highest number that came: lower ones are refused.
+    /// The highest version number seen. Lower numbers are rejected.
     promised: u16,
-    /// The number under which the value was written; 0 while it is unset.
+    /// The version number with which the value was written, or 0 while the value is unset.
     accepted: u16,
     value: u32,
 }
 
-/// One attempt with a number that no other process uses; `None` if a higher one came first.
+/// Makes one attempt to decide, with a version number that no other process uses. Returns `None` if a higher
+/// number pre-empted the attempt.
 ///
-/// `machines` are the registers that answer: the only one, or any majority of several.
+/// `machines` are the registers to use: either the only register, or any majority of several.
 ///
 /// # Errors
-/// When the process crashes.
+/// Fails if the process crashes.
 pub fn attempt(
     memory: &mut dyn Memory,
     machines: &[usize],
     number: u16,
     proposal: u32,
 ) -> Answer<Option<u32>> {
-    // First half: no lower number can write any more, and what they wrote is told.
+    // Phase 1: block all lower numbers, and learn what they have written.
     let mut newest = Register::default();
     for machine in machines {
         let promise = |held| Register { promised: number, ..held };
@@ -45,7 +48,7 @@ pub fn attempt(
             newest = held;
         }
     }
-    // Second half: the newest value again, or ours if there is none.
+    // Phase 2: write the newest value again, or our proposal if there is none.
     let is_unset = newest.accepted == 0 || mutant!("versioned-own-value");
     let value = if is_unset { proposal } else { newest.value };
     let accepted = Register { promised: number, accepted: number, value };
@@ -57,7 +60,8 @@ pub fn attempt(
     Ok(Some(value))
 }
 
-/// Changes a register unless a higher number came first, as one operation; answers what it held.
+/// Atomically changes a register unless it has seen a higher version number. Returns the previous content if
+/// the change was made.
 fn update(
     memory: &mut dyn Memory,
     machine: usize,
@@ -76,10 +80,11 @@ fn update(
     }
 }
 
-/// Attempts with higher and higher numbers until one succeeds. Two processes can stop each other for ever.
+/// Retries with increasing version numbers until an attempt succeeds. Two processes can pre-empt each other
+/// for ever.
 ///
 /// # Errors
-/// When the process crashes, or has no number left.
+/// Fails if the process crashes or runs out of version numbers.
 pub fn decide(memory: &mut dyn Memory, machines: &[usize], me: u16, processes: u16, proposal: u32) -> Answer {
     let mut number = 1 + me;
     loop {
@@ -90,10 +95,11 @@ pub fn decide(memory: &mut dyn Memory, machines: &[usize], me: u16, processes: u
     }
 }
 
-/// The procedure with version and value in two words: **wrong**, and here to show it. 0 when it stops.
+/// A **deliberately incorrect** variant that keeps the version and the value in separate words, to
+/// demonstrate the race. Returns 0 if the attempt is aborted.
 ///
 /// # Errors
-/// When the process crashes.
+/// Fails if the process crashes.
 pub fn torn(memory: &mut dyn Memory, number: u64, proposal: u64) -> Answer {
     const VERSION: usize = 0;
     const VALUE: usize = 1;
@@ -109,7 +115,7 @@ pub fn torn(memory: &mut dyn Memory, number: u64, proposal: u64) -> Answer {
     Ok(proposal)
 }
 
-/// The highest number that came to a register, and its value.
+/// Unpacks a register's highest version number and its value.
 pub(crate) fn version_and_value(word: u64) -> (u16, u32) {
     let Register { promised, value, .. } = word.into();
     (promised, value)

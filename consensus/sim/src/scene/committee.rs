@@ -1,4 +1,5 @@
-//! The nodes below a committee's replicas: a pool of named payloads, a chain of hashes, and the simulator's liars.
+//! Hosts a committee's replicas in scenes (scripted scenarios). Each member has a mempool of payloads named
+//! by letters and a chain of hashes, and can be made Byzantine.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,13 +23,15 @@ use crate::pow::EPOCH_MS;
 use crate::swarm::{Fault, Swarm};
 use crate::words::{Names, Written, committee_event, list};
 
-/// The lies that a script can name, and how they are told. Liars of crash-fault protocols know only the first.
+/// The attacks that a script can name, each with its fault and its narration. Crash-fault-tolerant protocols
+/// support only the first attack.
 const LIES: [(&str, Fault, &str); 3] = [
     ("equivocate", Fault::Equivocate, "will tell another story to"),
     ("silence", Fault::Silence, "will say nothing to"),
     ("forge", Fault::BadCertificate, "will send forged proofs to"),
 ];
-/// With this seed, a forger replaces or omits what was accepted. Other forgeries fail at their signatures.
+/// The seed with which a forging member replaces or omits accepted values. Other forgeries would simply fail
+/// the signature check.
 const FORGERY: u64 = 2;
 
 pub(super) struct Members<P: Simulated> {
@@ -39,21 +42,22 @@ pub(super) struct Members<P: Simulated> {
 
 struct Node<P: Simulated> {
     signer: Signer,
-    /// The payloads that wait, each with whether it is proposed, and since when it waits.
+    /// The pending payloads, each with a flag for whether it has been proposed, and its arrival time.
     pool: Vec<(Payload, bool, Time)>,
     chain: Vec<(String, BlockHash)>,
     certificate: Option<Certificate>,
-    /// The liar, and the members that it lies to.
+    /// The adversary that makes this member Byzantine, and the members that it attacks.
     liar: Option<(P::Liar, Vec<usize>)>,
 }
 
-/// A payload is a time, its letter, and the one account that it touches.
+/// Builds a scene's payload from a timestamp, the letter that names the payload, and the one account that it
+/// touches.
 fn payload(letter: u8, account: &[u8]) -> Payload {
     let bytes = [&EPOCH_MS.to_be_bytes()[..], &[letter], account].concat();
     Payload::new(bytes.into()).expect("it has a time")
 }
 
-/// A liar's second payload: B for A.
+/// Returns the conflicting payload that an equivocating member proposes, named by the next letter: B for A.
 fn another(first: &Payload) -> Payload {
     payload(b'A' + (first.bytes()[8] - b'A' + 1) % 26, b"liar's")
 }
@@ -92,7 +96,7 @@ impl<P: Simulated<Record: Written>> Members<P> {
 }
 
 impl<P: Simulated<Record: Written>> Network<Members<P>> {
-    /// `submit A to 0 touching x`.
+    /// Executes a script line such as `submit A to 0 touching x`, which adds a payload to members' mempools.
     fn submit(&mut self, line: &Line, log: &mut Log) -> Result<(), String> {
         let (letter, [to, touching]) = line.parts(["to", "touching"]);
         let letter = script::letter(&letter)?;
@@ -118,7 +122,7 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         Ok(())
     }
 
-    /// `lie 0 equivocate to 3`.
+    /// Executes a script line such as `lie 0 equivocate to 3`, which makes a member Byzantine.
     fn lie(&mut self, line: &Line, log: &mut Log) -> Result<(), String> {
         let lies = &LIES[..if P::MODEL == FaultModel::Byzantine { LIES.len() } else { 1 }];
         let usage =

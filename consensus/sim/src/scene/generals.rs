@@ -1,4 +1,5 @@
-//! The Byzantine generals with oral messages, round by round. General 0 commands an attack.
+//! Plays the Byzantine generals' oral messages algorithm as a scene, round by round. General 0 orders an
+//! attack.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +10,13 @@ use crate::choices::Choices;
 use crate::generals::{Army, Decisions, General, Order, oral};
 use crate::words::list;
 
-/// The possible words of a traitor, in the order of `oral`'s choices.
+/// The messages that a traitor can send, in the order in which the `oral` module numbers them.
 const ORDERS: [&str; 3] = ["attack", "retreat", "nothing"];
 
 pub(super) struct Generals {
     army: Army,
     round: usize,
-    /// A traitor's choice by round, sender and receiver. Without one he says "attack".
+    /// The message that each traitor sends, by round, sender and receiver. The default is "attack".
     lies: BTreeMap<(usize, u8, u8), usize>,
     heard: Vec<Vec<(String, String)>>,
     decisions: Decisions,
@@ -36,7 +37,7 @@ impl Generals {
         Ok(Box::new(Self { army, round: 0, lies, heard, decisions: Decisions::new() }))
     }
 
-    /// OM(m) takes m + 1 rounds.
+    /// Returns the number of rounds, which is m + 1 for OM(m).
     fn rounds(&self) -> usize {
         self.army.traitors.len().min(self.heard.len() - 2) + 1
     }
@@ -88,7 +89,8 @@ impl Generals {
         Ok(())
     }
 
-    /// `lie 3 retreat to 1 2`, for the next round.
+    /// Executes a script line such as `lie 3 retreat to 1 2`, which sets a traitor's messages for the next
+    /// round.
     fn lie(&mut self, line: &Line) -> Result<(), String> {
         let (mut who, [to]) = line.parts(["to"]);
         let said = who.pop().and_then(|said| ORDERS.iter().position(|order| *order == said));

@@ -1,5 +1,5 @@
-//! The nodes below miners' replicas: the model ledger, and a pool of signed payments. A miner finds a block when the
-//! script says so, with real work.
+//! Hosts proof-of-work replicas in scenes (scripted scenarios). Each miner has a model ledger and a mempool
+//! of signed payments, and mines a block with real work when the script says so.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::ledger::{Ledger as _, ModelLedger, SharedArchive, Template};
 use crate::pow::{genesis, grind, parameters, recipient};
 use crate::words::{Names, Vertex, mining_event};
 
-/// The most blocks of a scene. More would not fit into its tree.
+/// The maximum number of blocks in a scene. More would not fit into the diagram of the block tree.
 const BLOCKS: usize = 40;
 
 pub(super) struct Miners {
@@ -34,7 +34,8 @@ struct Node {
     pool: BTreeMap<u8, Transaction>,
 }
 
-/// A signed payment. Two that touch the same account have the same sender and nonce, so no chain can have both.
+/// Builds a signed payment. Two payments from the same account have the same nonce, so no chain can contain
+/// both.
 fn payment(letter: u8, account: &[u8]) -> Transaction {
     let key = SecretKey::from_seed(&synod_types::hash::sha256(&[account]).0);
     let payment = NativeTransaction {
@@ -53,7 +54,7 @@ fn payment(letter: u8, account: &[u8]) -> Transaction {
     Transaction::Native(payment.sign(B256::ZERO, &key))
 }
 
-/// `2a`, or `2a with A`.
+/// Returns a block's label with the letters of its payments, such as `2a` or `2a with A`.
 fn label((name, block): &(String, Block)) -> String {
     let letters: String = block.transactions.iter().map(|it| char::from(it.body().data[0])).collect();
     if letters.is_empty() { name.clone() } else { format!("{name} with {letters}") }
@@ -77,7 +78,7 @@ impl Miners {
         self.nodes[at].ledger.history().chain.iter().filter_map(|header| self.block(header.hash())).collect()
     }
 
-    /// The first payment in a miner's pool whose nonce its chain has not used.
+    /// Returns the first payment in a miner's mempool whose nonce is unused on the miner's chain.
     fn next_payment(&self, at: usize) -> Option<Transaction> {
         let spent: Vec<Address> = self
             .chain(at)
@@ -196,7 +197,7 @@ impl Host for Miners {
         state.decided = Some(self.chain(at).into_iter().map(label).collect());
     }
 
-    /// The tree of all blocks. The first child of a block continues its branch.
+    /// Returns the tree of all blocks for the diagram. A block's first child is drawn in the same row.
     fn graph(&self) -> Vec<Vertex> {
         let vertex = |id: &str, label, column, row, after, is_firm| Vertex {
             id: id.to_owned(),

@@ -1,14 +1,18 @@
-//! Scenes: short schedules, played on the shipped state machines and told in words.
+//! Plays scenes: short scripted scenarios that run on the production state machines and are narrated step by
+//! step.
 //!
-//! A script says what the network and the faults do: deliver, drop, delay, crash, time out, lie. It contains no
-//! message. The members make those, so a scene shows today's code, and its `expect` lines test it.
+//! A script controls the network and the faults, with commands to deliver, drop or delay messages, and to
+//! make members crash, time out or misbehave. It contains no protocol messages. The members generate those,
+//! so a scene always shows the current code, and its `expect` lines test that code.
 //!
-//! - `script`: the lines of a script. `story`: what happened. `teller`: the sentences for it.
-//! - `network`: replicas and the messages between them, with a `committee` or `miners` below.
-//! - `registers`, `generals`, `rounds`: the algorithms that exist for teaching.
-//! - `run`: the story of a simulated run.
+//! - `script`: parses the lines of a script.
+//! - `story`: the record of what happened.
+//! - `teller`: turns the record into sentences.
+//! - `network`: replicas and the messages between them, hosted by `committee` or `miners`.
+//! - `registers`, `generals`, `rounds`: the teaching algorithms.
+//! - `run`: builds the same kind of record from a simulation run.
 //!
-//! `docs/course.md` describes the scripts.
+//! `docs/course.md` describes the script language.
 
 mod committee;
 mod generals;
@@ -39,14 +43,14 @@ use self::script::Line;
 use self::story::Log;
 use crate::words::Vertex;
 
-/// A scene that comes with Synod.
+/// A built-in scene: a scripted scenario that demonstrates a protocol.
 #[derive(Debug, Clone, Copy)]
 pub struct Scene {
-    /// Its part of the course.
+    /// The section of the course that the scene belongs to.
     pub subject: &'static str,
-    /// Its name on the command line.
+    /// The scene's name on the command line.
     pub name: &'static str,
-    /// Its script.
+    /// The source text of the scene's script.
     pub script: &'static str,
 }
 
@@ -60,7 +64,7 @@ macro_rules! scenes {
     };
 }
 
-/// All scenes, in the order of the course.
+/// All built-in scenes (scripted scenarios), in the order of the course.
 pub const SCENES: &[Scene] = scenes! {
     "one machine": "lock", "cas", "versions";
     "models": "flp", "late-message", "too-few";
@@ -73,19 +77,19 @@ pub const SCENES: &[Scene] = scenes! {
 };
 
 impl Scene {
-    /// The text of its `title` line.
+    /// Returns the text of the script's `title` line, or the scene's name if there is no such line.
     pub fn title(&self) -> &'static str {
         self.script.lines().find_map(|line| line.strip_prefix("title ")).unwrap_or(self.name)
     }
 }
 
-/// The members of one act, and the steps that they know.
+/// A running protocol or algorithm that executes the lines of a scene's script.
 trait Stage {
-    /// The names of all who send and receive.
+    /// Returns the names of all participants that send or receive messages.
     fn cast(&self) -> Vec<String>;
-    /// Carries out a line. Returns whether the line must be carried out again, as a further step.
+    /// Executes a script line. Returns true if the line must be executed again as a further step.
     fn perform(&mut self, line: &Line, log: &mut Log) -> Result<bool, String>;
-    /// The lines that could come next.
+    /// Returns examples of script lines that are valid next.
     fn possible(&self) -> Vec<String>;
     fn states(&self) -> Vec<State>;
     fn graph(&self) -> Vec<Vertex> {
@@ -95,7 +99,7 @@ trait Stage {
 
 type Open = fn(usize, &mut Log) -> Result<Box<dyn Stage>, String>;
 
-/// Each protocol, with its usual number of members.
+/// The protocols that a script can name, each with its default number of members and its constructor.
 const PROTOCOLS: [(&str, usize, Open); 13] = [
     ("paxos", 3, Members::<Paxos>::open),
     ("fast-paxos", 4, Members::<FastPaxos>::open),
@@ -112,13 +116,14 @@ const PROTOCOLS: [(&str, usize, Open); 13] = [
     ("synchronous", 3, |count, _| rounds::Rounds::open(count)),
 ];
 
-/// The most members of a scene. More would not fit into a picture.
+/// The maximum number of members in a scene. More would not fit into a diagram.
 const MEMBERS: usize = 7;
-/// The most steps of a scene, and the most events in all of them.
+/// The maximum number of steps in a scene. `EVENTS` limits the total number of events in those steps.
 const STEPS: usize = 500;
 const EVENTS: usize = 50_000;
 
-/// Plays a script. `all` keeps the housekeeping in the story. If a line is refused, the story ends before it.
+/// Runs a script, and returns the record of what happened. If `all` is true, the record includes housekeeping
+/// messages such as heartbeats. If a line is rejected, the record ends before that line.
 pub fn play(name: &str, script: &str, all: bool) -> (Story, Option<Refusal>) {
     let story = Story { name: name.to_owned(), title: name.to_owned(), ..Story::default() };
     let mut play = Play { story, stage: None, log: Log::new(all), note: Vec::new(), steps: 0, events: 0 };
@@ -140,7 +145,7 @@ struct Play {
     story: Story,
     stage: Option<Box<dyn Stage>>,
     log: Log,
-    /// The author's words for the next step.
+    /// The text of the script's `say` lines, which is attached to the next step.
     note: Vec<String>,
     steps: usize,
     events: usize,
@@ -166,7 +171,8 @@ impl Play {
         Ok(())
     }
 
-    /// `protocol paxos with 5 members` begins an act.
+    /// Executes a script line such as `protocol paxos with 5 members`, which starts a new act (section) with
+    /// fresh members.
     fn begin(&mut self, line: &Line) -> Result<(), String> {
         self.stage = None;
         let words = line.words();
@@ -188,7 +194,7 @@ impl Play {
         self.end_step(line)
     }
 
-    /// Makes a step of the events so far. A line without any only prepares the next one.
+    /// Records the events since the last step as a new step. A script line without events adds no step.
     fn end_step(&mut self, line: &Line) -> Result<(), String> {
         let (Some(stage), Some(act)) = (&self.stage, self.story.acts.last_mut()) else { return Ok(()) };
         let events = self.log.take();

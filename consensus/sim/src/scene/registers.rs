@@ -1,4 +1,4 @@
-//! Processes that share memory, one operation at a time.
+//! Plays the shared-memory consensus algorithms as scenes, one memory operation at a time.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::register::step::Step;
 use crate::register::{Answer, Memory, Operation, compare_and_swap, lock, versioned};
 use crate::words::list;
 
-/// The most operations of one process.
+/// The maximum number of memory operations that one process may perform.
 const OPERATIONS: usize = 200;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(super) enum Algorithm {
 struct Process {
     proposal: Option<u8>,
     answers: Vec<u64>,
-    /// Its decision; 0 if it gave up.
+    /// The process's decision once it has finished, or 0 if it aborted.
     ended: Option<u64>,
     is_down: bool,
 }
@@ -35,7 +35,7 @@ pub(super) struct Registers {
     processes: Vec<Process>,
 }
 
-/// Memory that remembers its last operation.
+/// A memory wrapper that records the last operation, for the narration.
 struct Watched<'a> {
     step: Step<'a>,
     last: Option<(usize, Operation, u64)>,
@@ -63,7 +63,7 @@ impl Algorithm {
         }
     }
 
-    /// A word's name, and its content.
+    /// Returns the display name and the formatted content of a memory word.
     fn word(self, word: usize, held: u64) -> (String, String) {
         let (name, content) = match (self, word) {
             (Self::Lock, 0) => ("lock", if held == 0 { "free" } else { "taken" }.to_owned()),

@@ -1,6 +1,8 @@
-//! The synchronous protocol, round by round: members 0 and 1 are honest, and member 2 lies.
+//! Plays the synchronous protocol as a scene, round by round. Members 0 and 1 are honest, and member 2 is
+//! Byzantine.
 //!
-//! The exhaustive search knows all that can happen in a round. The script only picks one of these ways.
+//! An exhaustive search enumerates everything that can happen in a round, and the script selects one of those
+//! executions.
 
 use std::collections::BTreeSet;
 
@@ -21,11 +23,12 @@ pub(super) struct Rounds {
     network: Option<Network>,
     round: usize,
     leader: u8,
-    /// The lies and the delay that the next round must have, as lines.
+    /// The script lines that specify the Byzantine messages and the delay for the next round.
     wishes: BTreeSet<String>,
 }
 
-/// The line that asks for this message, unless it needs none.
+/// Returns the script line that is needed to cause this message, or `None` for an honest message that arrives
+/// on time.
 fn wish(sent: &Sent) -> Option<String> {
     let Sent { from: Name(from), to: Name(to), message, is_late } = sent;
     if *is_late {
@@ -61,7 +64,7 @@ impl Rounds {
         self.round.checked_sub(1).map_or(Phase::Input, |round| ITERATION[round % ITERATION.len()])
     }
 
-    /// All ways in which the next round can go.
+    /// Returns all possible executions of the next round.
     fn ways(&self) -> Vec<(Network, Vec<Sent>)> {
         let (Some(network), mut ways) = (&self.network, Vec::new()) else { return Vec::new() };
         Choices::every(10_000, |choices| {

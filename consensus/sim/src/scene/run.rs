@@ -1,19 +1,19 @@
-//! The story of a simulated run, read from the lines of its trace ([`crate::trace`]). A trace has a message when it
-//! arrives, so here it leaves at that moment, too.
+//! Builds the step-by-step narration of a simulation run from its trace ([`crate::trace`]). A trace records
+//! only a message's arrival, so the message is shown as sent at that same moment.
 
 use super::story::{Act, Kind, Log, State, Step, Story};
 use super::teller;
 use crate::report::Report;
 use crate::words::is_housekeeping;
 
-/// The most lines of a trace that become a story.
+/// The maximum number of trace lines that are included in the narration.
 const LINES: usize = 1_000;
 
 /// One line of a trace.
 struct Entry<'a> {
     number: usize,
     time: &'a str,
-    /// The process that it is about, and the receiver of its message.
+    /// The process that the trace line is about. For a message, this is the sender, and `to` is the receiver.
     member: Option<usize>,
     to: Option<usize>,
     lies: bool,
@@ -37,7 +37,7 @@ fn read(line: &str, number: usize) -> Entry<'_> {
 }
 
 impl Entry<'_> {
-    /// Its message's name, or its verb.
+    /// Returns the first word of the trace entry: a message name or a verb.
     fn name(&self) -> &str {
         self.text.split(['(', ' ']).next().unwrap_or_default()
     }
@@ -75,8 +75,9 @@ impl Entry<'_> {
 }
 
 impl Story {
-    /// The story of a run with a trace. Of a long run it has the beginning, or what led to the violation. `all` keeps
-    /// the housekeeping.
+    /// Builds the narration of a traced simulation run. For a long run, it covers only the beginning, or the
+    /// events that led to the violation. If `all` is true, housekeeping messages such as heartbeats are
+    /// included.
     pub fn of_run(report: &Report, all: bool) -> Self {
         let entries: Vec<Entry<'_>> =
             report.trace.iter().zip(1..).map(|(line, number)| read(line, number)).collect();

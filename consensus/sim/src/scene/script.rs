@@ -1,28 +1,29 @@
-//! The lines of a script: a verb, then words. Capitals, commas and "and" make no difference, and `#` begins a comment.
+//! Parses scene scripts. Each line is a verb followed by words. Case, commas and the word "and" are ignored,
+//! and `#` begins a comment.
 
 use serde::Serialize;
 
 use super::story::{Act, Kind};
 use crate::words::list;
 
-/// A line that cannot be played.
+/// The error for a script line that cannot be executed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, thiserror::Error)]
 #[error("line {line}: {reason}")]
 pub struct Refusal {
-    /// Its number, from 1.
+    /// The number of the rejected line, starting at 1.
     pub line: usize,
-    /// The cause.
+    /// The reason why the line was rejected.
     pub reason: String,
-    /// Lines that could stand in its place.
+    /// Suggestions for valid lines at this point in the script.
     pub possible: Vec<String>,
 }
 
-/// One line.
+/// A parsed line of a scene script.
 #[derive(Debug)]
 pub(super) struct Line {
     pub(super) number: usize,
     pub(super) verb: String,
-    /// The rest, as written.
+    /// The text after the verb, as written.
     pub(super) text: String,
     lowered: String,
 }
@@ -41,12 +42,13 @@ pub(super) fn lines(script: &str) -> Vec<Line> {
 }
 
 impl Line {
-    /// The words after the verb, in lower case.
+    /// Returns the words after the verb, in lower case.
     pub(super) fn words(&self) -> Vec<&str> {
         words(&self.lowered)
     }
 
-    /// The words before the first keyword, and those after each keyword.
+    /// Splits the line at the given keywords. Returns the words before the first keyword, and the words after
+    /// each keyword.
     pub(super) fn parts<const N: usize>(&self, keywords: [&str; N]) -> (Vec<&str>, [Option<Vec<&str>>; N]) {
         let mut first = Vec::new();
         let mut parts = [const { None }; N];
@@ -64,7 +66,7 @@ impl Line {
         (first, parts)
     }
 
-    /// `submit A to 0 1`: the payload's letter, and the members.
+    /// Parses a line such as `submit A to 0 1` into the payload's letter and the members.
     pub(super) fn submitted(&self, count: usize) -> Result<(u8, Vec<usize>), String> {
         let (name, [to]) = self.parts(["to"]);
         Ok((letter(&name)?, members(&to.unwrap_or_default(), count)?))
@@ -80,7 +82,7 @@ fn words(text: &str) -> Vec<&str> {
     words.filter(|word| !word.is_empty() && *word != "and").collect()
 }
 
-/// Whether a message has this name, and all further words in its content.
+/// True if the message's name is the first `wanted` word, and its text contains all the other `wanted` words.
 pub(super) fn fits(message: &str, wanted: &[&str]) -> bool {
     let message = message.to_lowercase();
     let has = words(&message);
@@ -88,7 +90,7 @@ pub(super) fn fits(message: &str, wanted: &[&str]) -> bool {
         && wanted.iter().all(|word| has.contains(word))
 }
 
-/// One member or more, by number.
+/// Parses one or more member numbers, or the word `all`.
 pub(super) fn members(words: &[&str], count: usize) -> Result<Vec<usize>, String> {
     if words == ["all"] {
         return Ok((0..count).collect());
@@ -105,7 +107,7 @@ pub(super) fn members(words: &[&str], count: usize) -> Result<Vec<usize>, String
     if members.is_empty() { Err(format!("a member is missing: {known}")) } else { Ok(members) }
 }
 
-/// Exactly one member.
+/// Parses exactly one member number.
 pub(super) fn member(words: &[&str], count: usize) -> Result<usize, String> {
     match members(words, count)?[..] {
         [one] => Ok(one),
@@ -113,7 +115,7 @@ pub(super) fn member(words: &[&str], count: usize) -> Result<usize, String> {
     }
 }
 
-/// A payload's name, as a capital.
+/// Parses a payload's one-letter name, and returns it in upper case.
 pub(super) fn letter(words: &[&str]) -> Result<u8, String> {
     match words.concat().as_bytes() {
         [letter] if letter.is_ascii_alphabetic() => Ok(letter.to_ascii_uppercase()),
@@ -121,7 +123,8 @@ pub(super) fn letter(words: &[&str]) -> Result<u8, String> {
     }
 }
 
-/// Checks an `expect` line against the act so far. Returns what happened instead, if anything.
+/// Checks an `expect` line against the events so far. If the expectation is not met, returns what happened
+/// instead.
 pub(super) fn unmet(line: &Line, act: &Act) -> Result<Option<String>, String> {
     let usage = || "write `expect 0 1 decided A`, `expect 0 sent ACCEPT A` or `expect 0 never sent COMMIT`";
     let (who, [decided, never, sent]) = line.parts(["decided", "never", "sent"]);

@@ -1,4 +1,5 @@
-//! A story: what happened in a scene or a run. Text, diagram and player all show this one value.
+//! Defines the story: the step-by-step record of a scene (scripted scenario) or a simulation run. The text
+//! output, the diagram and the interactive player all render this record.
 
 use std::collections::BTreeSet;
 
@@ -6,80 +7,82 @@ use serde::Serialize;
 
 use crate::words::Vertex;
 
-/// A scene or a run.
+/// The step-by-step record of a scripted scene or a simulation run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Story {
-    /// The scene's name, or its file's.
+    /// The name of the scene, or of its script file.
     pub name: String,
-    /// Its title.
+    /// The title shown to the reader.
     pub title: String,
-    /// Its part of the course, if it is shown among the course's scenes.
+    /// The section of the course, if this record is shown among the course's scenes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subject: Option<&'static str>,
-    /// One for each `protocol` line.
+    /// The acts (sections) of the scene, one for each `protocol` line of the script.
     pub acts: Vec<Act>,
-    /// Its point, in its author's words. They hold only if nothing is `unmet`.
+    /// The author's summary of what the scene demonstrates. It is accurate only if `unmet` is empty.
     pub shows: String,
     /// The `expect` lines that did not come true, with what happened instead.
     pub unmet: Vec<String>,
 }
 
-/// One set of members, from their start.
+/// A section of a scene, in which one set of members runs one protocol from its initial state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Act {
-    /// What they run.
+    /// The name of the protocol that the members run.
     pub protocol: String,
-    /// Their names. Events and states use their positions here.
+    /// The names of the participants. Events and states refer to participants by their index in this list.
     pub cast: Vec<String>,
-    /// The first step is their start.
+    /// The steps in order. The first step shows the members' initial state.
     pub steps: Vec<Step>,
-    /// What they have decided in the end.
+    /// A sentence that summarises what the members finally decided.
     pub result: String,
 }
 
-/// Things that happen at the same time.
+/// A group of events that are shown together, with the members' resulting states.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Step {
-    /// Its line in the script, or in the trace.
+    /// The number of the script line or trace line that caused this step.
     pub line: usize,
-    /// The author's words before it.
+    /// The author's commentary, which is shown before the step.
     pub note: String,
-    /// The events in sentences.
+    /// The narration of the step's events.
     pub told: Vec<Paragraph>,
-    /// The events, in order.
+    /// The step's events, in order.
     pub events: Vec<Event>,
-    /// Each member's state afterwards.
+    /// Each member's state after the step.
     pub states: Vec<State>,
-    /// EPaxos' dependencies or the miners' tree, afterwards.
+    /// The EPaxos dependency graph or the proof-of-work block tree after the step.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub graph: Vec<Vertex>,
 }
 
-/// A cause and its effects.
+/// A paragraph of narration, which describes an event and its effects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Paragraph {
-    /// `Member 1 gets PREPARE(ballot 1.0) from 0`.
+    /// The opening sentence, such as `Member 1 gets PREPARE(ballot 1.0) from 0`.
     pub head: String,
-    /// `sends PROMISE(…) to 0`.
+    /// The effects that follow the opening sentence, such as `sends PROMISE(…) to 0`.
     pub lines: Vec<String>,
 }
 
-/// One thing that happens at a member.
+/// An event at one member, such as sending a message or deciding a value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Event {
-    /// Its kind.
+    /// The kind of event.
     pub kind: Kind,
-    /// Where it happens. For a message that is lost or delayed, its sender.
+    /// The member at which the event happens. For a lost or delayed message, this is the sender.
     pub member: usize,
-    /// The message or record in words. Otherwise a clause with the member as its subject.
+    /// The description of the message or journal record. For other events, a clause with the member as its
+    /// subject.
     pub text: String,
-    /// The other end of a message.
+    /// For a message event, the member at the other end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<usize>,
-    /// The number that all events of one message share.
+    /// An ID that links the send, receive, loss and delay events of one message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<usize>,
-    /// The rule that allows it, the first time that the rule is used.
+    /// An explanation of the protocol rule behind the event. It is given only the first time that the rule
+    /// applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }
@@ -88,36 +91,36 @@ pub struct Event {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// The script makes something happen to the member: a client, a timeout, a crash.
+    /// The script acts on the member, for example with a client request, a timeout or a crash.
     Act,
-    /// It sends a message.
+    /// The member sends a message.
     Send,
-    /// It gets a message.
+    /// The member receives a message.
     Receive,
-    /// Its message is lost.
+    /// A message from the member is lost.
     Lose,
-    /// Its message is held back.
+    /// A message from the member is delayed.
     Delay,
-    /// It performs an operation on shared memory.
+    /// The process performs an operation on shared memory.
     Operate,
-    /// It makes a record durable.
+    /// The member writes a journal record to disk.
     Write,
-    /// It decides.
+    /// The member decides a value.
     Decide,
-    /// It finds a fault, or gives something up.
+    /// The member detects a fault, or abandons a proposal, block or attempt.
     Object,
-    /// It learns something, or goes on waiting.
+    /// The member learns something, or keeps waiting.
     Know,
 }
 
-/// A member at one moment.
+/// A snapshot of a member's state, for display.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct State {
-    /// `leads`, `lies`, `down`, or nothing.
+    /// The member's role: `leads`, `lies` (Byzantine), `down`, or an empty string.
     pub role: &'static str,
-    /// What it has on disk or knows, by subject.
+    /// What the member has stored or knows, as pairs of a subject and a value.
     pub facts: Vec<(String, String)>,
-    /// Its decisions in order, or a miner's chain; `None` if it is nobody who decides.
+    /// The member's decisions in order, or a miner's chain. `None` for a participant that makes no decisions.
     pub decided: Option<Vec<String>>,
 }
 
@@ -134,7 +137,7 @@ impl Log {
         Self { all, events: Vec::new(), messages: 0, reasons: BTreeSet::new() }
     }
 
-    /// Whether housekeeping is told.
+    /// True if the log includes housekeeping messages such as heartbeats.
     pub(super) fn is_all(&self) -> bool {
         self.all
     }
@@ -143,7 +146,7 @@ impl Log {
         self.events.push(Event { kind, member, text: text.into(), peer: None, message: None, why: None });
     }
 
-    /// Gives the last event its reason, unless that was given before.
+    /// Attaches an explanation to the last event, unless the same explanation was given before.
     pub(super) fn because(&mut self, why: &'static str) {
         if let Some(last) = self.events.last_mut().filter(|_| !why.is_empty() && self.reasons.insert(why)) {
             last.why = Some(why.to_owned());
@@ -154,7 +157,7 @@ impl Log {
         self.reasons.clear();
     }
 
-    /// Notes that a message leaves.
+    /// Records that a message is sent, and returns a handle for the message's later events.
     pub(super) fn send(&mut self, from: usize, to: usize, text: String) -> Ticket {
         self.messages += 1;
         let ticket = Ticket { number: self.messages, from, to, text };
@@ -162,20 +165,21 @@ impl Log {
         ticket
     }
 
-    /// Notes what becomes of a message.
+    /// Records that a message is sent, received, lost or delayed.
     pub(super) fn mark(&mut self, kind: Kind, ticket: &Ticket) {
         let Ticket { number, from, to, text } = ticket.clone();
         let (member, peer) = if kind == Kind::Receive { (to, from) } else { (from, to) };
         self.events.push(Event { kind, member, text, peer: Some(peer), message: Some(number), why: None });
     }
 
-    /// Notes a message that arrives at once.
+    /// Records a message that is sent and received in the same step.
     pub(super) fn pass(&mut self, from: usize, to: usize, text: String) {
         let ticket = self.send(from, to, text);
         self.mark(Kind::Receive, &ticket);
     }
 
-    /// Tells a hidden message after all, if the events from `first` on would otherwise have no cause.
+    /// Inserts the receipt of a hidden housekeeping message, if the events from index `first` onwards would
+    /// otherwise have no visible cause.
     pub(super) fn reveal(&mut self, first: usize, from: usize, to: usize, text: String) {
         let (before, effects) = self.events.split_at(first);
         let has_cause = |event: &Event| event.member == to && matches!(event.kind, Kind::Act | Kind::Receive);
@@ -186,7 +190,7 @@ impl Log {
         }
     }
 
-    /// Notes an operation on the memory at this position of the cast.
+    /// Records a shared-memory operation. `memory` is the index of the memory among the participants.
     pub(super) fn operate(&mut self, member: usize, memory: usize, text: String) {
         self.events.push(Event {
             kind: Kind::Operate,
@@ -207,7 +211,7 @@ impl Log {
     }
 }
 
-/// A message that was told to leave.
+/// A handle to a message whose sending has been recorded in the log.
 #[derive(Debug, Clone)]
 pub(super) struct Ticket {
     number: usize,

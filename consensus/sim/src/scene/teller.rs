@@ -11,15 +11,16 @@ struct Clause<'a> {
     peers: Vec<usize>,
 }
 
-/// What some members do, each by itself.
+/// Members that perform the same actions, and therefore share a paragraph.
 struct Group<'a> {
     members: Vec<usize>,
     clauses: Vec<Clause<'a>>,
 }
 
-/// `in_order` keeps the order of all events. Otherwise each member's events are told together.
+/// Narrates the events of a step as paragraphs. If `in_order` is true, the events keep their order. Otherwise
+/// they are grouped by member.
 pub(super) fn tell(cast: &[String], events: &[Event], in_order: bool) -> Vec<Paragraph> {
-    // A message that arrives in the step in which it leaves is told once.
+    // A message that is sent and received in the same step is mentioned only once.
     let sent: BTreeSet<_> = events.iter().filter(|it| it.kind == Kind::Send).map(|it| it.message).collect();
     let is_told = |event: &&Event| in_order || event.kind != Kind::Receive || !sent.contains(&event.message);
     let (fates, deeds): (Vec<&Event>, Vec<&Event>) =
@@ -83,14 +84,15 @@ fn by_member<'a>(events: &[&'a Event], in_order: bool) -> Vec<Group<'a>> {
 }
 
 impl Group<'_> {
-    /// Messages that arrive together are told before all that follows from them.
+    /// Moves the received messages ahead of the actions that they caused.
     fn put_causes_first(&mut self) {
         if self.clauses[0].event.kind == Kind::Receive {
             self.clauses.sort_by_key(|clause| clause.event.kind != Kind::Receive);
         }
     }
 
-    /// Whether one member does the same as these, with the same peers apart from itself.
+    /// True if the member in `other` performs the same actions as this group, with the same peers apart from
+    /// itself.
     fn is_like(&self, other: &Self) -> bool {
         let is_same = |(ours, theirs): (&Clause<'_>, &Clause<'_>)| {
             let with = |peers: &[usize], member: usize| {
@@ -107,7 +109,8 @@ impl Group<'_> {
             && self.clauses.iter().zip(&other.clauses).all(is_same)
     }
 
-    /// A reason stands at its own member: another may do the same for another reason.
+    /// Renders the group as a paragraph. An explanation appears only in its own member's paragraph, because
+    /// another member may do the same thing for a different reason.
     fn paragraph(&self, cast: &[String], reasons: &mut Vec<&Event>) -> Paragraph {
         let mut lines = Vec::new();
         for clause in &self.clauses {
@@ -151,7 +154,7 @@ impl Group<'_> {
     }
 }
 
-/// Members by their numbers alone: `member 1` is `1`.
+/// Lists members by number only, so that `member 1` becomes `1`.
 fn named(cast: &[String], members: &[usize]) -> String {
     list(members.iter().map(|member| cast[*member].rsplit(' ').next().unwrap_or_default()))
 }
@@ -161,7 +164,7 @@ fn capital(text: &str) -> String {
     letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
 }
 
-/// What the honest members have decided in the end.
+/// Summarises what the honest members finally decided.
 pub(super) fn result(act: &Act) -> String {
     let states = act.steps.last().map_or(&[][..], |step| &step.states);
     let mut groups: Vec<(&Vec<String>, Vec<usize>)> = Vec::new();

@@ -1,4 +1,5 @@
-//! Each scene is a test of its point, and fails under a mutant of its protocol.
+//! Tests that each scene meets its own expectations, and fails when a mutant (deliberate bug) of its protocol
+//! is enabled.
 
 use synod_consensus_core::Random;
 use synod_types::mutant;

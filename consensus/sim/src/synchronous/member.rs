@@ -1,4 +1,5 @@
-//! An honest member (ADD-1): in each round it first says something, and then hears all that was said in the round.
+//! Implements an honest member of the synchronous protocol (ADD-1). In each round, the member first sends its
+//! message, and then receives all messages of that round.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,51 +7,53 @@ use synod_types::mutant;
 
 use super::messages::{Key, Message, Name, Notice, Proposal, Quorum, Signed, Value, Vote};
 
-/// The purpose of a round.
+/// The phase of the protocol that a round performs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
-    /// Once, before all iterations.
+    /// The initial round, in which members broadcast their inputs.
     Input,
-    /// 1.
+    /// Round 1 of an iteration: members send their newest certificates to the leader.
     Status,
-    /// 2.
+    /// Round 2 of an iteration: the leader proposes a value.
     Propose,
-    /// 3.
+    /// Round 3 of an iteration: members vote for the proposal.
     Vote,
-    /// 4.
+    /// Round 4 of an iteration: members that have a quorum of votes and saw no conflicting proposal notify
+    /// all members.
     Notify,
 }
 
-/// Where everybody stands: rounds are in lock-step.
+/// The current round, which is the same for all members because they run in lock-step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Round {
-    /// From 1 on; 0 for the inputs.
+    /// The iteration number, starting at 1. The input round has iteration 0.
     pub iteration: u32,
     /// The iteration's leader; `None` before the first iteration.
     pub leader: Option<Name>,
-    /// The round's purpose.
+    /// The phase of the protocol that this round performs.
     pub phase: Phase,
 }
 
-/// To whom a message goes.
+/// The recipients of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum To {
-    /// To every member, the sender among them.
+    /// Every member, including the sender.
     All,
-    /// To one.
+    /// A single member.
     One(Name),
 }
 
-/// An honest member.
+/// The state of an honest member of the synchronous protocol.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Member {
     key: Key,
-    /// f + 1.
+    /// The quorum size, f + 1.
     quorum: usize,
     input: Value,
-    /// The newest certificate that it knows. It votes for nothing that stands on an older one.
+    /// The newest certificate that this member knows. The member never votes for a proposal that is justified
+    /// by an older certificate.
     lock: Option<Quorum<Vote>>,
-    /// The proposals that this iteration's leader signed. More than one value is a lie.
+    /// The proposals that this iteration's leader has signed. More than one value proves equivocation.
     proposals: BTreeMap<Value, Signed<Proposal>>,
     votes: BTreeSet<Signed<Vote>>,
     notices: BTreeSet<Signed<Notice>>,
@@ -59,7 +62,7 @@ pub struct Member {
 }
 
 impl Member {
-    /// One of 2f + 1 members, which tolerate f = `faults` liars.
+    /// Creates one of 2f + 1 members, which together tolerate f = `faults` Byzantine members.
     pub fn new(key: Key, faults: usize, input: Value) -> Self {
         Self {
             key,
@@ -74,22 +77,23 @@ impl Member {
         }
     }
 
-    /// Its decision.
+    /// Returns the member's decision, if it has decided.
     pub fn decided(&self) -> Option<Value> {
         self.decided.map(|decision| decision.what().0)
     }
 
-    /// The vote of its newest certificate.
+    /// Returns the iteration and value of the member's newest certificate.
     pub(crate) fn lock(&self) -> Option<Vote> {
         self.lock.map(|lock| *lock.what())
     }
 
-    /// Its input.
+    /// Returns the member's input value.
     pub fn input(&self) -> Value {
         self.input
     }
 
-    /// Its message at the beginning of a round. After its decision it sends the proof once, and then nothing.
+    /// Returns the message that this member sends at the start of a round. After deciding, the member sends
+    /// the proof once and then stays silent.
     pub fn speak(&mut self, round: Round) -> Option<(To, Message)> {
         if let Some(decision) = self.decided {
             let is_news = !std::mem::replace(&mut self.has_told, true);
@@ -137,13 +141,13 @@ impl Member {
         Some((To::All, Message::Notify(self.key.sign(Notice(value)), certificate)))
     }
 
-    /// The leader's proposal, unless it made two.
+    /// Returns the leader's proposal, unless the leader has proposed two different values.
     fn only_proposal(&self) -> Option<Signed<Proposal>> {
         let is_only = self.proposals.len() == 1;
         self.proposals.values().next().copied().filter(|_| is_only)
     }
 
-    /// Hears one message at the end of a round.
+    /// Handles one message at the end of a round.
     pub fn hear(&mut self, message: Message, round: Round) {
         if self.decided.is_some() {
             return;
@@ -168,7 +172,7 @@ impl Member {
                 self.decided = Quorum::all(&self.notices, self.quorum).first().copied();
             }
             Message::Decided(decision) => self.decided = Some(decision),
-            // A message of another round is late. Where no message is late, it is a lie.
+            // Ignore a message of another round. It is either late or from a Byzantine member.
             _ => {}
         }
     }

@@ -1,10 +1,10 @@
-//! The messages of members, and their signatures. The compiler takes the place of cryptography: only a [`Key`] makes a
-//! [`Signed`], and only enough of these make a [`Quorum`].
+//! Defines the synchronous protocol's messages and signatures. The type system replaces cryptography: only a
+//! [`Key`] can create a [`Signed`] value, and only enough signed values can create a [`Quorum`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// A member by number.
+/// The number that identifies a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name(pub u8);
 
@@ -12,27 +12,27 @@ pub struct Name(pub u8);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Value(pub u8);
 
-/// One member's key.
+/// One member's simulated signing key.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key(Name);
 
-/// Something with one member's signature.
+/// A value with one member's signature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Signed<T> {
     by: Name,
     what: T,
 }
 
-/// Something that f + 1 members signed: at least one of them is honest.
+/// A value signed by f + 1 members, at least one of which is honest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Quorum<T>(T);
 
 /// A vote for a value. In iteration 0, the member's own input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Vote {
-    /// In which iteration. A certificate of a higher one is newer.
+    /// The iteration in which the vote was cast. A certificate from a higher iteration is newer.
     pub iteration: u32,
-    /// The value that it is for.
+    /// The value that the vote is for.
     pub value: Value,
 }
 
@@ -43,15 +43,15 @@ pub struct Proposal {
     pub iteration: u32,
     /// The proposed value.
     pub value: Value,
-    /// The certificate that it stands on; `None` where the leader knows none.
+    /// The certificate that justifies the proposal, or `None` if the leader knows no certificate.
     pub certificate: Option<Quorum<Vote>>,
 }
 
-/// "No other value can be decided any more."
+/// A member's statement that no value other than the given value can still be decided.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Notice(pub Value);
 
-/// A message.
+/// A message of the synchronous agreement protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Message {
     /// A member's input, as a vote in iteration 0.
@@ -62,43 +62,43 @@ pub enum Message {
     Propose(Signed<Proposal>),
     /// A vote, and the proposal that it is for.
     Vote(Signed<Vote>, Signed<Proposal>),
-    /// A notice, and the certificate that it stands on.
+    /// A notification that only one value can still be decided, with the vote certificate that justifies it.
     Notify(Signed<Notice>, Quorum<Vote>),
     /// A decision and its proof, for members that have not decided yet.
     Decided(Quorum<Notice>),
 }
 
 impl Key {
-    /// The keys of so many members, to be handed out.
+    /// Creates a key for each of `members` members.
     pub(super) fn all(members: u8) -> Vec<Self> {
         (0..members).map(|member| Self(Name(member))).collect()
     }
 
-    /// Its member.
+    /// Returns the member that owns this key.
     pub fn name(&self) -> Name {
         self.0
     }
 
-    /// Signs.
+    /// Signs a value with this key.
     pub fn sign<T>(&self, what: T) -> Signed<T> {
         Signed { by: self.0, what }
     }
 }
 
 impl<T> Signed<T> {
-    /// The signer.
+    /// Returns the member that signed the value.
     pub fn by(&self) -> Name {
         self.by
     }
 
-    /// The signed content.
+    /// Returns the signed value.
     pub fn what(&self) -> &T {
         &self.what
     }
 }
 
 impl<T: Copy + Ord> Quorum<T> {
-    /// Everything that `needed` different members signed.
+    /// Returns a certificate for each value that at least `needed` distinct members have signed.
     pub fn all(signed: &BTreeSet<Signed<T>>, needed: usize) -> Vec<Self> {
         let mut signers: BTreeMap<T, usize> = BTreeMap::new();
         for one in signed {
@@ -107,7 +107,7 @@ impl<T: Copy + Ord> Quorum<T> {
         signers.into_iter().filter(|(_, count)| *count >= needed).map(|(what, _)| Self(what)).collect()
     }
 
-    /// The content that they signed.
+    /// Returns the value that the quorum signed.
     pub fn what(&self) -> &T {
         &self.0
     }

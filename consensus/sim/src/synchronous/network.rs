@@ -1,4 +1,5 @@
-//! Members in lock-step, and liars that hear everything first and say to each what they like.
+//! Runs the synchronous protocol's members in lock-step against a rushing adversary. The Byzantine members
+//! see all honest messages of a round first, and may then send different messages to each member.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,18 +11,19 @@ use crate::choices::Choices;
 /// The values that can be decided.
 const VALUES: [Value; 2] = [Value(0), Value(1)];
 
-/// 2f + 1 members, the last f of them liars.
+/// A lock-step network of 2f + 1 members, of which the last f are Byzantine.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Network {
     honest: Vec<Member>,
     liars: Vec<Key>,
     iteration: u32,
     leader: Option<Name>,
-    /// The newest honest vote for each value. With the liars' own votes it makes a certificate.
+    /// The newest honest vote for each value. Together with the Byzantine members' votes, it forms a
+    /// certificate.
     votes: BTreeMap<Value, Signed<Vote>>,
     /// An honest leader's proposal in this iteration.
     proposal: Option<Signed<Proposal>>,
-    /// In which phase one message may still come too late.
+    /// The phase in which one message may still be delayed beyond the bound Δ.
     late: Option<Phase>,
 }
 
@@ -35,8 +37,8 @@ pub struct Sent {
 }
 
 impl Network {
-    /// One honest member for each input, the first f + 1 members, and f liars. In the phase `late` one message will not
-    /// arrive in time.
+    /// Creates f + 1 honest members, one for each input, followed by f Byzantine members. If `late` is set,
+    /// one message of that phase may arrive too late.
     pub fn new(inputs: &[Value], late: Option<Phase>) -> Self {
         let faults = inputs.len() - 1;
         let mut keys = Key::all((inputs.len() + faults) as u8);
@@ -53,7 +55,7 @@ impl Network {
         }
     }
 
-    /// The same network, in which one message of this phase may be late.
+    /// Returns a copy of the network in which one message of `phase` may arrive too late.
     pub(crate) fn late_in(&self, phase: Phase) -> Self {
         Self { late: Some(phase), ..self.clone() }
     }
@@ -62,13 +64,13 @@ impl Network {
         self.leader
     }
 
-    /// The honest members.
+    /// Returns the honest members.
     pub fn honest(&self) -> &[Member] {
         &self.honest
     }
 
-    /// Goes through one round, as `choices` decide who leads, what liars say, and which message is late; answers what
-    /// was sent.
+    /// Runs one round, and returns the messages sent. `choices` determines the leader, the Byzantine members'
+    /// messages, and which message is late.
     pub fn step(&mut self, phase: Phase, choices: &mut Choices) -> Vec<Sent> {
         if phase == Phase::Status {
             self.iteration += 1;
@@ -113,7 +115,7 @@ impl Network {
         }
     }
 
-    /// One of the messages between two honest members comes too late, or none.
+    /// Marks at most one message between two honest members as late.
     fn delay_one(&mut self, sent: &mut [Sent], choices: &mut Choices) {
         let mut candidates: Vec<&mut Sent> = sent.iter_mut().filter(|sent| sent.from != sent.to).collect();
         let chosen = choices.one_of(candidates.len() + 1);
@@ -123,8 +125,8 @@ impl Network {
         }
     }
 
-    /// The liars' messages to one honest member: for each value, all that could make the member believe in it, or
-    /// nothing.
+    /// Returns the Byzantine members' messages to one honest member. For each value, they send either every
+    /// message that supports the value, or nothing.
     fn lies(&self, to: Name, round: Round, choices: &mut Choices) -> Vec<Sent> {
         let mut lies = Vec::new();
         for value in VALUES {
@@ -154,7 +156,8 @@ impl Network {
         }
     }
 
-    /// The leader's proposal of a value: a liar signs any, and an honest leader signed one.
+    /// Returns the leader's signed proposal for a value, if the adversary can obtain it. A Byzantine leader
+    /// signs any value, while an honest leader has signed only one.
     fn proposal(&self, value: Value) -> Option<Signed<Proposal>> {
         let lying = self.liars.iter().find(|liar| Some(liar.name()) == self.leader);
         let certificate = self.certificate(value);
@@ -164,7 +167,7 @@ impl Network {
         }
     }
 
-    /// The newest certificate for a value.
+    /// Returns the newest certificate for a value that the Byzantine members can assemble.
     fn certificate(&self, value: Value) -> Option<Quorum<Vote>> {
         let honest = *self.votes.get(&value)?;
         let own = self.liars.iter().map(|liar| liar.sign(*honest.what()));

@@ -1,4 +1,5 @@
-//! Safety depends on Δ: every lie of one member among three, first with all messages in time, then with one late.
+//! Tests that safety depends on Δ. The tests explore every behaviour of one Byzantine member among three,
+//! first with all messages on time, and then with one late message.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

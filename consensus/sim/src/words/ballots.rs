@@ -1,4 +1,4 @@
-//! The words of Multi-Paxos and Fast Paxos.
+//! Describes the messages and journal records of Multi-Paxos and Fast Paxos in readable text.
 
 use alloy_primitives::B256;
 use synod_consensus_core::ballots::Ballot;

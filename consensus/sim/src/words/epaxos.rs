@@ -1,4 +1,5 @@
-//! The words of EPaxos. Instance 2.1 is the first of member 2.
+//! Describes the messages and journal records of EPaxos in readable text. Instance 2.1 is the first instance
+//! of member 2.
 
 use synod_consensus_core::epaxos::messages::{Command, Id, Kind, Phase, Value};
 use synod_consensus_core::epaxos::{Message, Record, Vector};
@@ -12,7 +13,7 @@ fn instance(id: Id) -> String {
     format!("{}.{}", id.at.member, id.at.number)
 }
 
-/// The last instance that it covers in each row.
+/// Returns the name of each member's highest instance that the vector covers.
 fn covered(vector: &Vector) -> Vec<String> {
     let rows = vector.iter().filter(|(_, number)| *number > 0);
     rows.map(|(member, number)| format!("{member}.{number}")).collect()
@@ -39,7 +40,8 @@ fn phase(phase: Phase) -> &'static str {
     }
 }
 
-/// A message about an instance. Seals run through the same steps as payloads, under one name.
+/// Describes a message about an instance. All messages about seals (instances that select the next blocks)
+/// are shown under the single name SEAL.
 fn about(name: &'static str, id: Id, detail: &str, why: &'static str) -> Words {
     let detail = format!("instance {}, {detail}", instance(id));
     match id.kind {

@@ -1,7 +1,7 @@
-//! The one description of each message and record, for scenes, traces and pictures.
+//! Describes each protocol message and journal record in readable text, for scenes, traces and diagrams.
 //!
-//! Messages have the names of their papers. Payloads are called A, B, C in the order of their appearance, and mined
-//! blocks by their height and a letter: 2a, 2b.
+//! Messages have the names used in their papers. Payloads are named A, B, C in order of appearance. Mined
+//! blocks are named by their height and a letter, such as 2a and 2b.
 
 mod ballots;
 mod epaxos;
@@ -19,7 +19,7 @@ use synod_types::{BlockHash, Height, Slot};
 
 pub(crate) use self::pow::mining_event;
 
-/// The messages that keep a network running, but are no step of its algorithm.
+/// The names of the messages that keep a network running but are not steps of the core algorithm.
 const HOUSEKEEPING: [&str; 19] = [
     "ASK",
     "ASK-BLOCKS",
@@ -42,19 +42,20 @@ const HOUSEKEEPING: [&str; 19] = [
     "WILLING",
 ];
 
-/// Whether messages of this name are hidden unless all are asked for.
+/// True if messages with this name are housekeeping, such as heartbeats, and are hidden by default.
 pub fn is_housekeeping(name: &str) -> bool {
     HOUSEKEEPING.contains(&name)
 }
 
-/// A message in words: `ACCEPT(ballot 1.0, slot 1, A)`.
+/// A readable description of a message, such as `ACCEPT(ballot 1.0, slot 1, A)`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Words {
-    /// Its kind.
+    /// The name of the message's kind, such as `ACCEPT`.
     pub name: &'static str,
-    /// Its content.
+    /// The message's fields as text, such as `ballot 1.0, slot 1, A`.
     pub detail: String,
-    /// The rule that lets an honest member send it, as a clause after "because"; empty if there is none to tell.
+    /// The reason why an honest member sends the message, as a clause that follows "because". Empty if no
+    /// explanation is needed.
     pub why: &'static str,
 }
 
@@ -77,43 +78,43 @@ impl fmt::Display for Words {
     }
 }
 
-/// A record of the journal in words. A later record with the same subject replaces it.
+/// A readable description of a journal record. A later record with the same subject replaces it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fact {
-    /// What it is about: `accepted in slot 1`.
+    /// What the record is about, such as `accepted in slot 1`.
     pub subject: String,
-    /// What holds: `A, ballot 1.0`.
+    /// The recorded value, such as `A, ballot 1.0`.
     pub value: String,
-    /// Its place in a graph of dependencies.
+    /// The record's vertex in the EPaxos dependency graph, if it has one.
     pub vertex: Option<Vertex>,
 }
 
-/// An EPaxos instance, or a mined block.
+/// A vertex in a diagram: an EPaxos instance or a mined block.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Vertex {
-    /// Its name in `after`.
+    /// The ID by which other vertices refer to this vertex in `after`.
     pub id: String,
-    /// What it contains.
+    /// The text shown for the vertex: an instance's command, or a block's name and payments.
     pub label: String,
     /// The instance's number, or the block's height.
     pub column: u64,
     /// The instance's coordinator, or the block's branch.
     pub row: u64,
-    /// Its dependencies, or its parent.
+    /// The IDs of an instance's dependencies, or of a block's parent.
     pub after: Vec<String>,
-    /// Whether it is committed, or on a miner's chain.
+    /// True if the instance is committed, or the block is on some miner's best chain.
     pub is_firm: bool,
 }
 
-/// A message that can be told.
+/// A protocol message that can be described in readable text.
 pub trait Spoken {
-    /// The message in words.
+    /// Returns a readable description of the message.
     fn words(&self, names: &mut Names) -> Words;
 }
 
-/// A record that can be told.
+/// A journal record that can be described in readable text.
 pub trait Written {
-    /// The record in words; `None` for housekeeping.
+    /// Returns a readable description of the record, or `None` for a record that is only bookkeeping.
     fn fact(&self, names: &mut Names) -> Option<Fact>;
 }
 
@@ -129,19 +130,20 @@ impl Names {
         self.known.insert(digest, name);
     }
 
-    /// A payload's name. The empty payload is the no-op.
+    /// Returns a payload's short name, assigning the next letter to a new payload. The empty payload is named
+    /// "no-op".
     pub(crate) fn payload(&mut self, digest: impl Into<Option<B256>>) -> String {
         let Some(digest) = digest.into() else { return "no-op".to_owned() };
         let next = self.known.len();
         self.known.entry(digest).or_insert_with(|| letters(next)).clone()
     }
 
-    /// The name of the payload with these bytes.
+    /// Returns the short name of the payload with these bytes.
     pub(crate) fn body(&mut self, bytes: &alloy_primitives::Bytes) -> String {
         self.payload(Payload::new(bytes.clone()).ok().map(|payload| payload.digest()))
     }
 
-    /// The name of a block whose height is known.
+    /// Returns a block's short name, assigning a name from its height if the block is new.
     pub(crate) fn block_at(&mut self, hash: BlockHash, height: Height) -> String {
         let name = self.known.entry(hash.0).or_insert_with(|| {
             let rivals = self.blocks_at.entry(height).or_default();
@@ -154,13 +156,13 @@ impl Names {
         name.clone()
     }
 
-    /// A block's name, or the beginning of its hash if it has none yet.
+    /// Returns a block's short name, or its abbreviated hash if it has no name yet.
     pub(crate) fn block(&self, hash: BlockHash) -> String {
         self.known.get(&hash.0).cloned().unwrap_or_else(|| short(hash))
     }
 }
 
-/// A to Z, then AA, AB and so on.
+/// Converts a number to a name: A to Z, then AA, AB and so on.
 fn letters(number: usize) -> String {
     let before = if number < 26 { String::new() } else { letters(number / 26 - 1) };
     format!("{before}{}", char::from(b'A' + (number % 26) as u8))
@@ -170,7 +172,7 @@ pub(crate) fn short(hash: BlockHash) -> String {
     hex::encode_prefixed(&hash.0[29..])
 }
 
-/// `0, 1 and 2`.
+/// Joins items into an English list, such as `0, 1 and 2`.
 pub(crate) fn list<T: fmt::Display>(items: impl IntoIterator<Item = T>) -> String {
     let mut items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     match items.pop() {
@@ -180,7 +182,7 @@ pub(crate) fn list<T: fmt::Display>(items: impl IntoIterator<Item = T>) -> Strin
     }
 }
 
-/// The same, cut short so that a message fits into a line.
+/// Joins items into an English list, truncating a long list so that it fits on one line.
 fn few(items: impl IntoIterator<Item = String>) -> String {
     let mut items: Vec<String> = items.into_iter().collect();
     if items.len() > 4 {
@@ -222,7 +224,7 @@ fn standing(executed: Slot, certified: Slot) -> Words {
     Words::new("STANDING", format!("executed {executed}, certified {certified}"))
 }
 
-/// What a member of a committee reports, as a clause with the member as its subject.
+/// Describes an event of a committee member, as a clause with the member as its subject.
 pub(crate) fn committee_event(event: &Event, names: &mut Names) -> String {
     match event {
         Event::Certified(certificate) => {

@@ -1,4 +1,4 @@
-//! The words of proof of work.
+//! Describes the messages, journal records and events of proof of work in readable text.
 
 use synod_consensus_core::pow::{Body, Event, Message, Record};
 
@@ -39,7 +39,7 @@ impl Written for Record {
     }
 }
 
-/// What a miner reports, as a clause with the miner as its subject.
+/// Describes an event of a miner, as a clause with the miner as its subject.
 pub(crate) fn mining_event(event: &Event, names: &mut Names) -> String {
     match event {
         Event::Reorganised { fork, depth, .. } => {

@@ -1,4 +1,5 @@
-//! The words of PBFT and BPCon. PBFT's view is BPCon's ballot.
+//! Describes the messages and journal records of PBFT and BPCon in readable text. A PBFT view corresponds to
+//! a BPCon ballot.
 
 use synod_consensus_core::views::messages::{Carried, Choice, Decision, NewView, View, ViewChange};
 use synod_consensus_core::{bpcon, pbft};

@@ -1,4 +1,4 @@
-//! The words of Zab.
+//! Describes the messages and journal records of Zab in readable text.
 
 use synod_consensus_core::zab::messages::{Basis, Entry};
 use synod_consensus_core::zab::{Message, Record, ZabEpoch};

@@ -1,4 +1,5 @@
-//! The interface between the exploration and an ordering. It extends the simulator's ([`Simulated`]).
+//! Defines what the model checker needs from a consensus protocol, in addition to the simulator's interface
+//! ([`Simulated`]).
 
 use std::fmt;
 

@@ -1,7 +1,8 @@
-//! One member: the shipped replica with the shipped machine, its disk, and its record for the verdict.
+//! Models one member: the production replica and state machine, a disk, and the history that the checked
+//! properties need.
 //!
-//! If a member may still lose power, frames and blocks become durable in steps of their own, and a power cut
-//! destroys the rest. All other members sync at once.
+//! If a member may still lose power, its journal frames and blocks become durable in separate steps, and a
+//! power failure destroys whatever is unsynced. All other members sync immediately.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt::{self, Write};

@@ -13,7 +13,7 @@
 //!   cut destroys all unsynced data, and the member restarts by `recover` from the rest. If unsynced data
 //!   survives a real power cut, that equals a sync just before the cut. The members that lose power are
 //!   chosen at the start, in every combination.
-//! - **Pool**: each member has payloads of its own, one for each slot, and new ones after each restart.
+//! - **Mempool**: each member has payloads of its own, one for each slot, and new ones after each restart.
 //!
 //! To keep the exploration finite, some messages and steps are left out or merged. A message that is left out
 //! is never delivered. So all explored states are states of the real committee, and there are no false
@@ -31,7 +31,7 @@
 //! - Zab's votes are delivered as soon as they are sent. They promise nothing. Only elections by outdated
 //!   votes are missed, and discovery compares the histories again (ZAB-2). PING and PONG are left out like
 //!   HEARTBEAT: a leader hears its followers through their answers, and a late member joins through its vote.
-//! - Under Fast Paxos, questions for payloads: the proposal that has the payload stays in the network. Also
+//! - Under Fast Paxos, requests for payloads: the proposal that has the payload stays in the network. Also
 //!   votes that reach a member after it has executed their slot.
 //! - Zab with a power cut has too many states for a full exploration. There, the tests only search for
 //!   mutants.

@@ -1,4 +1,4 @@
-//! The shipped Fast Paxos.
+//! Model-checks the production Fast Paxos state machine.
 
 use synod_consensus::Protocol;
 use synod_consensus::committee::{Committee, CommitteeProtocol as _};

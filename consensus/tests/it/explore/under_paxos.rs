@@ -1,4 +1,4 @@
-//! The shipped Multi-Paxos.
+//! Model-checks the production Multi-Paxos state machine.
 
 use synod_consensus::Protocol;
 use synod_consensus::committee::CommitteeProtocol as _;

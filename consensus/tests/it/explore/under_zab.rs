@@ -1,4 +1,4 @@
-//! The shipped Zab.
+//! Model-checks the production Zab state machine.
 
 use std::collections::BTreeMap;
 

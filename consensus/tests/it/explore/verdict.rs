@@ -1,4 +1,4 @@
-//! The properties that the exploration checks: the record of each member, and the verdict on all of them.
+//! Defines the properties that the model checker verifies, and the history that it records for each member.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,8 @@
-//! The auditor: collects every signed message that honest members received, and finds contradictions (A9).
+//! Audits BPCon runs: collects every signed message that honest members receive, and finds conflicting
+//! statements (A9).
 //!
-//! It names liars with evidence that anyone can verify, and must never name an honest member.
+//! The auditor identifies Byzantine members with evidence that anyone can verify, and must never accuse an
+//! honest member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,14 +18,14 @@ use synod_consensus_core::committee::{Attestation, Committee, Evidence, MemberIn
 
 type VoteKey = (MemberIndex, Phase, Ballot, Slot);
 
-/// The signed messages so far, and the members that they prove to be liars.
+/// The signed messages seen so far, and the members that they prove to be Byzantine.
 #[derive(Default)]
 pub(super) struct Auditor {
     votes: BTreeMap<VoteKey, Vote>,
     attestations: BTreeMap<(MemberIndex, Slot), Attestation>,
     promises: BTreeMap<(MemberIndex, Ballot), Promise>,
     beginnings: BTreeMap<Ballot, NewBallot>,
-    /// Members that are proven to have lied.
+    /// The members that are proven to be Byzantine.
     pub(super) named: BTreeSet<MemberIndex>,
     /// The number of pieces of evidence that failed verification.
     pub(super) worthless: u64,

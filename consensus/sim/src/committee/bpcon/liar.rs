@@ -1,5 +1,5 @@
-//! A lying member: an ordinary replica whose outgoing messages are changed, differently for each receiver,
-//! and signed again with its own key (S-B1 to S-B13).
+//! Simulates a Byzantine BPCon member: an ordinary replica whose outgoing messages are altered, differently
+//! for each receiver, and signed again with its own key (S-B1 to S-B13).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,10 +18,10 @@ use synod_consensus_core::committee::{
 };
 use synod_consensus_core::random::Random;
 
-/// The maximum number of messages kept for replay, and of choices whose votes are collected.
+/// The maximum number of messages kept for replay, and of proposals whose votes are collected.
 const KEPT: usize = 200;
 
-/// One lying member.
+/// The adversary that alters the messages of one Byzantine member.
 pub struct Liar {
     signer: Signer,
     committee: Committee,
@@ -33,8 +33,8 @@ pub struct Liar {
     /// Votes from others, to build certificates for the alternative payloads.
     gathered: BTreeMap<(Phase, Choice), BTreeMap<MemberIndex, Signature>>,
     stale: Vec<Message>,
-    /// The choices that it has voted for unasked since its lie last changed, each with the member that it
-    /// answered.
+    /// The proposals for which this member has sent unsolicited votes since its attack last changed, each
+    /// with the member that it responded to.
     echoed: BTreeSet<(MemberIndex, Choice)>,
 }
 
@@ -43,14 +43,14 @@ impl Liar {
         Vote::new(&self.committee, &self.signer, phase, choice)
     }
 
-    /// The alternative choice for the same ballot and slot, if there is one.
+    /// Returns the conflicting proposal that this member uses for the same ballot and slot, if there is one.
     fn other(&self, choice: Choice) -> Option<Choice> {
         let digest = self.doubles.get(&choice.digest?)?;
         Some(Choice { digest: Some(*digest), ..choice })
     }
 
-    /// The conflicting message for the deceived members. It has an alternative payload, or a vote or
-    /// certificate for one.
+    /// Returns the conflicting version of a message, for the victims of equivocation. It carries an
+    /// alternative payload, or a vote or certificate for that payload.
     fn double(&mut self, message: Message) -> Option<Message> {
         Some(match message {
             Message::PrePrepare { vote, body } => {
@@ -89,7 +89,8 @@ impl Liar {
         self.other(vote.choice).map_or(vote, |choice| self.vote(vote.phase, choice))
     }
 
-    /// A quorum's signatures for a choice, including its own, if it has received enough.
+    /// Returns a quorum's signatures for a proposal, including this member's own, if enough votes have been
+    /// collected.
     fn signed(&self, phase: Phase, choice: Choice) -> Option<Signatures> {
         let mut signed = self.gathered.get(&(phase, choice)).cloned().unwrap_or_default();
         signed.insert(self.signer.index(), self.vote(phase, choice).signature);
@@ -122,7 +123,7 @@ impl Liar {
         }
     }
 
-    /// Echoes and accepts a choice, proven or not, once for each member that sent it.
+    /// Echoes and accepts a proposal with or without a proof, once for each member that sent the proposal.
     fn agree(&mut self, with: MemberIndex, choice: Choice) -> Vec<Message> {
         if !self.echoed.insert((with, choice)) {
             return Vec::new();
@@ -240,7 +241,7 @@ impl Lies<Bpcon> for Liar {
         }
     }
 
-    /// Keeps the old epoch's messages, to replay them in the new one.
+    /// Moves to a new epoch's committee. Keeps the old epoch's messages, to replay them in the new epoch.
     fn enter(&mut self, committee: Committee) {
         self.committee = committee;
         self.doubles.clear();
@@ -291,7 +292,8 @@ impl Lies<Bpcon> for Liar {
         said.into_iter().collect()
     }
 
-    /// Votes for every choice that it receives, in every ballot (S-B6), and for the alternative as well.
+    /// Votes for every proposal that this Byzantine member receives, in every ballot, and also for the
+    /// conflicting alternative (S-B6).
     fn echo(&mut self, heard: &Message) -> Vec<Message> {
         if !matches!(self.strategy.lie, Some(Fault::DoubleVote | Fault::Equivocate)) {
             return Vec::new();
@@ -332,7 +334,8 @@ impl Lies<Bpcon> for Liar {
         vec![Message::Promise(Promise::new(&self.committee, &self.signer, content))]
     }
 
-    /// A slow primary delays its proposals until shortly before the timeout (S-B10).
+    /// True if the message must be delayed. A deliberately slow primary holds its proposals until shortly
+    /// before the timeout (S-B10).
     fn holds_back(&self, message: &Message) -> bool {
         matches!(self.strategy.lie, Some(Fault::SlowPrimary | Fault::Stuffing))
             && matches!(message, Message::PrePrepare { .. })
@@ -343,7 +346,7 @@ impl Lies<Bpcon> for Liar {
     }
 }
 
-/// Puts another member's name on its own statement (S-B13).
+/// Relabels this member's signed statement as coming from another member (S-B13).
 fn impersonate(message: Message, to: MemberIndex) -> Message {
     match message {
         Message::Echo(vote) => Message::Echo(Vote { member: to, ..vote }),

@@ -1,4 +1,4 @@
-//! BPCon in the simulation: the promises in its messages, and its liars.
+//! Connects BPCon to the simulator: checks the votes in its messages, and provides its Byzantine members.
 
 mod auditor;
 mod liar;
@@ -22,14 +22,14 @@ use synod_consensus_core::committee::{Committee, Evidence, MemberIndex};
 use synod_consensus_core::protocol::Peer;
 use synod_consensus_core::views::messages::Carried as _;
 
-/// The promises that a process has sent, and must remember (A10).
+/// The votes that a simulated process has sent, and must still remember after a crash (A10).
 #[derive(Debug, Default)]
 pub struct Sent {
-    /// The choice that it proposed or echoed in the highest ballot, by slot.
+    /// For each slot, the proposal that the process made or echoed in the highest ballot.
     echoed: BTreeMap<Slot, Choice>,
-    /// The choice that it accepted, by slot.
+    /// For each slot, the proposal that the process accepted in the highest ballot.
     accepted: BTreeMap<Slot, Choice>,
-    /// The highest ballot that it voted in, or sent a promise for.
+    /// The highest ballot that the process has voted in or promised.
     ballot: Ballot,
 }
 
@@ -83,11 +83,11 @@ impl Simulated for Bpcon {
     }
 }
 
-/// The honest members' votes, and the members that are proven to lie.
+/// The honest members' observed votes, and the members that are proven to be Byzantine.
 #[derive(Default)]
 pub struct Observed {
     auditor: Auditor,
-    /// The choices that honest members accepted in each ballot.
+    /// The digest that honest members accepted in each ballot and slot.
     accepted: BTreeMap<(Ballot, Slot), Option<B256>>,
 }
 
@@ -141,7 +141,7 @@ impl Judge<Bpcon> for Observed {
     }
 }
 
-/// Keeps the choice of the highest ballot.
+/// Records a proposal for its slot, unless a proposal with a higher ballot is already recorded.
 fn raise(said: &mut BTreeMap<Slot, Choice>, choice: Choice) {
     let known = said.entry(choice.slot).or_insert(choice);
     if choice.view >= known.view {
@@ -162,8 +162,8 @@ fn check_vote(machine: &Bpcon, left: Ballot, vote: &Vote) -> Broken {
     broken
 }
 
-/// Recomputes from the promises which proposals a ballot must begin with. Honest members accept no others
-/// (BPX-4).
+/// Independently recomputes a NEW-BALLOT's proposals from its promises, and reports a mismatch. Honest
+/// members must not accept any other proposals (BPX-4).
 fn check_beginning(new_ballot: &NewBallot) -> Broken {
     let promises = &new_ballot.view_changes;
     let low = promises.iter().map(|promise| promise.content.stable_slot().0).max().unwrap_or(0);

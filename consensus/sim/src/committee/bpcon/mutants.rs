@@ -1,11 +1,12 @@
-//! Deliberate bugs in BPCon, and in the replica around it.
+//! Lists the mutants (deliberate bugs) of BPCon and of the replica around it.
 //!
-//! Drills catch those that only cost time in a run, or need a rare sequence of events.
+//! Mutants that only slow a simulation down, or that need a rare sequence of events, are detected by drills
+//! (fixed scenarios).
 
 use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::bpcon;
 
-/// All of them.
+/// All mutants (deliberate bugs) that the BPCon tests must detect.
 pub const MUTANTS: &[Mutant] = &[
     running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
     running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),

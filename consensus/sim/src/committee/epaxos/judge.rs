@@ -1,5 +1,5 @@
-//! Checks all members' messages with the observer's own arithmetic. Each instance has one value. If two
-//! instances interfere, one depends on the other, unless a cut separates them (EPX-3).
+//! Checks EPaxos's invariants independently, from the messages of all members. Each instance must commit only
+//! one value. If two instances interfere, one must depend on the other, unless a cut separates them (EPX-3).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use synod_consensus_core::epaxos::messages::{Ballot, Command, Id, Kind, Phase, V
 use synod_consensus_core::epaxos::{EPaxos, Message, Vector};
 use synod_consensus_core::protocol::Peer;
 
-/// The observer's memory.
+/// The proposals, commits and cuts that the invariant checker has observed.
 #[derive(Debug, Default)]
 pub struct Observed {
     /// The value that each instance's coordinator proposed.
@@ -68,8 +68,8 @@ impl Observed {
         }
     }
 
-    /// Checks the pairs in `strangers`. A cut that covers only one of the two gives them an order. If a cut
-    /// covers both first, they have none.
+    /// Checks that interfering instances without a dependency between them are ordered by a cut (execution
+    /// batch) that includes only one of them. It is a violation if both first appear in the same cut.
     fn part(&mut self, machine: &EPaxos) -> Broken {
         for cut in machine.cuts() {
             if !self.cuts.contains(&cut.covered) {

@@ -1,4 +1,4 @@
-//! EPaxos in the simulation. Its members crash but never lie.
+//! Connects EPaxos to the simulator. The protocol tolerates crash faults, but not Byzantine faults.
 
 mod judge;
 #[cfg(feature = "mutants")]
@@ -14,12 +14,12 @@ use synod_consensus_core::committee::{Committee, Evidence, MemberIndex, Payload}
 use synod_consensus_core::epaxos::messages::{Ballot, Command, Id, Phase, State, Value};
 use synod_consensus_core::epaxos::{EPaxos, Message, Vector};
 
-/// The promises that a process has sent, and must remember (A10).
+/// The votes and promises that a simulated process has sent, and must still remember after a crash (A10).
 #[derive(Debug, Clone, Default)]
 pub struct Sent {
-    /// The promises for each instance.
+    /// The highest ballots and phase that the process has announced for each instance.
     instances: BTreeMap<Id, Said>,
-    /// The instances that its cuts cover.
+    /// The instances covered by the cuts (execution batches) that the process has sent.
     covered: Option<Vector>,
 }
 
@@ -38,8 +38,9 @@ impl Said {
     }
 }
 
-/// EPaxos has no leader. The member whose seal made the newest cut counts as the leader here. The simulator
-/// cuts it off now and then, and the others recover its open instances with higher ballots.
+/// EPaxos has no leader, so the simulator treats the member that proposed the newest cut as the leader. It
+/// occasionally isolates that member, and the other members then recover its open instances with higher
+/// ballots.
 impl Simulated for EPaxos {
     const SUBJECT: Subject = Subject::EPaxos;
     const FIRST_VIEW: u64 = 0;
@@ -53,7 +54,8 @@ impl Simulated for EPaxos {
         self.last_sealer().map(|member| ((last, member.0), member))
     }
 
-    /// A vote counts as long as its receiver has promised the instance to no higher ballot.
+    /// True if this member can still count the vote, because it has not promised a higher ballot for the
+    /// instance.
     fn can_use(&self, vote: &Message) -> bool {
         let (id, ballot) = match vote {
             Message::PreAccepted { id, .. } => (id, Ballot::default()),
@@ -99,8 +101,8 @@ impl OtherStory for EPaxos {
         if let Message::PreAccept { body, .. } = message { body.as_ref() } else { None }
     }
 
-    /// Votes stay as they are, because they name no value. A coordinator's two proposals for one instance are
-    /// enough.
+    /// Rewrites a proposal or commit to use the alternative payload. Votes stay unchanged because they name
+    /// no value. Two proposals for one instance are enough to break agreement.
     fn retold(message: &Message, doubles: &Doubles) -> Option<Message> {
         let (Message::PreAccept { initial: value, .. }
         | Message::Accept { value, .. }

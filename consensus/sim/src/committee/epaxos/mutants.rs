@@ -1,11 +1,10 @@
-//! Deliberate bugs in EPaxos, in the parts that it shares with other committees, and in the replica around
-//! it.
+//! Lists the mutants (deliberate bugs) of EPaxos, of the shared committee code, and of the replica around it.
 
 use crate::committee::strain;
 use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::epaxos;
 
-/// All of them.
+/// All mutants (deliberate bugs) that the EPaxos tests must detect.
 pub const MUTANTS: &[Mutant] = &[
     running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
     running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),

@@ -1,4 +1,4 @@
-//! Fast Paxos in the simulation. Its members crash but never lie.
+//! Connects Fast Paxos to the simulator. The protocol tolerates crash faults, but not Byzantine faults.
 
 #[cfg(feature = "mutants")]
 pub mod mutants;
@@ -16,12 +16,12 @@ use synod_consensus_core::fast_paxos::messages::Vote;
 use synod_consensus_core::fast_paxos::{Ballot, FastPaxos, Message, Quorums, Round};
 use synod_consensus_core::protocol::Peer;
 
-/// The promises that a process has sent, and must remember (A10).
+/// The votes and promises that a simulated process has sent, and must still remember after a crash (A10).
 #[derive(Debug, Clone, Default)]
 pub struct Sent {
-    /// The highest ballot that it promised or used.
+    /// The highest ballot that the process has promised or used.
     promised: Ballot,
-    /// Its vote in the highest round, by slot.
+    /// For each slot, the process's vote in the highest round.
     voted: BTreeMap<Slot, Vote>,
 }
 
@@ -115,7 +115,8 @@ pub struct Observed {
 }
 
 impl Observed {
-    /// Checks the theorem itself: later rounds propose, and vote for, only the chosen value.
+    /// Checks the Paxos safety invariant: once a value is chosen, later rounds propose and vote for only that
+    /// value.
     fn check_later(&self, vote: Vote) -> Broken {
         match self.chosen.get(&vote.slot) {
             Some((round, chosen)) if vote.round > *round && *chosen != vote.digest => {

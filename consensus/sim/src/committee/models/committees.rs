@@ -1,4 +1,5 @@
-//! Committees in the table of models: their faults, what theory says about them, and how they run.
+//! Defines the committee protocols' rows in the fault-model table: their faults, the outcome that theory
+//! predicts, and how each cell is run.
 
 use std::collections::BTreeSet;
 
@@ -11,16 +12,16 @@ use crate::committee::{EVENTS, World};
 use crate::report::{Options, Report, Timing};
 use synod_consensus_core::committee::{FaultModel, Quorums};
 
-/// The number of faults that the table's committees are built to tolerate. It is not 1, because one row has
-/// one member fewer than necessary, and PBFT refuses three members.
+/// The number of faults that the committees in the fault-model table are sized to tolerate. It cannot be 1,
+/// because one row has one member too few, and PBFT rejects a committee of three.
 pub(super) const FAULTS: usize = 2;
 
-/// A cell's additions to an ordinary run.
+/// The conditions that a cell of the fault-model table adds to an ordinary simulation run.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::committee) struct Trial {
     /// The number of honest members that stop for good when the network heals.
     pub(in crate::committee) stopped: usize,
-    /// Whether messages that could decide something are delayed until then ([`super::flp`]).
+    /// True if messages that could lead to a decision are delayed until the network heals ([`super::flp`]).
     pub(super) delays_decisions: bool,
 }
 
@@ -28,7 +29,8 @@ pub(super) const fn entry<P: Simulated>() -> Entry {
     Entry { name: P::NAME, subject: P::SUBJECT, committee: Some(P::MODEL), events: EVENTS, run: run::<P> }
 }
 
-/// The faults at the bound and one more, of both kinds.
+/// Returns the table rows for a committee: f and f + 1 crash faults, f and f + 1 Byzantine faults, and f
+/// faults with one member too few.
 pub(super) fn rows(model: FaultModel) -> [Row; 5] {
     let least = model.least_members(FAULTS);
     [
@@ -41,10 +43,10 @@ pub(super) fn rows(model: FaultModel) -> [Row; 5] {
     ]
 }
 
-/// The verdict of theory.
+/// Returns the outcome that theory predicts for a cell.
 ///
 /// # Panics
-/// Never: the committees of the table are large enough.
+/// Panics if the cell's committee is too small for the fault model, which no cell of the table is.
 pub(super) fn predicted(cell: &Cell, model: FaultModel) -> Verdict {
     let quorums = Quorums::new(cell.members, model).expect("a committee that can be");
     let borne = if model == FaultModel::Byzantine { quorums.faults } else { 0 };
@@ -57,7 +59,8 @@ pub(super) fn predicted(cell: &Cell, model: FaultModel) -> Verdict {
     }
 }
 
-/// Runs one seed on the model. Also says where honest members ended with different blocks, if they did.
+/// Runs one seed with the model ledger. Also describes where the honest members' chains diverged, if they
+/// did.
 fn run<P: Simulated>(options: &Options, trial: Trial) -> (Report, Option<String>) {
     let mut world = World::<ModelChain<P>>::new(options);
     world.delayed = trial.delays_decisions.then(Delayed::default);
@@ -69,7 +72,7 @@ fn run<P: Simulated>(options: &Options, trial: Trial) -> (Report, Option<String>
 }
 
 impl<C: Chain> World<C> {
-    /// The lowest height at which two honest members have different blocks.
+    /// Returns the lowest height at which two honest members have different blocks.
     pub(in crate::committee) fn split(&self) -> Option<u64> {
         let honest = || self.processes.iter().filter(|process| process.is_honest()).map(|it| &it.node);
         let highest = honest().map(|node| node.length()).max().unwrap_or(0);

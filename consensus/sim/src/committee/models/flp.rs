@@ -1,11 +1,12 @@
-//! The scheduler of Fischer, Lynch and Paterson ("Impossibility of Distributed Consensus with One Faulty Process" 1985),
-//! against real protocols.
+//! Runs the adversarial scheduler of Fischer, Lynch and Paterson ("Impossibility of Distributed Consensus
+//! with One Faulty Process" 1985) against the real protocols.
 //!
-//! No member fails, and every message arrives. But messages that could decide something arrive too late:
-//! - A leader's messages arrive only after two others have led. By then a quorum has left that leader.
+//! No member fails and every message arrives, but messages that could lead to a decision arrive too late:
+//! - A leader's messages arrive only after two other members have led. By then a quorum has left that leader.
 //! - Without a leader (EPaxos), a vote arrives only after its receiver has promised a higher ballot.
 //!
-//! So nothing is ever decided, for as long as this goes on. Once messages are in time, the same members decide.
+//! Nothing is decided for as long as the scheduler is active. Once messages arrive on time, the same members
+//! decide.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -23,12 +24,12 @@ pub const UNDECIDED: &str = "messages without a decision";
 /// The number of leaders whose messages are delayed at a time. The other members still form a quorum.
 const LEADERS: usize = super::committees::FAULTS;
 
-/// The messages that come too late.
+/// The state of the adversarial scheduler, including the messages that it is holding back.
 pub(crate) struct Delayed<P: Protocol> {
     /// The leaders whose messages are delayed.
     leaders: VecDeque<MemberIndex>,
     kept: Vec<(usize, usize, Rc<Envelope<P>>)>,
-    /// Messages that arrived.
+    /// The number of messages delivered so far.
     pub(crate) steps: u64,
 }
 
@@ -39,7 +40,7 @@ impl<P: Protocol> Default for Delayed<P> {
 }
 
 impl<C: Chain> World<C> {
-    /// Holds a message back if it could decide something. Returns whether it does.
+    /// Holds a message back if it could lead to a decision. Returns true if the message was held back.
     pub(in super::super) fn keeps_back(
         &mut self,
         at: usize,
@@ -57,7 +58,7 @@ impl<C: Chain> World<C> {
         is_kept
     }
 
-    /// Delays a new leader's messages from now on, and no longer those of the oldest one.
+    /// Starts delaying the messages of a new leader, and releases the messages of the oldest delayed leader.
     fn follow_leaders(&mut self) {
         let machines = self.processes.iter().filter_map(|process| process.replica.as_ref());
         let begun = machines.filter_map(|replica| replica.protocol().foremost()).max();

@@ -1,11 +1,12 @@
-//! Proof of work in the table of models.
+//! Defines proof of work's rows in the fault-model table.
 //!
-//! It has no quorum: its bound is a share of the hash power. Here all miners have the same power, so that the
-//! share is a number of miners. It never decides for good either. So a block counts as decided once it is *settled*,
-//! with 100 blocks on top, and "safe" means that no two honest nodes ever settle different blocks at one height.
-//! Even then a minority of liars can be lucky, but the chance falls with every block on top.
+//! Proof of work has no quorum, and its fault bound is a share of the hash rate. Here all miners have the
+//! same hash rate, so the share is a number of miners. Proof of work also has no finality. A block therefore
+//! counts as decided once it is *settled*, with 100 blocks on top, and "safe" means that no two honest nodes
+//! ever settle different blocks at the same height. A Byzantine minority can still be lucky, but the
+//! probability falls with every block on top.
 //!
-//! `sim/pow/trial.rs` runs the cells.
+//! `consensus/sim/src/pow/trial.rs` runs the cells.
 
 use super::{Cell, Entry, Row, Trial, Verdict};
 use crate::pow;
@@ -15,22 +16,23 @@ use synod_consensus_core::committee::FaultModel;
 pub(super) const ENTRY: Entry =
     Entry { name: "pow", subject: Subject::Pow, committee: None, events: pow::EVENTS, run };
 
-/// The faults at the bound and one more, of both kinds.
+/// The table rows for proof of work: crash faults and Byzantine faults, each at and just beyond the tolerated
+/// number.
 pub(super) const ROWS: [Row; 5] = [
     (3, 2, FaultModel::Crash),
     (3, 3, FaultModel::Crash),
     (3, 1, FaultModel::Byzantine),
     (3, 2, FaultModel::Byzantine),
-    // One miner fewer: the liars have exactly half of the hash power.
+    // With one miner fewer, the Byzantine miner has exactly half of the hash rate.
     (2, 1, FaultModel::Byzantine),
 ];
 
-/// The verdict of theory.
+/// Returns the outcome that theory predicts for the cell.
 pub(super) fn predicted(cell: &Cell) -> Verdict {
     if cell.timing != Timing::Synchronous {
-        // Two halves of the network may hear of each other's blocks only after they have settled their own. For that
-        // nobody has to fail. It takes no more than a delay that is longer than settling, so a bound that
-        // nobody knows does not help, nor one that holds too late (Pass, Seeman and Shelat 2017).
+        // Two halves of the network may learn of each other's blocks only after they have settled their own.
+        // This needs no faulty node, only a delay longer than the settlement time. An unknown delay bound, or
+        // one that holds only eventually, therefore does not help (Pass, Seeman and Shelat 2017).
         Verdict::Unsafe
     } else if 2 * cell.liars() >= cell.members {
         // With half of the hash power or more, a secret branch overtakes the public one sooner or later, however

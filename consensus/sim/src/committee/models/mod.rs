@@ -1,15 +1,17 @@
-//! The table of models: which protocol is safe, and which is live, under each timing and each kind of fault.
+//! Builds the fault-model table, which shows whether each protocol is safe and live under each timing model
+//! and kind of fault.
 //!
-//! [`Cell::predicted`] follows from theory. [`Cell::run`] lets the simulator find out:
+//! [`Cell::predicted`] gives the outcome from theory, and [`Cell::run`] tests it in the simulator:
 //! - A cell is *unsafe* if two honest members end a run with different blocks at the same height.
-//! - It is *not live* if transactions still wait long after all faults but the cell's own have ended. Under asynchrony
-//!   a scheduler keeps the members of a committee undecided for [`flp::STEPS`] messages.
-//! - It is *live* if every run executes everything in time.
+//! - A cell is *not live* if transactions are still pending long after all faults except the cell's own have
+//!   ended. Under asynchrony, an adversarial scheduler prevents a committee from deciding for [`flp::STEPS`]
+//!   messages.
+//! - A cell is *live* if every run executes all transactions in time.
 //!
-//! Protocols whose members only crash get a small liar ([`two_faced`]) in the cells with lying members. Proof of
-//! work has other bounds, and decides in another sense ([`miners`]).
+//! In cells with Byzantine members, the crash-fault-tolerant protocols face a minimal equivocating member
+//! ([`two_faced`]). Proof of work has different bounds and a different notion of decision ([`miners`]).
 //!
-//! A new protocol is one line in [`ENTRIES`].
+//! To add a protocol, add a line to [`ENTRIES`].
 
 mod committees;
 pub mod flp;
@@ -34,25 +36,25 @@ use synod_consensus_core::paxos::Paxos;
 use synod_consensus_core::pbft::Pbft;
 use synod_consensus_core::zab::Zab;
 
-/// The maximum number of seeds in the search for a run that breaks an unsafe cell.
+/// The maximum number of seeds to try when searching for a safety violation that theory predicts.
 const SEARCH: u64 = 400;
 /// The number of blocks that a committee decides before its faults end.
 const BLOCKS: u64 = 8;
 
-/// One protocol.
+/// A protocol in the fault-model table.
 pub struct Entry {
-    /// Its name.
+    /// The protocol's name.
     pub name: &'static str,
     subject: Subject,
-    /// The faults that its committee tolerates. Proof of work has no committee.
+    /// The kind of fault that the protocol's committee tolerates, or `None` for proof of work.
     committee: Option<FaultModel>,
-    /// A run with more events than this was cut off, and shows nothing.
+    /// The event limit. A run that exceeds the limit is aborted and gives no verdict.
     events: u64,
     /// Runs one seed. Also says how honest members came to disagree, if they did.
     run: fn(&Options, Trial) -> (Report, Option<String>),
 }
 
-/// The protocols of the table.
+/// The protocols in the fault-model table.
 pub static ENTRIES: [Entry; 7] = [
     entry::<Pbft>(),
     entry::<Paxos>(),
@@ -63,17 +65,18 @@ pub static ENTRIES: [Entry; 7] = [
     miners::ENTRY,
 ];
 
-/// A number of members, how many of them fail, and how.
+/// A row of the fault-model table: the number of members, the number of faulty members, and the kind of
+/// fault.
 type Row = (usize, usize, FaultModel);
 
-/// Whether a cell is safe and live. An unsafe cell is not tested for liveness, because it has no single chain
-/// that could grow.
+/// Whether a protocol is safe and live under given faults and timing. An unsafe case is not tested for
+/// liveness, because it has no single chain that could grow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// Safe and live.
+    /// The protocol is both safe and live.
     Live,
-    /// Safe, but it may stop making progress.
+    /// The protocol is safe, but may stop making progress.
     NotLive,
     /// Honest members may decide differently.
     Unsafe,
@@ -89,14 +92,14 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// One protocol under one timing, with a number of faults of one kind.
+/// A cell of the fault-model table: one protocol under one timing model, with a number of faults of one kind.
 #[derive(Clone, Copy)]
 pub struct Cell {
     entry: &'static Entry,
     members: usize,
     faults: usize,
     kind: FaultModel,
-    /// The members' knowledge of message delays.
+    /// The timing model: what the members can assume about message delays.
     pub timing: Timing,
 }
 
@@ -106,24 +109,24 @@ impl fmt::Debug for Cell {
     }
 }
 
-/// The result of a cell's runs.
+/// The result of simulating one cell of the fault-model table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Found {
-    /// The cell.
+    /// The name of the tested cell of the fault-model table.
     pub cell: String,
-    /// The verdict of theory.
+    /// The outcome that theory predicts.
     pub predicted: Verdict,
-    /// The verdict of the simulator.
+    /// The outcome that the simulator observed.
     pub verdict: Verdict,
     /// How many runs there were.
     pub runs: u64,
-    /// The seed of the run that decided it.
+    /// The seed of the run that determined the observed outcome.
     pub seed: u64,
-    /// The event in it that shows the verdict; none if all runs were live.
+    /// A description of the event that shows the outcome, or `None` if all runs were safe and live.
     pub evidence: Option<String>,
-    /// The command that shows that run again.
+    /// The command that reproduces the run that determined the outcome.
     pub shown_by: String,
-    /// A rule that broke although the protocol survives these faults.
+    /// An invariant that was violated although the protocol should tolerate the injected faults.
     pub broken: Option<String>,
 }
 
@@ -134,7 +137,8 @@ impl Found {
     }
 }
 
-/// All cells: several combinations of faults for each protocol, and every timing for each combination.
+/// Returns all cells of the fault-model table: every protocol with each fault combination and each timing
+/// model.
 pub fn cells() -> Vec<Cell> {
     let mut cells = Vec::new();
     for entry in &ENTRIES {
@@ -147,12 +151,12 @@ pub fn cells() -> Vec<Cell> {
 }
 
 impl Cell {
-    /// The protocol's name.
+    /// Returns the protocol's name.
     pub fn protocol(&self) -> &'static str {
         self.entry.name
     }
 
-    /// The faults, as readable text.
+    /// Describes the cell's faults, for example "2 of 5 stop".
     pub fn load(&self) -> String {
         format!("{} of {} {}", self.faults, self.members, self.act())
     }
@@ -161,18 +165,18 @@ impl Cell {
         if self.kind == FaultModel::Crash { "stop" } else { "lie" }
     }
 
-    /// The name on the command line.
+    /// Returns the name that selects this cell on the command line.
     pub fn name(&self) -> String {
         let Self { entry, members, faults, timing, .. } = self;
         format!("{}-{faults}-of-{members}-{}-{}", entry.name, self.act(), timing.name())
     }
 
-    /// The number of members that lie.
+    /// Returns the number of Byzantine members.
     fn liars(&self) -> usize {
         if self.kind == FaultModel::Byzantine { self.faults } else { 0 }
     }
 
-    /// The verdict of theory.
+    /// Returns the outcome that theory predicts for the cell.
     pub fn predicted(&self) -> Verdict {
         match self.entry.committee {
             Some(model) => committees::predicted(self, model),
@@ -186,7 +190,7 @@ impl Cell {
         (report, verdict)
     }
 
-    /// The same, with the event that shows the verdict.
+    /// Like `run_seed`, but also describes the event that shows the verdict.
     fn try_seed(&self, seed: u64, trace: bool) -> (Report, Option<Verdict>, Option<String>) {
         let is_unsafe = self.predicted() == Verdict::Unsafe;
         // Half of the asynchronous runs are ordinary ones, which test safety. The others are kept undecided.
@@ -202,7 +206,7 @@ impl Cell {
             // Under asynchrony, the bound on delays never holds. Here it holds in the end, to show that the
             // members then decide.
             timing: Some(if delays_decisions { Timing::UnknownMoment } else { self.timing }),
-            // Losing its memory is worse for a member than stopping, so it is not part of the table.
+            // Losing the vote journal is a worse fault than crashing, so it is not part of the table.
             without: vec![Fault::Wipe],
             only,
             blocks: BLOCKS,
@@ -228,13 +232,15 @@ impl Cell {
         (report, verdict, evidence)
     }
 
-    /// Runs `seeds` seeds. An unsafe cell gets more seeds, until one breaks it.
+    /// Simulates this cell with `seeds` seeds. If theory predicts that the cell is unsafe, searches more
+    /// seeds until a run violates safety.
     pub fn run(&self, seeds: u64) -> Found {
         let is_unsafe = self.predicted() == Verdict::Unsafe;
         self.run_all(0..if is_unsafe { SEARCH } else { seeds })
     }
 
-    /// Runs these seeds, up to the first that breaks the cell.
+    /// Runs the given seeds, and stops at the first run that is unsafe or violates another invariant
+    /// unexpectedly.
     fn run_all(&self, seeds: impl Iterator<Item = u64>) -> Found {
         let predicted = self.predicted();
         let mut found = Found {
@@ -250,7 +256,7 @@ impl Cell {
         for seed in seeds {
             let (report, verdict, evidence) = self.try_seed(seed, false);
             found.runs += 1;
-            // With too many liars, other rules may break first. Such a run gives no verdict.
+            // With too many Byzantine members, other invariants may fail first. Such a run gives no verdict.
             let is_finding = verdict.is_none() && predicted != Verdict::Unsafe;
             if is_finding || found.runs == 1 || verdict.is_some_and(|verdict| verdict > found.verdict) {
                 found.verdict = verdict.unwrap_or(found.verdict);

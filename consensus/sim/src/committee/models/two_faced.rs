@@ -1,7 +1,8 @@
-//! A small liar for protocols whose members only crash: it votes for two values in one ballot.
+//! Simulates a minimal Byzantine member for the crash-fault-tolerant protocols, which votes for two values in
+//! one ballot.
 //!
-//! It follows the protocol, but sends some members the same proposals with another payload, and votes for that payload.
-//! This is enough to break each of these protocols.
+//! The member follows the protocol, but sends some members its proposals and votes with a different payload.
+//! This equivocation is enough to break each of these protocols.
 
 use std::collections::BTreeMap;
 
@@ -12,21 +13,23 @@ use crate::swarm::{Fault, Swarm};
 use synod_consensus_core::committee::{Committee, MemberIndex, Payload, Signer};
 use synod_consensus_core::random::Random;
 
-/// The alternative to each payload that the liar has seen, by the original's digest.
+/// The conflicting alternative to each payload that the Byzantine member has seen, keyed by the original's
+/// digest.
 pub type Doubles = BTreeMap<B256, Payload>;
 
-/// An ordering whose members should only crash, and the conflicting messages of a member that lies.
+/// A crash-fault-tolerant protocol for which the simulator can build an equivocating member's conflicting
+/// messages.
 pub trait OtherStory: Simulated {
-    /// The payload in a proposal.
+    /// Returns the payload if the message is a proposal.
     fn proposed(message: &Self::Message) -> Option<&Payload>;
-    /// The same proposal or vote, for the alternative payload; `None` if the message is neither.
+    /// Rewrites a proposal or vote to refer to the alternative payload. Returns `None` for other messages.
     fn retold(message: &Self::Message, doubles: &Doubles) -> Option<Self::Message>;
 }
 
-/// A member that lies in this way.
+/// A Byzantine member that sends different payloads to different members.
 #[derive(Debug)]
 pub struct TwoFaced {
-    /// The members that receive the alternative payloads, as bits.
+    /// A bitmap of the members that receive the alternative payloads.
     victims: u64,
     another: fn(&Payload) -> Payload,
     doubles: Doubles,

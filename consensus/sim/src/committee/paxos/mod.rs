@@ -1,4 +1,4 @@
-//! Multi-Paxos in the simulation. Its members crash but never lie.
+//! Connects Multi-Paxos to the simulator. The protocol tolerates crash faults, but not Byzantine faults.
 
 #[cfg(feature = "mutants")]
 pub mod mutants;
@@ -16,12 +16,12 @@ use synod_consensus_core::paxos::messages::Vote;
 use synod_consensus_core::paxos::{Ballot, Message, Paxos};
 use synod_consensus_core::protocol::Peer;
 
-/// The promises that a process has sent, and must remember (A10).
+/// The votes and promises that a simulated process has sent, and must still remember after a crash (A10).
 #[derive(Debug, Clone, Default)]
 pub struct Sent {
-    /// The highest ballot that it promised or used.
+    /// The highest ballot that the process has promised or used.
     promised: Ballot,
-    /// The vote that it accepted in the highest ballot, by slot.
+    /// For each slot, the proposal that the process accepted in the highest ballot.
     accepted: BTreeMap<Slot, Vote>,
 }
 
@@ -96,7 +96,7 @@ impl OtherStory for Paxos {
 pub struct Observed {
     /// The one value that each ballot proposes for a slot.
     proposed: BTreeMap<(Ballot, Slot), Option<B256>>,
-    /// The members that accepted this value.
+    /// The members that accepted the proposal of each ballot and slot.
     accepted: BTreeMap<(Ballot, Slot), BTreeSet<MemberIndex>>,
     /// The values that a quorum accepted in one ballot.
     chosen: BTreeMap<Slot, (Ballot, Option<B256>)>,
@@ -166,7 +166,7 @@ impl Judge<Paxos> for Observed {
                 if known != vote.digest {
                     broken.push(("A1", format!("ballot {} proposes two values", vote.ballot)));
                 }
-                // The theorem itself: every later ballot proposes the chosen value.
+                // The Paxos safety invariant: every later ballot proposes the chosen value.
                 let chosen = self.chosen.get(&vote.slot);
                 if chosen.is_some_and(|(ballot, chosen)| vote.ballot > *ballot && *chosen != vote.digest) {
                     broken.push(("A1", format!("{vote:?} is proposed where another value is chosen")));

@@ -1,4 +1,4 @@
-//! Deliberate bugs in Multi-Paxos, in the parts that it shares with other committees, and in the replica
+//! Lists the mutants (deliberate bugs) of Multi-Paxos, of the shared committee code, and of the replica
 //! around it.
 
 use crate::committee::strain;
@@ -6,7 +6,7 @@ use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::paxos;
 use synod_consensus_core::paxos::Paxos;
 
-/// All of them.
+/// All mutants (deliberate bugs) that the Multi-Paxos tests must detect.
 pub const MUTANTS: &[Mutant] = &[
     running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
     running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),

@@ -1,6 +1,8 @@
-//! The auditor: collects every signed message that honest members received, and finds contradictions (A9).
+//! Audits PBFT runs: collects every signed message that honest members receive, and finds conflicting
+//! statements (A9).
 //!
-//! It names liars with evidence that anyone can verify, and must never name an honest member.
+//! The auditor identifies Byzantine members with evidence that anyone can verify, and must never accuse an
+//! honest member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +18,7 @@ use synod_consensus_core::pbft::messages::{
 
 type VoteKey = (MemberIndex, Phase, View, Slot);
 
-/// The signed messages so far, and the members that they prove to be liars.
+/// The signed messages seen so far, and the members that they prove to be Byzantine.
 #[derive(Default)]
 pub(super) struct Auditor {
     votes: BTreeMap<VoteKey, Vote>,
@@ -24,7 +26,7 @@ pub(super) struct Auditor {
     attestations: BTreeMap<(MemberIndex, Slot), Attestation>,
     changes: BTreeMap<(MemberIndex, View), ViewChange>,
     beginnings: BTreeMap<View, NewView>,
-    /// Members that are proven to have lied.
+    /// The members that are proven to be Byzantine.
     pub(super) named: BTreeSet<MemberIndex>,
     /// The number of pieces of evidence that failed verification.
     pub(super) worthless: u64,
@@ -112,7 +114,7 @@ impl Auditor {
         }
     }
 
-    /// Compares a member's commits with its view changes.
+    /// Checks whether any VIEW-CHANGE of a member omits a proposal for which that member sent COMMIT.
     fn compare(&mut self, member: MemberIndex, committee: &Committee) {
         let commits = self.commits.get(&member).into_iter().flatten();
         let found = commits

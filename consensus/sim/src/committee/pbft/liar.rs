@@ -1,5 +1,5 @@
-//! A lying member: an ordinary replica whose outgoing messages are changed, differently for each receiver,
-//! and signed again with its own key (S-B1 to S-B13).
+//! Simulates a Byzantine PBFT member: an ordinary replica whose outgoing messages are altered, differently
+//! for each receiver, and signed again with its own key (S-B1 to S-B13).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,18 +17,18 @@ use synod_consensus_core::random::Random;
 /// The maximum number of messages kept for replay.
 const STALE: usize = 200;
 
-/// One lying member.
+/// The adversary that alters the messages of one Byzantine member.
 pub struct Liar {
     signer: Signer,
     committee: Committee,
     pub(super) strategy: Strategy,
     /// Makes a valid payload that differs from the given one.
     another: fn(&Payload) -> Payload,
-    /// For each payload that it proposed, the digest of the alternative that it proposed as well.
+    /// Maps the digest of each payload that this member proposed to the digest of its conflicting proposal.
     doubles: BTreeMap<B256, B256>,
     stale: Vec<Message>,
-    /// The choices that it has voted for unasked since its lie last changed. Without this list, two such
-    /// liars would answer each other for ever.
+    /// The proposals for which this member has sent unsolicited votes since its attack last changed. Without
+    /// this set, two such members would respond to each other for ever.
     echoed: BTreeSet<(Option<MemberIndex>, Choice)>,
 }
 
@@ -50,15 +50,14 @@ impl Liar {
         }
     }
 
-    /// Continues in the committee of another epoch. It keeps the old epoch's messages, to replay them in the
-    /// new one.
+    /// Moves to a new epoch's committee. Keeps the old epoch's messages, to replay them in the new epoch.
     pub(super) fn enter(&mut self, committee: Committee) {
         self.committee = committee;
         self.doubles.clear();
         self.echoed.clear();
     }
 
-    /// Draws a new lie, and new victims.
+    /// Picks a new attack and new victims at random.
     pub(super) fn change_mind(&mut self, random: &mut Random) {
         self.strategy.change(self.committee.len(), random);
         self.echoed.clear();
@@ -68,14 +67,14 @@ impl Liar {
         Vote::new(&self.committee, &self.signer, phase, choice)
     }
 
-    /// The messages that `to` gets instead of `message`.
+    /// Returns the messages that this Byzantine member sends to `to` instead of `message`.
     pub(super) fn alter(&mut self, to: MemberIndex, message: &Message, random: &mut Random) -> Vec<Message> {
         if self.stale.len() < STALE {
             self.stale.push(message.clone());
         }
         let mut message = message.clone();
         match self.strategy.lie {
-            // Liars that coordinate their lies vote only in `echo`, as answers to other members' messages.
+            // Colluding members vote only in `echo`, in response to other members' messages.
             _ if self.strategy.conspires && matches!(message, Message::Prepare(_) | Message::Commit(_)) => {
                 return Vec::new();
             }
@@ -98,8 +97,8 @@ impl Liar {
         vec![message]
     }
 
-    /// The conflicting message for the deceived members: an alternative payload for the same slot, or a vote
-    /// for one.
+    /// Returns the conflicting version of a message, for the victims of equivocation: an alternative payload
+    /// for the same slot, or a vote for that payload.
     fn double(&mut self, message: Message) -> Message {
         match message {
             Message::PrePrepare { vote, body: Some(body) } => {
@@ -127,7 +126,7 @@ impl Liar {
         }
     }
 
-    /// Votes for every choice that it receives, in every view (S-B6).
+    /// Votes for every proposal that this Byzantine member receives, in every view (S-B6).
     pub(super) fn echo(&mut self, heard: &Message) -> Vec<Message> {
         if !matches!(self.strategy.lie, Some(Fault::DoubleVote | Fault::Equivocate)) {
             return Vec::new();
@@ -259,7 +258,7 @@ impl Liar {
     }
 }
 
-/// Puts another member's name on its own statement (S-B13).
+/// Relabels this member's signed statement as coming from another member (S-B13).
 fn impersonate(message: Message, to: MemberIndex) -> Message {
     match message {
         Message::Prepare(vote) => Message::Prepare(Vote { member: to, ..vote }),

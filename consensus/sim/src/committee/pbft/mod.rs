@@ -1,4 +1,4 @@
-//! PBFT in the simulation: the promises in its messages, and its liars.
+//! Connects PBFT to the simulator: checks the votes in its messages, and provides its Byzantine members.
 
 mod auditor;
 mod liar;
@@ -21,14 +21,14 @@ use synod_consensus_core::pbft::{Message, Pbft, View, evidence};
 use synod_consensus_core::protocol::Peer;
 use synod_consensus_core::random::Random;
 
-/// The promises that a process has sent, and must remember (A10).
+/// The votes and promises that a simulated process has sent, and must still remember after a crash (A10).
 #[derive(Debug, Default)]
 pub struct Sent {
-    /// The choice that it pre-prepared or prepared in the highest view, by slot.
+    /// For each slot, the highest-view proposal for which the process sent PRE-PREPARE or PREPARE.
     accepted: BTreeMap<Slot, Choice>,
-    /// The choice that it committed to in the highest view, by slot.
+    /// For each slot, the highest-view proposal for which the process sent COMMIT.
     committed: BTreeMap<Slot, Choice>,
-    /// The highest view that it voted in, or sent a VIEW-CHANGE for.
+    /// The highest view in which the process has voted, or for which it has sent a VIEW-CHANGE.
     view: View,
 }
 
@@ -82,11 +82,11 @@ impl Simulated for Pbft {
     }
 }
 
-/// The honest members' votes, and the members that are proven to lie.
+/// The honest members' observed votes, and the members that are proven to be Byzantine.
 #[derive(Default)]
 pub struct Observed {
     auditor: Auditor,
-    /// The choices that honest members committed to in each view.
+    /// The digest for which honest members sent COMMIT in each view and slot.
     committed: BTreeMap<(View, Slot), Option<B256>>,
 }
 
@@ -165,8 +165,8 @@ impl Judge<Pbft> for Observed {
     }
 }
 
-/// Recomputes from the view changes which proposals a view must begin with. Honest members accept no others
-/// (PBFT-8).
+/// Independently recomputes a NEW-VIEW's proposals from its view changes, and reports a mismatch. Honest
+/// members must not accept any other proposals (PBFT-8).
 fn check_beginning(new_view: &NewView) -> Broken {
     let changes = &new_view.view_changes;
     let low = changes.iter().filter_map(|change| change.content.stable.as_ref());
@@ -225,7 +225,8 @@ impl Lies<Pbft> for Liar {
         self.volunteer(View(view), random)
     }
 
-    /// A slow primary delays its proposals until shortly before the timeout (S-B10).
+    /// True if the message must be delayed. A deliberately slow primary holds its proposals until shortly
+    /// before the timeout (S-B10).
     fn holds_back(&self, message: &Message) -> bool {
         matches!(self.strategy.lie, Some(Fault::SlowPrimary | Fault::Stuffing))
             && matches!(message, Message::PrePrepare { .. })

@@ -1,7 +1,7 @@
-//! Deliberate bugs in PBFT, in the parts that all committees share, and in the replica around them.
+//! Lists the mutants (deliberate bugs) of PBFT, of the shared committee code, and of the replica around them.
 //!
-//! Ordinary runs catch most of them. Drills catch those that only cost time in a run, or need a rare sequence
-//! of events.
+//! Random simulations detect many of them. Mutants that only slow a simulation down, or that need a rare
+//! sequence of events, are detected by drills (fixed scenarios).
 
 use crate::committee::strain;
 use crate::mutants::{Caught, Mutant, caught_by, running};
@@ -9,7 +9,7 @@ use synod_consensus_core::drills::pace;
 use synod_consensus_core::drills::pbft;
 use synod_consensus_core::pbft::Pbft;
 
-/// All of them.
+/// All mutants (deliberate bugs) that the PBFT tests must detect.
 pub const MUTANTS: &[Mutant] = &[
     running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
     running("gen-2-forget-prepared", "prepared certificates are not written down"),

@@ -1,4 +1,4 @@
-//! Zab in the simulation. Its members crash but never lie.
+//! Connects Zab to the simulator. The protocol tolerates crash faults, but not Byzantine faults.
 
 #[cfg(feature = "mutants")]
 pub mod mutants;
@@ -16,12 +16,13 @@ use synod_consensus_core::protocol::Peer;
 use synod_consensus_core::zab::messages::Entry;
 use synod_consensus_core::zab::{Message, Zab, ZabEpoch, Zxid};
 
-/// The promises that a process has sent, and must remember (A10).
+/// The promises and acknowledgements that a simulated process has sent, and must still remember after a crash
+/// (A10).
 #[derive(Debug, Clone, Default)]
 pub struct Sent {
-    /// The highest epoch that it promised, and the leader that got the promise.
+    /// The highest epoch that the process has accepted, and the leader to which it sent the ACK-E.
     accepted: (ZabEpoch, MemberIndex),
-    /// The epoch of its last ACK-LD. `acked` has the entries that it acknowledged in that epoch.
+    /// The epoch of the process's last ACK-LD. `acked` holds the entries that it acknowledged in that epoch.
     current: ZabEpoch,
     acked: BTreeMap<Slot, Entry>,
 }
@@ -106,7 +107,7 @@ pub struct Observed {
     leaders: BTreeMap<ZabEpoch, MemberIndex>,
     /// The leader that each member promised each epoch to.
     promised: BTreeMap<(ZabEpoch, MemberIndex), MemberIndex>,
-    /// The one transaction of each zxid.
+    /// The slot and payload digest that were first proposed with each zxid.
     named: BTreeMap<Zxid, (Slot, B256)>,
     /// The members that have acknowledged a slot in an epoch, and so have it durably.
     acked: BTreeMap<(ZabEpoch, Slot), BTreeSet<MemberIndex>>,
@@ -153,8 +154,8 @@ impl Observed {
         }
     }
 
-    /// Checks the theorem itself: a leader's first history has all transactions that were committed in
-    /// earlier epochs.
+    /// Checks Zab's safety invariant: a leader's initial history contains all transactions that were
+    /// committed in earlier epochs.
     fn check_history(&self, epoch: ZabEpoch, from: Slot, entries: &[Entry]) -> Broken {
         let earlier = self.committed.iter().filter(|(slot, (of, _))| *of < epoch && **slot > from);
         let lacks = |entry: &Entry| !entries.contains(entry);

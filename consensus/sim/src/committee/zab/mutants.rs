@@ -1,11 +1,12 @@
-//! Deliberate bugs in Zab, in the parts that it shares with other committees, and in the replica around it.
+//! Lists the mutants (deliberate bugs) of Zab, of the shared committee code, and of the replica around it.
 
 use crate::committee::strain;
 use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::zab;
 use synod_consensus_core::zab::Zab;
 
-/// All of them. A four-digit number in a name is that of the bug report for ZooKeeper.
+/// All mutants (deliberate bugs) that the Zab tests must detect. A four-digit number in a name refers to a
+/// ZooKeeper bug report.
 pub const MUTANTS: &[Mutant] = &[
     running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
     running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),

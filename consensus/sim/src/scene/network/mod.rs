@@ -1,8 +1,9 @@
-//! Replicas, and the messages between them. Nothing moves unless the script says so.
+//! Simulates the network of a scene: replicas, and the messages between them. A protocol message is delivered
+//! only when the script says so.
 //!
-//! Disks are instant, and housekeeping arrives at once. There is one clock, but a member's timers fire only in its
-//! `timeout` and `repeat` steps. Repetitions are lost if nobody needs them, or during a `timeout`. An asynchronous
-//! system allows all of this.
+//! Disk writes are instant, and housekeeping messages such as heartbeats arrive immediately. There is one
+//! clock, but a member's timers fire only in its `timeout` and `repeat` steps. Retransmissions are dropped if
+//! they are redundant, or during a `timeout` step. The asynchronous model allows all of this.
 
 mod reasons;
 mod steps;
@@ -20,28 +21,28 @@ use crate::journal::ModelJournal;
 use crate::pow::EPOCH_MS;
 use crate::words::{Fact, Names, Spoken, Vertex, Written, is_housekeeping};
 
-/// The most inputs in one step. Members that answer each other for ever end here.
+/// The maximum number of inputs in one step, which stops members that respond to each other for ever.
 const INPUTS: usize = 20_000;
 
 type MessageOf<H> = <<H as Host>::Ordering as Protocol>::Message;
 
-/// The nodes below the replicas: their pools and ledgers.
+/// The environment of a scene's replicas, which provides their mempools and ledgers.
 pub(super) trait Host: Sized {
     type Ordering: Protocol<Message: Spoken, Record: Written>;
-    /// The word for a member.
+    /// The noun for a participant in the narration, such as "member" or "miner".
     const MEMBER: &'static str;
-    /// Whether a member's status says why it takes no step.
+    /// True if the narration uses a member's status to explain what the member is waiting for.
     const TELLS_WAITS: bool = true;
 
-    /// What a replica starts from.
+    /// Returns the configuration and the block history with which a replica starts.
     fn start(&mut self, at: usize) -> (Config<Self>, <Self::Ordering as Protocol>::History);
-    /// Carries out an effect that is no message.
+    /// Performs an effect other than sending a message.
     fn carry_out(network: &mut Network<Self>, at: usize, effect: Effect<Self::Ordering>, log: &mut Log);
-    /// Carries out a line that is not about the network.
+    /// Executes a script line that does not concern the network, such as `submit`.
     fn perform(network: &mut Network<Self>, line: &Line, log: &mut Log) -> Result<(), String>;
-    /// Examples of such lines, for a member that is up.
+    /// Returns examples of host-specific script lines that are valid for a running member.
     fn possible(&self, at: usize) -> Vec<String>;
-    /// Adds what the journal does not say.
+    /// Adds the details to a member's displayed state that are not in its journal, such as its chain.
     fn describe(&self, at: usize, state: &mut State);
     fn graph(&self) -> Vec<Vertex> {
         Vec::new()
@@ -49,11 +50,12 @@ pub(super) trait Host: Sized {
     fn lies(&self, _at: usize) -> bool {
         false
     }
-    /// The messages that leave instead of this one.
+    /// Returns the messages that are actually sent instead of `message`. They differ only if the sender is
+    /// Byzantine.
     fn alter(&mut self, _at: usize, _to: usize, message: MessageOf<Self>) -> Vec<MessageOf<Self>> {
         vec![message]
     }
-    /// A liar's own answers to a message.
+    /// Returns the extra messages that a Byzantine member sends in response to a received message.
     fn echo(&mut self, _at: usize, _heard: &MessageOf<Self>) -> Vec<MessageOf<Self>> {
         Vec::new()
     }
@@ -62,7 +64,7 @@ pub(super) trait Host: Sized {
 pub(super) type Config<H> = <<H as Host>::Ordering as Protocol>::Config;
 
 struct Member<P: Protocol> {
-    /// `None` while it is down.
+    /// The running replica and its configuration, or `None` while the member is down.
     running: Option<(Replica<P>, P::Config)>,
     journal: ModelJournal<P::Record>,
     facts: Vec<Fact>,
@@ -74,12 +76,12 @@ struct InFlight<M> {
     to: usize,
     message: M,
     text: String,
-    /// `None` if it is not told.
+    /// The message's entry in the scene's log, or `None` if the message is not shown.
     ticket: Option<Ticket>,
     is_delayed: bool,
 }
 
-/// The repetitions that are lost in a step.
+/// Which retransmissions are dropped during a step.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Lost {
     All,
@@ -96,7 +98,7 @@ pub(super) struct Network<H: Host> {
     pub(super) host: H,
     pub(super) names: Names,
     pub(super) now: Time,
-    /// One for each member.
+    /// Each member's message history, from which the narration explains the member's actions.
     pub(super) reasons: Vec<Reasons>,
     members: Vec<Member<H::Ordering>>,
     flights: Vec<InFlight<MessageOf<H>>>,
@@ -104,7 +106,7 @@ pub(super) struct Network<H: Host> {
     cuts: BTreeSet<(usize, usize)>,
     /// Every message so far, and whether it has arrived.
     sent: BTreeMap<(usize, usize, String), bool>,
-    /// Whether a message that is no housekeeping has left in this step.
+    /// True if a protocol message other than housekeeping (such as a heartbeat) has been sent in this step.
     has_news: bool,
     lost_repeats: Lost,
 }
@@ -140,7 +142,7 @@ impl<H: Host> Network<H> {
         UnixMillis(EPOCH_MS + self.now.0 / 1000)
     }
 
-    /// The members that these words name, if all of them are up.
+    /// Parses a list of members from a script line. Fails if any of them is down.
     pub(super) fn running(&self, words: &[&str]) -> Result<Vec<usize>, String> {
         let members = script::members(words, self.count())?;
         match members.iter().find(|at| self.members[**at].running.is_none()) {
@@ -149,7 +151,7 @@ impl<H: Host> Network<H> {
         }
     }
 
-    /// The members that this one is connected to.
+    /// Returns the running members to which member `at` is connected.
     pub(super) fn peers(&self, at: usize) -> Vec<usize> {
         let is_linked =
             |other: &usize| self.members[*other].running.is_some() && !self.cuts.contains(&(at, *other));
@@ -160,7 +162,8 @@ impl<H: Host> Network<H> {
         self.work.push_back(Work::Input(at, input));
     }
 
-    /// Handles all inputs, and all housekeeping that follows from them.
+    /// Processes all queued inputs, and the housekeeping messages that they cause, until the members are
+    /// idle.
     pub(super) fn settle(&mut self, log: &mut Log) -> Result<(), String> {
         for _ in 0..INPUTS {
             match self.work.pop_front() {

@@ -1,7 +1,7 @@
-//! The reasons that depend on what a member has sent and received.
+//! Explains a member's actions in a scene from the messages that it has sent and received.
 //!
-//! A message alone does not always say which rule made it. A repeated ACCEPT looks like one that was taken over, and
-//! EPaxos has one COMMIT for both of its paths.
+//! A message alone does not always show which rule produced it. For example, a retransmitted ACCEPT looks
+//! like the ACCEPT of a recovered value, and EPaxos uses the same COMMIT for its fast and slow paths.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,12 +9,12 @@ use synod_types::Slot;
 
 use crate::words::Words;
 
-/// One member's messages, in words. They outlive its crashes.
+/// The text of the messages that one member has sent and received. The history survives the member's crashes.
 #[derive(Default)]
 pub(in crate::scene) struct Reasons {
-    /// Why it first made each message, even if that reached nobody.
+    /// The reason why the member first produced each message, even if nobody received the message.
     made: BTreeMap<String, &'static str>,
-    /// Each valid message that it got, with its sender.
+    /// Each valid message that the member has received, with its sender.
     received: BTreeSet<(String, usize)>,
 }
 
@@ -30,7 +30,8 @@ impl Reasons {
         }
     }
 
-    /// The reason for a message. `is_repeat`: it was sent to the same receiver before.
+    /// Returns the explanation for a sent message. `is_repeat` is true if the same receiver was sent the
+    /// message before.
     pub(super) fn for_message(&self, text: &str, is_repeat: bool) -> &'static str {
         match self.made.get(text).copied() {
             Some(_) if is_repeat => "it has sent this before, and the receiver may have missed it",
@@ -38,7 +39,8 @@ impl Reasons {
         }
     }
 
-    /// The reason for a decision, where no message of the deciding member names it.
+    /// Returns the explanation for a decision, for protocols in which none of the deciding member's messages
+    /// explains it.
     pub(in crate::scene) fn for_decision(&self, protocol: &str, slot: Slot, members: usize) -> &'static str {
         let slot = format!("slot {slot},");
         let senders = |start: &str| self.senders(start, &slot);
@@ -74,7 +76,7 @@ impl Reasons {
         }
     }
 
-    /// How many members sent it a message that begins with `start` and contains `part`.
+    /// Returns how many members have sent this member a message that begins with `start` and contains `part`.
     fn senders(&self, start: &str, part: &str) -> usize {
         let fitting = self.received.iter().filter(|(text, _)| text.starts_with(start) && text.contains(part));
         fitting.map(|(_, from)| *from).collect::<BTreeSet<usize>>().len()

@@ -1,4 +1,5 @@
-//! The lines of a script that move messages, timers, links and power, and the members' states after each.
+//! Executes the script lines that control messages, timers, links and crashes, and reports the members'
+//! states after each line.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,8 @@ use crate::words::{Vertex, list};
 const PATIENCE: u64 = 30;
 
 impl<H: Host> Network<H> {
-    /// The positions of the messages that a line names. Delayed ones count only if the line has a name for them.
+    /// Returns the indexes of the in-flight messages that a script line selects. Delayed messages are
+    /// selected only if the line names them explicitly.
     fn chosen(&self, line: &Line) -> Result<Vec<usize>, String> {
         let (wanted, [from, to]) = line.parts(["from", "to"]);
         let among = |words: Option<Vec<&str>>| script::members(&words.unwrap_or(vec!["all"]), self.count());
@@ -48,7 +50,7 @@ impl<H: Host> Network<H> {
         Ok(())
     }
 
-    /// Tells why a member does nothing.
+    /// Adds a note to the narration about what an inactive member is waiting for.
     fn tell_wait(&self, at: usize, log: &mut Log) {
         if let Some(cause) = self.waits_for(at).filter(|_| !self.host.lies(at)) {
             log.note(Kind::Know, at, format!("waits for {cause}"));
@@ -229,7 +231,8 @@ impl<H: Host> Stage for Network<H> {
         self.members.iter().enumerate().map(state).collect()
     }
 
-    /// An instance has its committed dependencies, or else all that any member has written for it.
+    /// Returns the graph to draw. An EPaxos instance shows its committed dependencies, or otherwise the union
+    /// of the dependencies that members have recorded for it.
     fn graph(&self) -> Vec<Vertex> {
         let mut graph = self.host.graph();
         let facts = self.members.iter().flat_map(|member| &member.facts);
