@@ -1,8 +1,8 @@
-//! Measures the speed of the ledger on this machine, for `synod bench` and for developers.
+//! Benchmarks the ledger on this machine, for `synod bench` and for developers.
 //!
-//! These functions measure and return; the caller prints. They read the clock, so they are separate from the
-//! other code. Signatures are checked once, when a transaction enters the pool. [`verify`] measures that.
-//! [`apply`] treats its transactions as checked already, as they are in a node.
+//! The functions return their measurements for the caller to print. They are in a separate module because
+//! they read the clock. A node verifies each signature once, when the transaction enters the mempool, and
+//! [`verify`] measures that cost. [`apply`] therefore treats its transactions as already verified.
 
 mod contracts;
 
@@ -33,24 +33,26 @@ use crate::trie::{Change, Leaf, Trie};
 use crate::verify::AlreadyVerified;
 use crate::{Ledger, LoggedHistory, Options};
 
-/// The speed of checking signatures in batches.
+/// The results of the batch signature verification benchmark.
 #[derive(Debug, Clone, Serialize)]
 pub struct VerifyFigures {
-    /// The number of checked transactions.
+    /// The total number of verified transactions.
     pub transactions: u32,
-    /// The number in one batch.
+    /// The number of transactions per batch.
     pub batch: u32,
-    /// The number of senders.
+    /// The number of distinct senders.
     pub senders: u32,
-    /// Checks per second, on one thread, for senders that are new to the node.
+    /// Verifications per second on one thread, when the senders' public keys are not cached.
     pub per_second: f64,
-    /// The same for senders whose keys the node remembers.
+    /// Verifications per second on one thread, when the senders' public keys are cached.
     pub known_per_second: f64,
-    /// The same for the signature library's batch alone, without encoding, ids and addresses.
+    /// Verifications per second of the signature library alone, without encoding transactions or deriving ids
+    /// and addresses.
     pub library_per_second: f64,
 }
 
-/// Checks `batches` batches of transfers from `senders` senders, including forms and ids.
+/// Benchmarks the verification of `batches` batches of `batch` transfers from `senders` senders, including
+/// format checks and id computation.
 pub fn verify(batch: u32, batches: u32, senders: u32) -> VerifyFigures {
     let rules = Rules::from(&genesis());
     let keys: Vec<_> = (0..senders.max(1)).map(|number| key(number.into())).collect();
@@ -96,20 +98,20 @@ pub fn verify(batch: u32, batches: u32, senders: u32) -> VerifyFigures {
     VerifyFigures { transactions, batch, senders, per_second, known_per_second, library_per_second }
 }
 
-/// The speed of computing the state tree's root after batches of updates.
+/// The results of the benchmark that recomputes the state root after batches of updates.
 #[derive(Debug, Clone, Serialize)]
 pub struct RootFigures {
-    /// Keys in the tree.
+    /// The number of keys in the state tree.
     pub keys: u64,
-    /// Updates in a batch.
+    /// The number of updates per batch.
     pub updates: u64,
     /// The median time of a batch, in milliseconds.
     pub median_ms: f64,
-    /// The fastest batch, in milliseconds.
+    /// The time of the fastest batch, in milliseconds.
     pub fastest_ms: f64,
     /// The time to build the tree, in milliseconds.
     pub build_ms: f64,
-    /// How many bytes the tree uses.
+    /// The memory use of the state tree, in bytes.
     pub memory_bytes: usize,
 }
 
@@ -145,56 +147,57 @@ pub fn root(keys: u64, updates: u64, rounds: u32) -> RootFigures {
     }
 }
 
-/// The load of a measurement.
+/// The workload of the block execution benchmark.
 #[derive(Debug, Clone, Copy)]
 pub struct ApplyLoad {
-    /// The number of accounts before the measured blocks.
+    /// The number of accounts that are created before the measurement starts.
     pub accounts: u64,
     /// The number of measured blocks.
     pub blocks: u32,
-    /// The number of transfers in each, between random accounts.
+    /// The number of transfers per block, between random accounts.
     pub transfers: u32,
     /// Whether commits are synced to the disk.
     pub sync: bool,
-    /// Whether checkpoints are written.
+    /// True if state checkpoints are written to the on-disk index.
     pub index: bool,
 }
 
-/// The speed of executing and committing blocks.
+/// The results of the benchmark that executes and commits blocks.
 #[derive(Debug, Clone, Serialize)]
 pub struct ApplyFigures {
     /// The number of accounts at the end.
     pub accounts: u64,
     /// The number of transfers in a block.
     pub transfers: u32,
-    /// Whether commits were synced.
+    /// True if commits were synced to disk.
     pub synced: bool,
-    /// Blocks per second, appended and committed.
+    /// The number of blocks executed and committed per second.
     pub blocks_per_second: f64,
-    /// The median time of an append, in milliseconds.
+    /// The median time to execute and append a block, in milliseconds.
     pub append_ms: f64,
     /// The median time of a commit, in milliseconds.
     pub commit_ms: f64,
-    /// The slowest block, in milliseconds.
+    /// The time to execute and commit the slowest block, in milliseconds.
     pub slowest_ms: f64,
     /// The time to open the ledger again from the log and the index, in milliseconds.
     pub restart_ms: f64,
-    /// The height from which the restart replayed.
+    /// The height from which blocks were replayed when the ledger was reopened.
     pub restart_from: u64,
-    /// The highest memory use of the process before the restart, in bytes. 0 where the system does not tell.
+    /// The peak memory use of the process before the ledger was reopened, in bytes, or 0 if the operating
+    /// system does not report it.
     pub peak_memory_bytes: u64,
 }
 
-/// Why a bench could not run.
+/// An error that prevented a benchmark from running.
 #[derive(Debug, thiserror::Error)]
 pub enum BenchError {
-    /// The folder cannot be used.
-    #[error("the bench's folder: {0}")]
+    /// The benchmark's working directory cannot be used.
+    #[error("cannot use the benchmark's directory: {0}")]
     Folder(#[from] io::Error),
-    /// The disk failed.
+    /// A disk operation failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// The log failed.
+    /// The block log failed.
     #[error(transparent)]
     Log(#[from] BlockLogError),
     /// The ledger failed.
@@ -202,8 +205,8 @@ pub enum BenchError {
     Ledger(String),
 }
 
-/// Measures blocks of transfers in an empty folder. First it makes the accounts by sending them money, then
-/// it runs the measured blocks, then it closes the ledger and opens it again.
+/// Benchmarks blocks of transfers, using the empty directory `folder`. The benchmark funds the accounts,
+/// executes the measured blocks, and finally closes and reopens the ledger.
 pub fn apply(folder: &Path, load: ApplyLoad) -> Result<ApplyFigures, BenchError> {
     std::fs::create_dir_all(folder.join("blocks"))?;
     let mut crowd = Crowd::new(load.accounts);
@@ -245,7 +248,8 @@ pub fn apply(folder: &Path, load: ApplyLoad) -> Result<ApplyFigures, BenchError>
     })
 }
 
-/// Accounts that pay each other. Their keys sign nothing, because the bench's transactions count as checked.
+/// The benchmark's accounts, which pay each other. Their transactions are not signed, because the benchmark
+/// treats them as verified.
 struct Crowd {
     genesis: Genesis,
     rules: Rules,
@@ -253,7 +257,7 @@ struct Crowd {
     nonces: Vec<u64>,
 }
 
-/// How many accounts each of the first blocks makes.
+/// The number of accounts that each setup block funds.
 const FILL: u64 = 1_000;
 
 impl Crowd {
@@ -286,7 +290,7 @@ impl Crowd {
         Ledger::open(self.genesis.clone(), history, options).map_err(failed)
     }
 
-    /// One rich account sends every account its first money.
+    /// Funds all benchmark accounts from one rich genesis account.
     fn settle<D: Disk>(&mut self, ledger: &mut Ledger<LoggedHistory<D>>) -> Result<(), BenchError> {
         for first in (0..self.addresses.len() as u64).step_by(FILL as usize) {
             let last = (first + FILL).min(self.addresses.len() as u64);
@@ -334,14 +338,14 @@ impl Crowd {
         self.vouched(unsigned(&self.rules, public(from), nonce, to, wei))
     }
 
-    /// A transaction as the pool remembers it after its check.
+    /// Gives a transaction a dummy signature and marks it as verified, as if it came from the mempool.
     fn vouched(&self, transaction: NativeTransaction) -> VerifiedTransaction {
         let signed = SignedNative { transaction, signature: Signature([0; 64]) };
         Transaction::Native(signed).accepted_before(self.rules.genesis)
     }
 }
 
-/// Acts as a pool that has checked every transaction.
+/// A stand-in for the mempool that reports every transaction as already verified.
 struct Vouching(B256);
 
 impl AlreadyVerified for Vouching {
@@ -425,7 +429,7 @@ fn milliseconds(time: Duration) -> f64 {
     time.as_secs_f64() * 1_000.0
 }
 
-/// The process's highest memory use (`VmHWM` of Linux).
+/// Returns the peak memory use of the process in bytes (`VmHWM` on Linux), or 0 if it is unknown.
 fn peak_memory_bytes() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -439,7 +443,7 @@ mod tests {
 
     use super::*;
 
-    /// The benches run with small loads. Their speed is not tested.
+    /// Checks that the benchmarks complete with small workloads. Their speed is not tested.
     #[test]
     fn the_benches_run() {
         assert_eq!(verify(20, 2, 3).transactions, 40);

@@ -1,6 +1,7 @@
-//! Runs two computations at once.
+//! Runs two independent computations, optionally in parallel.
 
-/// Runs two independent computations. If `threaded`, the first one gets its own thread.
+/// Runs two independent computations and returns both results. If `threaded` is true, `first` runs in
+/// parallel on a new thread.
 pub(crate) fn beside<A: Send, B>(
     threaded: bool,
     first: impl FnOnce() -> A + Send,

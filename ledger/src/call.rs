@@ -1,8 +1,8 @@
-//! Calls without a transaction, gas estimates, and traces of past transactions, for readers.
+//! Runs read-only calls (`eth_call`), gas estimates and traces of past transactions.
 //!
-//! All of them run on the state of a block, on the reader's own thread, within [`Bounds`]: gas,
-//! memory, and the caller's clock. A call at a block sees the state after it, with the block's own number,
-//! time and fees. [`crate::trial`] runs a call as the next block would.
+//! These operations run on the state of a given block, on the reader's own thread, within the gas, memory and
+//! time limits in [`Bounds`]. A call at a block sees the state after that block, together with that block's
+//! number, time and fees. In contrast, [`crate::trial`] runs a call as if it were in the next block.
 
 use synod_types::{B256, BlockHash, Bytes, Height, TransactionId, U256};
 use synod_vm::tracer::{Limited, NoTracer, Tracer};
@@ -17,76 +17,76 @@ use crate::recent::{Executed, Recent};
 use crate::state::{DiffBuilder, StateRead};
 use crate::store::StoreError;
 
-/// The limits of one question.
+/// The resource limits for one read-only call, gas estimate or trace.
 pub struct Bounds<'a> {
-    /// The most gas. A call without a limit of its own gets all of it.
+    /// The gas cap, which is also the default for a call that sets no gas limit.
     pub gas: u64,
-    /// How many bytes of memory the call's frames may use together.
+    /// The maximum total memory of all call frames, in bytes.
     pub memory_bytes: usize,
-    /// Called from time to time: whether the call has taken too long.
+    /// A callback that is polled during execution, and returns true once the call has timed out.
     pub is_time_up: &'a dyn Fn() -> bool,
 }
 
-/// Why a question about contracts has no answer.
+/// An error that prevented a read-only call, gas estimate or trace from producing a result.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
-    /// The state is not available.
+    /// The state at the requested block is not available.
     #[error(transparent)]
     NoState(#[from] NoState),
-    /// The call cannot begin.
+    /// The VM rejected the call before executing it.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// It exceeded its time or memory.
+    /// The call exceeded its time or memory limit.
     #[error("the call needs more time or memory than this node allows")]
     Stopped,
-    /// The caller's own waiting transactions use up the gas for one question.
-    #[error("the sender's waiting transactions leave too little gas to try this one")]
+    /// The sender's pending transactions, which are executed first, use up the request's gas cap.
+    #[error("the sender's pending transactions leave too little gas to simulate this transaction")]
     Crowded,
-    /// The blocks of a simulation are out of order, too many or too full.
+    /// A simulation request has too many blocks, or its blocks are out of order or too full.
     #[error("{0}")]
     Plan(&'static str),
-    /// The chain was reorganised in the meantime.
+    /// The chain was reorganised while the request was running.
     #[error("the chain changed during this request: try again")]
     Moved,
-    /// The index failed.
+    /// Reading the on-disk index failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The block log failed.
+    /// Reading the block log failed.
     #[error("the block log failed: {0}")]
     History(String),
 }
 
-/// A transaction, as it ran in its block.
+/// The result of re-executing a past transaction with a tracer.
 #[derive(Debug)]
 pub struct Watched<T> {
-    /// The block.
+    /// The height of the block that contains the transaction.
     pub height: Height,
-    /// Its hash.
+    /// The hash of the block that contains the transaction.
     pub block_hash: BlockHash,
-    /// The transaction's index in it.
+    /// The transaction's index in its block.
     pub index: u32,
-    /// The result.
+    /// The result of executing the transaction.
     pub execution: Execution,
-    /// The tracer, with its records.
+    /// The tracer, which holds the recorded trace.
     pub tracer: T,
 }
 
-/// An answer, and the block that it refers to.
+/// A query result, together with the block at which it was computed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct At<T> {
     /// The block's height.
     pub height: Height,
-    /// Its hash.
+    /// The block's hash.
     pub block_hash: BlockHash,
-    /// The answer.
+    /// The result of the query.
     pub answer: T,
 }
 
-/// The hashes just below a block, newest last.
+/// The hashes of a block's most recent ancestors, oldest first, for the `BLOCKHASH` opcode.
 pub(crate) struct Below<'a> {
     height: Height,
     hashes: Vec<BlockHash>,
-    /// For a block below the window, they are read when a contract asks.
+    /// Loads an ancestor's hash on demand. Used for old blocks, whose ancestors are not in memory.
     read: Option<Box<dyn Fn(Height) -> Option<BlockHash> + 'a>>,
 }
 
@@ -109,11 +109,11 @@ impl Ancestors for Below<'_> {
 }
 
 impl<H: BlockHistory> Reader<H> {
-    /// Executes a call at a block (EVM-15). Any sender and nonce are allowed, and with a fee of zero it costs
-    /// nothing.
+    /// Executes a read-only call on the state after block `at` (EVM-15). Any sender and nonce are allowed,
+    /// and a call with a zero fee is not charged.
     ///
     /// # Errors
-    /// [`CallError`]. A call that reverts or halts is an answer, not an error.
+    /// Fails with a [`CallError`]. A call that reverts or halts is a normal result, not an error.
     pub fn call<'a>(
         &self,
         at: Height,
@@ -123,10 +123,10 @@ impl<H: BlockHistory> Reader<H> {
         self.call_traced(at, question, NoTracer, bounds).map(|(execution, NoTracer)| execution)
     }
 
-    /// As [`Self::call`], with a tracer.
+    /// Executes a read-only call like [`Self::call`], and records it with `tracer`.
     ///
     /// # Errors
-    /// As [`Self::call`].
+    /// Fails in the same cases as [`Self::call`].
     pub fn call_traced<'a, T: Tracer>(
         &self,
         at: Height,
@@ -140,7 +140,7 @@ impl<H: BlockHistory> Reader<H> {
         })
     }
 
-    /// Finds the gas that a call needs at a block.
+    /// Estimates the gas that a call needs on the state after block `at`.
     pub fn estimate<'a>(
         &self,
         at: Height,
@@ -175,8 +175,8 @@ impl<H: BlockHistory> Reader<H> {
         Ok((At { height: block.height(), block_hash: block.hash, answer }, tracer.tracer))
     }
 
-    /// Executes a transaction of the chain again, as it ran in its block, with a tracer. `None` when it is
-    /// unknown.
+    /// Re-executes a past transaction with a tracer, in the context of its block. Returns `None` if the
+    /// transaction is unknown.
     pub fn trace<T: Tracer>(
         &self,
         id: &TransactionId,
@@ -196,6 +196,8 @@ impl<H: BlockHistory> Reader<H> {
         let block_hash = body.hash();
         let time = body.time();
         let genesis = self.rules().genesis;
+        // The earlier transactions of the block are needed to recreate the state that the traced transaction
+        // saw.
         let first = body.transactions.into_iter().take(index as usize + 1);
         let block = Traced {
             time,
@@ -215,8 +217,8 @@ impl<H: BlockHistory> Reader<H> {
         Ok(Some(Watched { height, block_hash, index, execution, tracer: tracer.tracer }))
     }
 
-    /// Executes all transactions of a block again, each with a tracer from `tracer`, and gives the results to `each`. It
-    /// stops when `each` returns false. The block may be the next one.
+    /// Re-executes all transactions of a block, each with a new tracer from `tracer`, and passes the results
+    /// to `each` until it returns false. The block may also be a pending block on top of the head.
     pub fn trace_block<T: Tracer>(
         &self,
         body: &synod_types::Block,
@@ -252,7 +254,7 @@ impl<H: BlockHistory> Reader<H> {
         if is_stopped { Err(CallError::Stopped) } else { Ok(()) }
     }
 
-    /// Shows the state after a block, and the block's data.
+    /// Calls `look` with the state after block `at` and that block's VM environment.
     pub fn inspect<A>(
         &self,
         at: Height,
@@ -266,7 +268,7 @@ impl<H: BlockHistory> Reader<H> {
         Ok(At { height: block.height(), block_hash: block.hash, answer })
     }
 
-    /// An account's code at a block, with its hash. `None` for an account without code.
+    /// Returns an account's code hash and code at block `at`, or `None` if the account has no code.
     pub fn code(
         &self,
         at: Height,
@@ -279,7 +281,7 @@ impl<H: BlockHistory> Reader<H> {
         Ok(At { height: block.height(), block_hash: block.hash, answer })
     }
 
-    /// A storage slot at a block.
+    /// Returns the value of a contract's storage slot at block `at`.
     pub fn slot(&self, at: Height, address: &synod_types::Address, slot: &B256) -> Result<At<U256>, NoState> {
         let (block, _) = self.block_and_below(at)?;
         let answer = block.view.slot(address, slot);
@@ -287,7 +289,8 @@ impl<H: BlockHistory> Reader<H> {
     }
 }
 
-/// A call at a block runs on the state after it, and so under the rules after it.
+/// Returns the VM environment for a read-only call at `block`. The call uses the state after the block, so
+/// `rules` must be the rules in force after the block.
 fn environment_of(rules: &execution::Rules, block: &Executed) -> synod_vm::Block {
     let parent = &block.header.parent;
     let bound = &block.commitment;
@@ -295,7 +298,7 @@ fn environment_of(rules: &execution::Rules, block: &Executed) -> synod_vm::Block
     environment(rules, block.height(), parent, block.time(), base_fee, bound.fee_recipient)
 }
 
-/// The ancestors of a child of `parent`.
+/// Provides the ancestor hashes for a block that is executed on top of `parent`.
 pub(crate) struct OnParent<'a> {
     pub(crate) parent: &'a Executed,
     pub(crate) below: &'a Below<'a>,
@@ -308,10 +311,11 @@ impl Ancestors for OnParent<'_> {
 }
 
 impl<H: BlockHistory> Reader<H> {
-    /// A block whose state is available, and the hashes below it.
+    /// Returns the block at `height` with its state, and a source of its ancestors' hashes.
     fn block_and_below(&self, height: Height) -> Result<(std::sync::Arc<Executed>, Below<'_>), NoState> {
         let recent = self.with_recent(|recent| Some((recent.at(height)?.clone(), Below::of(recent, height))));
-        // An answer with a hash of zero would be wrong, so a failed read unwinds, as that of an account does.
+        // Treating a failed read as a zero hash would give a wrong result, so unwind instead, as a failed
+        // account read does.
         let read = |height| match self.header_at(height) {
             Ok(header) => header.map(|header| header.hash()),
             Err(error) => std::panic::resume_unwind(Box::new(error.to_string())),

@@ -1,15 +1,16 @@
-//! The ledger: owns the state, the state tree and the block log. It appends, rewinds, builds and commits
+//! The ledger owns the state, the state tree and the block log. It appends, rewinds, builds and commits
 //! blocks.
 //!
-//! A [`Ledger`] belongs to one thread. Other threads use a [`Reader`], which it provides and keeps up to
-//! date.
+//! A [`Ledger`] belongs to one thread. Other threads use a [`Reader`], which the ledger keeps up to date.
 //!
-//! **Append** checks a block, executes it, computes the state root, compares, and writes the log. Only then
-//! do readers see the block. A refused block changes nothing. A block is **durable** once [`Ledger::commit`]
-//! has returned a proof. Blocks that were appended but not committed may be lost in a power cut.
+//! **Appending** validates and executes a block, checks the resulting state root, and stages the block in the
+//! log. Only then do readers see the block, and a rejected block changes nothing. A block is **durable** once
+//! [`Ledger::commit`] has returned. Blocks that were appended but not committed may be lost in a power
+//! failure.
 //!
-//! **Rewind** removes blocks, newest first, by undoing each one's changes. A rewind below the window takes
-//! the index's accounts back with their earlier values. Without these, it replays the log from a snapshot or from genesis.
+//! **Rewinding** removes blocks, newest first, by undoing their changes. A rewind below the in-memory window
+//! of recent blocks restores the stored accounts from the historical values in the index. If those values are
+//! unavailable, the ledger replays the log from a snapshot or from the genesis.
 
 use std::sync::{Arc, Mutex, MutexGuard, RwLock};
 
@@ -43,7 +44,8 @@ use crate::trie::{Change, Trie};
 use crate::verify::{AlreadyVerified, verify};
 use crate::window::{apply_to_tree, follow, raise};
 
-/// The ledger over a block log.
+/// The single writer of the chain, which executes blocks, maintains the state, and stores the blocks in the
+/// log `H`.
 pub struct Ledger<H> {
     pub(crate) beginning: Arc<Beginning>,
     pub(crate) rules: Arc<Rules>,
@@ -51,7 +53,7 @@ pub struct Ledger<H> {
     pub(crate) history: Arc<Mutex<H>>,
     pub(crate) state: State,
     pub(crate) trie: Trie,
-    /// At this size in bytes, most of the tree is dropped from memory.
+    /// The memory threshold, in bytes, above which most of the state tree is evicted from memory.
     pub(crate) tree_room: usize,
     pub(crate) vm: Vm,
     pub(crate) recent: Arc<RwLock<Recent>>,
@@ -60,66 +62,69 @@ pub struct Ledger<H> {
     pub(crate) randomness: ChaCha20Rng,
 }
 
-/// Why a block is refused. The ledger is unchanged.
+/// The reason why a block was rejected. A rejected block leaves the ledger unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// It does not build on the head.
+    /// The block's parent is not the current head.
     #[error("its parent is {parent}, but the head is {head}")]
     NotOnHead {
-        /// The block's parent.
+        /// The parent hash in the rejected block.
         parent: BlockHash,
-        /// This ledger's head.
+        /// The hash of the ledger's current head.
         head: BlockHash,
     },
-    /// The body does not belong to the header. The sender is to blame, and another body may match (POW-6).
+    /// The body does not match the header. The peer that sent the body is at fault, and the header may still
+    /// belong to a valid block (POW-6).
     #[error("its body does not match its header: {0}")]
     Body(#[from] BodyMismatch),
     /// A transaction is malformed, or its signature is wrong.
     #[error("transaction {index}: {error}")]
     Transaction {
-        /// Its index in the block.
+        /// The index of the invalid transaction in the block.
         index: usize,
-        /// The problem.
+        /// The reason why the transaction is invalid.
         error: TransactionError,
     },
-    /// A transaction cannot be charged, so no honest builder includes it.
+    /// The block contains a transaction that is not eligible for inclusion, for example because its sender
+    /// cannot pay.
     #[error("transaction {id} must not be in the block: {reason}")]
     LeftOut {
-        /// The transaction.
+        /// The id of the ineligible transaction.
         id: TransactionId,
-        /// The problem.
+        /// The reason why the transaction cannot be included.
         reason: Box<LeftOut>,
     },
-    /// A field differs from what the payload gives.
+    /// A field of the block differs from the value computed by executing the block.
     #[error(transparent)]
     Difference(#[from] Difference),
 }
 
 impl Refused {
-    /// Whether only the body is wrong, so that the header may belong to a valid block (POW-6).
+    /// Returns true if only the block's body is at fault, so that its header may still belong to a valid
+    /// block (POW-6).
     pub fn blames_the_body_alone(&self) -> bool {
         matches!(self, Self::Body(_))
     }
 }
 
-/// Why an append failed.
+/// An error from appending a block to the ledger.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError<E> {
-    /// The block is refused, and the ledger is unchanged.
-    #[error("block refused: {0}")]
+    /// The block was rejected, and the ledger is unchanged.
+    #[error("block rejected: {0}")]
     Refused(#[from] Refused),
-    /// The log failed. The ledger must not be used again (GEN-4).
+    /// The block log failed. The ledger must not be used again (GEN-4).
     #[error("the block log failed: {0}")]
     History(E),
 }
 
-/// Why a rewind failed.
+/// An error from rewinding the chain to an earlier block.
 #[derive(Debug, thiserror::Error)]
 pub enum RewindError<E> {
-    /// The block is not on the current chain.
+    /// The target block is not on the current chain.
     #[error("{0} is not on the current chain")]
     NotOnChain(BlockHash),
-    /// The node has removed the blocks or the state that it would need. The ledger is unchanged.
+    /// The blocks or state needed for the rewind have been pruned. The ledger is unchanged.
     #[error(
         "a reorganisation leads below the blocks and states that this node keeps: remove blocks/, index/ and \
          snapshots/, and the node syncs again; a longer storage.keep and storage.keep_state prevent this"
@@ -133,61 +138,62 @@ pub enum RewindError<E> {
 /// The result of a rewind.
 #[derive(Debug)]
 pub struct Rewound {
-    /// The removed blocks, newest first. Their transactions return to the pool (POW-9).
+    /// The removed blocks, newest first. The caller returns their transactions to the mempool (POW-9).
     pub blocks: Vec<Block>,
-    /// Whether the rewind went below the window, so that the log was replayed.
+    /// True if the rewind went deeper than the recent blocks in memory, so that the state was reloaded by
+    /// replaying the log.
     pub replayed: bool,
-    /// From which height the log was replayed. Without a replay, the head's height.
+    /// The height from which the log was replayed, or the new head's height if no replay was needed.
     pub replayed_from: Height,
 }
 
-/// A new block that is not appended.
+/// A block that has been built but not appended to the chain.
 #[derive(Debug, Clone)]
 pub struct Built {
-    /// The block, with nonces of zero.
+    /// The block, with its mining nonces set to zero.
     pub block: Block,
-    /// One for each transaction.
+    /// The receipts of the block's transactions, in order.
     pub receipts: Vec<Receipt>,
-    /// Transactions of the proposal that were left out, and why.
+    /// The proposed transactions that were excluded from the block, each with the reason.
     pub left_out: Vec<(VerifiedTransaction, LeftOut)>,
 }
 
-/// The block of a decided payload, as the new head.
+/// The result of extending the chain with a payload that the committee has decided.
 #[derive(Debug, Clone)]
 pub struct Extended {
-    /// The block.
+    /// The new head block and its execution results.
     pub executed: Arc<Executed>,
-    /// Transactions of the payload that were left out, and why.
+    /// The payload's transactions that were excluded from the block, each with the reason.
     pub left_out: Vec<(VerifiedTransaction, LeftOut)>,
 }
 
 impl<H: BlockHistory> Ledger<H> {
-    /// The rules of the genesis.
+    /// Returns the chain rules as defined in the genesis, without later amendments.
     pub fn rules(&self) -> &Arc<Rules> {
         &self.rules
     }
 
-    /// The rules of the next block.
+    /// Returns the chain rules that apply to the next block.
     pub fn next_rules(&self) -> std::borrow::Cow<'_, Rules> {
         self.rules.in_force(&self.state.view())
     }
 
-    /// The genesis document.
+    /// Returns the genesis document.
     pub fn genesis(&self) -> &Arc<Genesis> {
         self.beginning.genesis()
     }
 
-    /// The top block.
+    /// Returns the head (latest) block of the chain.
     pub fn head(&self) -> Arc<Executed> {
         self.recent.read().expect(UNPOISONED).head().clone()
     }
 
-    /// The state after the head. It never changes.
+    /// Returns an immutable snapshot of the state after the head block.
     pub fn view(&self) -> View {
         self.state.view()
     }
 
-    /// A reader for other threads.
+    /// Returns a handle through which other threads can read the ledger.
     pub fn reader(&self) -> Reader<H> {
         Reader {
             beginning: self.beginning.clone(),
@@ -199,13 +205,13 @@ impl<H: BlockHistory> Ledger<H> {
         }
     }
 
-    /// The base fee of a block at `time` on the head, in wei for each unit of gas.
+    /// Returns the base fee that the next block would have if it were built at `time`, in wei per gas.
     pub fn base_fee_at(&self, time: UnixMillis) -> u128 {
         fees::base_fee_at(&self.next_rules(), time, &self.state.view().system())
     }
 
-    /// Checks transactions' forms and signatures. Those that `remembered` does not remember are checked in one
-    /// batch.
+    /// Verifies the format and signature of each transaction. Signatures that `remembered` has not already
+    /// verified are checked in one batch.
     pub fn verify(
         &mut self,
         transactions: &[Transaction],
@@ -214,12 +220,14 @@ impl<H: BlockHistory> Ledger<H> {
         verify(transactions, &self.rules.in_force(&self.state.view()), remembered, &mut self.randomness)
     }
 
-    /// Builds a block from `proposal` on the head, with the target `bits` (0 under a committee). The ledger
-    /// is unchanged.
+    /// Builds the next block from `proposal` without appending it. `bits` is the proof-of-work target, or 0
+    /// under a committee.
     pub fn build(&mut self, proposal: Proposal, bits: u32) -> Built {
         let parent = self.head().hash;
         let outcome = self.execute(proposal);
         let inverse = apply_to_tree(&mut self.trie, &self.state, &leaves::changes(&outcome.diff));
+        // The changes were applied only to obtain the root. They are undone again, because this block may
+        // never be appended.
         let state_root = self.trie.root();
         self.trie.apply(&inverse);
         let transactions: Vec<_> = outcome.included.iter().map(|one| one.transaction().clone()).collect();
@@ -233,11 +241,12 @@ impl<H: BlockHistory> Ledger<H> {
         Built { block, receipts: outcome.receipts, left_out: outcome.left_out }
     }
 
-    /// Checks a block and makes it the head. The ordering checks the target, the nonce, and the time against
-    /// the clock.
+    /// Validates and executes a block, and makes it the new head. The consensus layer is responsible for
+    /// checking the proof-of-work target, the nonce and the timestamp.
     ///
     /// # Errors
-    /// [`AppendError`]. After [`AppendError::Refused`] the ledger is unchanged.
+    /// Fails if the block is invalid or the block log fails. After [`AppendError::Refused`], the ledger is
+    /// unchanged.
     pub fn append(
         &mut self,
         block: &Block,
@@ -250,8 +259,8 @@ impl<H: BlockHistory> Ledger<H> {
         }
         let (body, attempt) =
             beside(is_large(block), || block.check_body(), || self.attempt(block, remembered));
-        // The body's verdict comes first. If the body is wrong, its execution says nothing about the header
-        // (POW-6).
+        // A body mismatch takes precedence, because executing the wrong body says nothing about the header's
+        // validity (POW-6).
         let verdict = body.map_err(Refused::Body);
         let Attempt { outcome, inverse, difference } = match (verdict, attempt) {
             (Ok(()), Ok(attempt)) => attempt,
@@ -271,11 +280,11 @@ impl<H: BlockHistory> Ledger<H> {
         Ok(self.install(block, outcome))
     }
 
-    /// Builds the block of a payload that a committee decided, and makes it the head. This does what
-    /// [`Self::build`] and [`Self::append`] do, with a single execution.
+    /// Builds a block from a payload that the committee has decided, and makes it the new head. This combines
+    /// [`Self::build`] and [`Self::append`], but executes the block only once.
     ///
     /// # Errors
-    /// The log failed. The ledger must not be used again (GEN-4).
+    /// Fails if the block log fails. The ledger must not be used afterwards (GEN-4).
     pub fn extend(&mut self, proposal: Proposal) -> Result<Extended, H::Error> {
         let parent = self.head().hash;
         let mut outcome = self.execute(proposal);
@@ -295,6 +304,7 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Removes every block above `to`, and returns them.
     pub fn rewind(&mut self, to: &BlockHash) -> Result<Rewound, RewindError<H::Error>> {
+        // A pruned node cannot tell an unknown block from a block that it has deleted.
         let is_pruned = self.index.as_ref().is_some_and(|index| index.base() > Height(0));
         let unknown = if is_pruned { RewindError::BelowKept } else { RewindError::NotOnChain(*to) };
         let height = self.height_of(to).map_err(OpenError::History)?.ok_or(unknown)?;
@@ -316,10 +326,10 @@ impl<H: BlockHistory> Ledger<H> {
         Ok(Rewound { blocks, replayed, replayed_from })
     }
 
-    /// Makes all appended blocks durable, in one group.
+    /// Makes all appended blocks durable with one group commit.
     ///
     /// # Errors
-    /// The log failed. The ledger must not be used again (GEN-4).
+    /// Fails if the block log fails. The ledger must not be used afterwards (GEN-4).
     pub fn commit(&mut self) -> Result<H::Durable, H::Error> {
         let sync = self.log().write()?;
         // The log's lock is not held during the sync, so that readers do not wait for the disk.
@@ -327,28 +337,28 @@ impl<H: BlockHistory> Ledger<H> {
         self.log().finish_commit(synced)
     }
 
-    /// Does one step of preparing space for the log, while the node is idle. Returns true while there is more
-    /// to do.
+    /// Performs one step of preallocating space for the block log, and returns true if more steps remain.
+    /// Call this method while the node is idle.
     ///
     /// # Errors
-    /// The log failed. The ledger must not be used again (GEN-4).
+    /// Fails if the block log fails. The ledger must not be used afterwards (GEN-4).
     pub fn prepare(&mut self) -> Result<bool, H::Error> {
         self.log().prepare()
     }
 
-    /// Why the index is no longer written, if that is so. The caller also hears it through
-    /// [`Options::on_index_failure`], and must stop; a restart rebuilds the index (STO-5).
+    /// Returns the error that stopped writes to the on-disk index, if any. The error is also reported through
+    /// [`Options::on_index_failure`]. The node must then stop, and a restart rebuilds the index (STO-5).
     pub fn index_failure(&self) -> Option<&StoreError> {
         self.index.as_ref()?.failure()
     }
 
-    /// Writes the last checkpoint and waits for it, before a normal stop. Readers and views read from the index, so drop
-    /// them, too, before the folder is opened again.
+    /// Shuts the ledger down cleanly, waiting until a final checkpoint is written. Readers and views keep the
+    /// index open, so drop them too before reopening the directory.
     pub fn close(mut self) {
         self.writer = None;
     }
 
-    /// Proves an account in the head's state. The proof can be checked offline.
+    /// Returns a Merkle proof of an account in the head's state. The proof can be verified offline.
     pub fn proof(&self, address: &Address) -> AccountProof {
         let head = self.head();
         let account = head.view.account(address);
@@ -366,15 +376,15 @@ impl<H: BlockHistory> Ledger<H> {
         }
     }
 
-    /// The block with this hash, if it is on the current chain.
+    /// Returns the block with this hash, if it is on the current chain.
     ///
     /// # Errors
-    /// The log failed.
+    /// Fails if the block log cannot be read.
     pub fn block(&self, hash: &BlockHash) -> Result<Option<Block>, H::Error> {
         self.reader().block(hash)
     }
 
-    /// How many bytes of memory the state tree uses.
+    /// Returns the memory use of the state tree, in bytes.
     pub fn tree_bytes(&self) -> usize {
         self.trie.memory_bytes()
     }
@@ -400,8 +410,8 @@ impl<H: BlockHistory> Ledger<H> {
         })
     }
 
-    /// Executes a block on the head, updates the tree to the state after it, and compares the result with the
-    /// block.
+    /// Executes a block on top of the head, applies its changes to the state tree, and compares the results
+    /// with the values that the block claims.
     fn attempt(&mut self, block: &Block, remembered: &dyn AlreadyVerified) -> Result<Attempt, Refused> {
         let proposal = self.proposal_of(block, remembered)?;
         let outcome = self.execute(proposal);
@@ -421,7 +431,8 @@ impl<H: BlockHistory> Ledger<H> {
         Ok(Attempt { outcome, inverse, difference })
     }
 
-    /// Makes a block the head for all readers. It is in the tree and the log already.
+    /// Publishes a block to readers as the new head. The block must already be applied to the state tree and
+    /// staged in the log.
     fn install(&mut self, block: &Block, outcome: Outcome) -> Arc<Executed> {
         let transactions = included(&outcome);
         let diff = Arc::new(outcome.diff);
@@ -441,7 +452,8 @@ impl<H: BlockHistory> Ledger<H> {
         let floors =
             raise(executed.clone(), &mut recent, index.as_ref().map(|(index, _)| &***index), &self.options);
         drop(recent);
-        // The writer may make this thread wait. Readers must not wait with it.
+        // The checkpoint writer may apply backpressure, so the lock is released first to avoid blocking
+        // readers.
         index.into_iter().for_each(|(_, writer)| {
             floors.iter().for_each(|(floor, weight)| writer.push(floor.clone(), *weight));
         });
@@ -449,20 +461,24 @@ impl<H: BlockHistory> Ledger<H> {
         executed
     }
 
-    /// Drops what the last checkpoint has, as far as the cache is full.
+    /// If the caches are full, evicts state entries and tree nodes that can be reloaded from the last
+    /// checkpoint.
     fn make_room(&mut self) {
         let (Some(index), recent) = (&self.index, self.recent.read().expect(UNPOISONED)) else { return };
         let height = follow(index, &self.state, &recent, &self.options);
         if self.trie.filled_bytes() > self.tree_room {
+            // Paths that changed after the checkpoint cannot be reloaded from disk, so they must stay in
+            // memory.
             let diffs = recent.diffs_above(height);
             let keys: Vec<B256> =
                 diffs.iter().flat_map(|diff| leaves::changes(diff)).map(|change| change.key).collect();
             self.trie = self.trie.cooled(&keys);
+            // Leave headroom above the retained size, so that eviction does not run again after every block.
             self.tree_room = self.options.cache().tree.max(2 * self.trie.filled_bytes());
         }
     }
 
-    /// Whether the state at a height can be made again.
+    /// Returns true if the state at `height` can still be reconstructed from the retained data.
     fn can_return_to(&self, height: Height) -> Result<bool, OpenError<H::Error>> {
         let history = self.log();
         if history.base().is_none() || self.index.as_ref().is_none_or(|index| index.state_base() <= height) {
@@ -484,7 +500,7 @@ impl<H: BlockHistory> Ledger<H> {
         Ok(self.block(hash)?.map(|block| block.height()))
     }
 
-    /// The blocks above a height, newest first.
+    /// Reads all blocks above `height`, newest first.
     fn blocks_above(&self, height: Height) -> Result<Vec<Block>, RewindError<H::Error>> {
         let log = self.log();
         let bodies = (height.0 + 1..=log.height().0).rev().map(|at| {
@@ -494,7 +510,7 @@ impl<H: BlockHistory> Ledger<H> {
         bodies.collect()
     }
 
-    /// Undoes blocks within the window, newest first.
+    /// Undoes the blocks above height `to`, newest first, using their in-memory diffs.
     fn drop_layers(&mut self, to: Height) {
         let mut recent = self.recent.write().expect(UNPOISONED);
         let mut dropped = Vec::new();
@@ -515,10 +531,10 @@ impl<H: BlockHistory> Ledger<H> {
         self.history.lock().expect(UNPOISONED)
     }
 
-    /// Makes the state at the log's tip again, after a rewind below the window. Returns the height from which the log
-    /// was replayed.
+    /// Reconstructs the state at the log's tip, after a rewind deeper than the in-memory window. Returns the
+    /// height from which the log was replayed.
     fn replay(&mut self) -> Result<Height, OpenError<H::Error>> {
-        // Blocks that wait for a checkpoint may be leaving the chain, so the writer is stopped first.
+        // Stop the writer first, because its queued blocks may no longer be on the chain.
         self.writer.take().into_iter().for_each(Writer::abandon);
         let history = self.history.lock().expect(UNPOISONED);
         let source = Source {
@@ -537,25 +553,26 @@ impl<H: BlockHistory> Ledger<H> {
     }
 }
 
-/// The result of executing a block on the head. The tree has been updated.
+/// The result of tentatively executing a received block, whose changes have been applied to the state tree.
 struct Attempt {
     outcome: Outcome,
-    /// Undoes the update of the tree.
+    /// The changes that restore the state tree if the block is rejected.
     inverse: Vec<Change>,
-    /// Where the block differs from what its payload gives.
+    /// The first field in which the block differs from the computed result, if any.
     difference: Option<Difference>,
 }
 
-/// With fewer transactions, a second thread costs more than it saves.
+/// The minimum number of transactions in a block for which validation uses a second thread. For smaller
+/// blocks the overhead exceeds the gain.
 const WORTH_A_THREAD: usize = 128;
 
 fn is_large(block: &Block) -> bool {
     block.transactions.len() >= WORTH_A_THREAD
 }
 
-/// For tests and diagnosis.
+/// Methods for tests and diagnostics.
 impl<H: BlockHistory> Ledger<H> {
-    /// The state tree's root, computed again from every entry of the state.
+    /// Recomputes the state root from scratch, from all entries of the state.
     pub fn recount_root(&self) -> B256 {
         leaves::tree(&self.state.view()).root()
     }

@@ -1,4 +1,5 @@
-//! Short encodings for derived files. Most numbers in them are small, so they are written without leading zeros.
+//! Compact encodings for the index files. Most stored numbers are small, so they are written without leading
+//! zero bytes.
 
 use synod_types::U256;
 
@@ -10,7 +11,7 @@ pub(crate) fn put_number(out: &mut Vec<u8>, number: U256) {
     out.extend_from_slice(&bytes[32 - length..]);
 }
 
-/// Bytes that are being read. Each method returns `None` if they end too early or are malformed.
+/// A cursor for decoding bytes. Each read returns `None` if the input is truncated or malformed.
 pub(crate) struct Input<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Input<'a> {

@@ -1,5 +1,7 @@
-//! Tests for the table of mutants. They check rules that the simulator cannot, because its nodes have no sled
-//! and no peer repairs a log there. Each runs the shipped code, and returns whether the rule holds.
+//! Fixed test scenarios (drills) that detect the storage mutants, which are deliberately injected bugs.
+//!
+//! The simulator cannot check these rules, because its nodes do not use sled and never repair a log from a
+//! peer. Each drill runs the production code, and returns true if its rule holds.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -16,7 +18,8 @@ use crate::store::{Pages as _, SledPages, StoreError};
 use crate::testing::{extend, genesis, log_of};
 use crate::{IndexFound, Ledger, MemoryHistory, Options, SimulatedIndex};
 
-/// STO-2: a power cut after any write of a checkpoint leaves a complete checkpoint for the next start.
+/// Returns true if a crash after any write of a checkpoint leaves a complete checkpoint for the next startup
+/// (STO-2).
 pub fn a_checkpoint_is_whole_or_not_there() -> bool {
     let (mut ledger, _) = Ledger::open(genesis(), MemoryHistory::default(), Options::new([1; 32]))
         .expect("an empty ledger opens");
@@ -24,8 +27,8 @@ pub fn a_checkpoint_is_whole_or_not_there() -> bool {
     (0..).map_while(|operations| outlives_a_crash(&blocks, operations)).all(|is_whole| is_whole)
 }
 
-/// Ends the process after this many operations of the disk. Returns whether the stored accounts are whole, or `None` when
-/// there was nothing left to write.
+/// Simulates a crash after the given number of disk operations, and returns whether the stored accounts are
+/// intact. Returns `None` if all writes finished before the crash point.
 fn outlives_a_crash(blocks: &[Block], operations: u64) -> Option<bool> {
     let disk = SimDisk::new(0);
     let simulated = Some(SimulatedIndex(disk.clone()));
@@ -47,7 +50,8 @@ fn outlives_a_crash(blocks: &[Block], operations: u64) -> Option<bool> {
     died.then(|| is_whole().unwrap_or(false))
 }
 
-/// STO-4: an index from another branch than the log's is detected, and taken back to the fork.
+/// Returns true if an index built from a different branch than the block log is detected, and rolled back to
+/// the fork point (STO-4).
 pub fn an_index_of_another_branch_is_noticed() -> bool {
     let Ok(folder) = tempfile::tempdir() else { return false };
     let index = folder.path().join("index");
@@ -73,7 +77,7 @@ pub fn an_index_of_another_branch_is_noticed() -> bool {
     )
 }
 
-/// STO-5: after its first failure, the store only returns that failure.
+/// Returns true if the store rejects all operations after its first failure (STO-5).
 pub fn nothing_is_asked_of_a_failed_store() -> bool {
     let stays_failed = || -> Result<bool, StoreError> {
         let Ok(folder) = tempfile::tempdir() else { return Ok(false) };
@@ -85,7 +89,7 @@ pub fn nothing_is_asked_of_a_failed_store() -> bool {
     stays_failed() == Ok(true)
 }
 
-/// STO-1: a damaged log accepts only exactly the lost bytes, whichever peer sends them.
+/// Returns true if a damaged log accepts only the original bytes as a repair (STO-1).
 pub fn a_log_takes_back_only_what_it_lost() -> bool {
     const LOST: u8 = 2;
     let disk = SimDisk::new(0);
@@ -119,7 +123,8 @@ mod tests {
 
     type Drill = fn() -> bool;
 
-    /// The table depends on this: each test passes, and fails with its own mutant.
+    /// Checks that each drill passes normally and fails with its mutant enabled, as the mutation tests
+    /// require.
     #[test]
     fn drills_hold_and_their_mutants_die() {
         let drills: [(&str, Drill); 4] = [

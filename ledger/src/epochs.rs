@@ -1,4 +1,5 @@
-//! The chain's epochs, for readers: the current committee and the earlier ones.
+//! Lets readers look up the chain's epochs, including the current and earlier committees and the rules in
+//! force.
 
 use std::borrow::Cow;
 
@@ -21,26 +22,27 @@ pub struct EpochEnd {
 }
 
 impl<H: BlockHistory> Reader<H> {
-    /// The record of the epoch of `block`'s child; `None` under proof of work.
+    /// Returns the epoch record (the committee) that applies to the block after `block`, or `None` under
+    /// proof of work.
     pub fn record_after(&self, block: &Executed) -> Option<EpochRecord> {
         record_in_force(self.rules(), &block.view)
     }
 
-    /// The rules of `block`'s child.
+    /// Returns the chain rules that apply to the block after `block`.
     pub fn rules_after(&self, block: &Executed) -> Cow<'_, Rules> {
         self.rules().in_force(&block.view)
     }
 
-    /// The rules of the next block.
+    /// Returns the chain rules that apply to the next block.
     pub fn next_rules(&self) -> Cow<'_, Rules> {
         self.rules_after(&self.head())
     }
 
-    /// The last block before the epoch of `record`; `None` for the first epoch, or if the log does not have
-    /// the block.
+    /// Returns the last block before the epoch of `record`. Returns `None` for the first epoch, or if the
+    /// block is not in the log.
     ///
     /// # Errors
-    /// The log's.
+    /// Fails if the block log cannot be read.
     pub fn end_before(&self, record: &EpochRecord) -> Result<Option<EpochEnd>, H::Error> {
         if record.base == Height(0) {
             return Ok(None);
@@ -48,10 +50,11 @@ impl<H: BlockHistory> Reader<H> {
         Ok(self.block_at(record.base)?.map(|block| EpochEnd { block, next: record.clone() }))
     }
 
-    /// The record of the epoch before; `None` for the first epoch, or if the log does not have it.
+    /// Returns the record of the epoch that precedes `record`. Returns `None` for the first epoch, or if the
+    /// required blocks are not in the log.
     ///
     /// # Errors
-    /// The log's.
+    /// Fails if the block log cannot be read.
     pub fn record_before(&self, record: &EpochRecord) -> Result<Option<EpochRecord>, H::Error> {
         let Some(EpochEnd { block, .. }) = self.end_before(record)? else { return Ok(None) };
         let base = Height(block.height().0.saturating_sub(block.commitment.position.slot.0));

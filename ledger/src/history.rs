@@ -1,4 +1,4 @@
-//! The block log as the ledger uses it: the interface, the log on disk, and one in memory.
+//! Defines the ledger's interface to the block log, with an on-disk and an in-memory implementation.
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
@@ -12,105 +12,105 @@ use crate::execution::genesis_block;
 use crate::log::blocks::{BlockLog, BlockLogError, Tip};
 use crate::log::{Durable, LogError};
 
-/// A block that was read but not decoded yet.
+/// A closure that decodes a block whose bytes have already been read from the log.
 pub type Undecoded<E> = Box<dyn FnOnce() -> Result<Block, E> + Send>;
 
-/// A log of blocks and rewinds. After a restart it contains what was committed.
+/// The ledger's interface to a log of blocks and chain rewinds. Only committed changes survive a restart.
 pub trait BlockHistory {
-    /// Proof that everything so far is durable.
+    /// A token that proves that all committed changes are durable.
     type Durable;
-    /// Why the log failed. Every such error stops the ledger (GEN-4).
+    /// An error from the log. Any such error stops the ledger (GEN-4).
     type Error: std::error::Error + Send + Sync + 'static;
 
-    /// Adds a block on top, in the open group.
+    /// Appends a block to the chain, staging it for the next commit.
     fn append(&mut self, block: &Block) -> Result<(), Self::Error>;
 
-    /// Removes every block above `to`, in the open group. `to` is below the tip. Height 0 is the genesis
-    /// block, which is never in the log.
+    /// Stages the removal of all blocks above height `to`, which must be below the tip. Height 0 is the
+    /// genesis block, which is never stored in the log.
     fn rewind(&mut self, to: Height) -> Result<(), Self::Error>;
 
-    /// Makes the open group durable.
+    /// Makes all staged changes durable.
     fn commit(&mut self) -> Result<Self::Durable, Self::Error>;
 
-    /// Writes the open group, and returns the sync that it still needs. The caller runs the sync, then passes
-    /// its result to [`BlockHistory::finish_commit`]. In between, only reads are allowed. So a lock around
-    /// the history need not be held while the disk syncs.
+    /// Writes the staged changes, and returns the sync that makes them durable.
+    ///
+    /// The caller runs the sync and passes its result to [`BlockHistory::finish_commit`]. Only reads are
+    /// allowed in between. This split lets the caller release its lock on the log during the sync.
     ///
     /// # Errors
-    /// The log failed.
+    /// Fails if the log cannot be written.
     fn write(&mut self) -> Result<Option<PendingSync>, Self::Error> {
         Ok(None)
     }
 
-    /// Completes [`BlockHistory::write`].
+    /// Completes the commit that [`BlockHistory::write`] began.
     ///
     /// # Errors
-    /// The log failed, or the sync did, which stops the log (GEN-4).
+    /// Fails if the log or the sync failed, which stops the log permanently (GEN-4).
     fn finish_commit(&mut self, synced: Result<(), DiskError>) -> Result<Self::Durable, Self::Error> {
         assert!(synced.is_ok(), "without a pending sync there is no failed one");
         self.commit()
     }
 
-    /// The height of the top block. 0 when there is none.
+    /// Returns the height of the chain's tip, or 0 if the log is empty.
     fn height(&self) -> Height;
 
-    /// The snapshot's block that the log builds on. `None` when it builds on the genesis.
+    /// Returns the block directly below the oldest stored block, if the log starts from a snapshot or was
+    /// pruned. Returns `None` if the log starts from the genesis.
     fn base(&self) -> Option<Tip> {
         None
     }
 
-    /// Whether the current chain's block at this height (from 1) has this hash.
+    /// Returns true if the current chain's block at `height` (at least 1) has this hash.
     fn is_on_chain(&self, height: Height, hash: &BlockHash) -> bool;
 
-    /// The block with this hash, if it is on the current chain.
+    /// Returns the block with this hash, if it is on the current chain.
     fn block_with(&self, hash: &BlockHash) -> Result<Option<Block>, Self::Error>;
 
-    /// The current chain's block at a height, from 1.
+    /// Returns the current chain's block at `height`. The genesis block is not stored in the log.
     fn block_at(&self, height: Height) -> Result<Option<Block>, Self::Error>;
 
-    /// The header of the current chain's block at a height, from 1.
+    /// Returns the header of the current chain's block at `height` (at least 1).
     ///
     /// # Errors
-    /// The log failed.
+    /// Fails if the log cannot be read.
     fn header_at(&self, height: Height) -> Result<Option<Header>, Self::Error> {
         Ok(self.block_at(height)?.map(|block| block.header))
     }
 
-    /// As [`BlockHistory::block_at`], but the block is decoded only when the result is called. Decoding a
-    /// large block takes many times longer than reading it, and a lock around the history need not be held
-    /// for that.
+    /// Reads a block like [`BlockHistory::block_at`], but returns a closure that decodes it. Decoding a large
+    /// block is much slower than reading it, so the caller can release its lock on the log first.
     ///
     /// # Errors
-    /// The log failed.
+    /// Fails if the log cannot be read.
     fn read_at(&self, height: Height) -> Result<Option<Undecoded<Self::Error>>, Self::Error> {
         let block = self.block_at(height)?;
         Ok(block.map(|block| -> Undecoded<Self::Error> { Box::new(move || Ok(block)) }))
     }
 
-    /// Does one step of preparing space for the log, while the node is idle. Returns true while there is more
-    /// to do.
+    /// Performs one step of preallocating space for the log, and returns true if more steps remain. Call this
+    /// method while the node is idle.
     fn prepare(&mut self) -> Result<bool, Self::Error>;
 }
 
-/// The block log on a disk. Blocks that are not committed yet are also kept in memory, so that they can be
-/// read.
+/// The on-disk block log. Uncommitted blocks are also kept in memory, so that they can be read.
 #[derive(Debug)]
 pub struct LoggedHistory<D: Disk> {
     log: BlockLog<D>,
     genesis: BlockHash,
     base: Option<Tip>,
-    /// The tip, including blocks that are not committed.
+    /// The tip of the chain, including uncommitted blocks.
     tip: Tip,
-    /// The committed chain equals the current one up to this height.
+    /// The height up to which the current chain is committed.
     committed: Height,
-    /// The blocks above it, which are not committed yet.
+    /// The blocks of the current chain that are not committed yet.
     staged: BTreeMap<Height, Block>,
 }
 
-/// Why the block log cannot be used.
+/// An error from reading or writing the ledger's block log.
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryError {
-    /// The log failed.
+    /// The underlying block log failed.
     #[error(transparent)]
     Log(#[from] BlockLogError),
     /// A block in the log cannot be decoded, although its checksum is right.
@@ -119,19 +119,19 @@ pub enum HistoryError {
 }
 
 impl HistoryError {
-    /// Whether the disk is full. Nothing is lost then.
+    /// Returns true if the error is a full disk, in which case no data was lost.
     pub fn is_no_space(&self) -> bool {
         matches!(self, Self::Log(BlockLogError::Log(LogError::Disk(error))) if error.is_no_space())
     }
 }
 
 impl<D: Disk> LoggedHistory<D> {
-    /// The history in an open log, for the network of `genesis`.
+    /// Wraps an open block log that belongs to the network of `genesis`.
     pub fn new(log: BlockLog<D>, genesis: &Genesis) -> Self {
         // If the first block cannot be read, the replay of the chain reports it.
         let (first, base) = log.base().ok().flatten().map_or((None, None), |base| match base.height {
             Height(0) => (Some(base.hash), None),
-            // No rewind leads down to the genesis block then.
+            // This log can never be rewound to the genesis block, so a placeholder saves computing its hash.
             _ => (Some(BlockHash::default()), Some(base)),
         });
         let genesis = first.unwrap_or_else(|| genesis_block(genesis).hash());
@@ -139,16 +139,16 @@ impl<D: Disk> LoggedHistory<D> {
         Self { log, genesis, base, tip, committed: tip.height, staged: BTreeMap::new() }
     }
 
-    /// The log.
+    /// Returns the underlying block log.
     pub fn log(&self) -> &BlockLog<D> {
         &self.log
     }
 
-    /// Lets the log drop what it knows of newly sealed segments. Then removes those with nothing of the chain from
-    /// `height` on. The caller must have a durable snapshot at or above it (GEN-13).
+    /// Frees the in-memory index of newly sealed segments, and deletes the segments that contain no chain
+    /// block at or above `height`. The caller must have a durable snapshot at or above that height (GEN-13).
     ///
     /// # Errors
-    /// The log failed.
+    /// Fails if the block log fails.
     pub fn shrink(&mut self, height: Height) -> Result<(), HistoryError> {
         self.log.forget_sealed();
         let first = self.log.heights().start;
@@ -273,15 +273,15 @@ impl<D: Disk> BlockHistory for LoggedHistory<D> {
     }
 }
 
-/// The header with which a block's bytes begin.
+/// Decodes the header at the start of an encoded block.
 ///
 /// # Errors
-/// They are too short.
+/// Fails if `bytes` is shorter than a header.
 pub fn header_of(bytes: &[u8]) -> Result<Header, DecodeError> {
     codec::decode::<Header, HEADER_LENGTH>(bytes.get(..HEADER_LENGTH).unwrap_or_default())
 }
 
-/// A log in memory. It is lost with the process.
+/// A block log that is kept only in memory.
 #[derive(Debug, Clone, Default)]
 pub struct MemoryHistory {
     base: Option<Tip>,
@@ -290,12 +290,12 @@ pub struct MemoryHistory {
 }
 
 impl MemoryHistory {
-    /// An empty log that builds on a snapshot's block.
+    /// Creates an empty log whose chain continues from the snapshot block `base`.
     pub fn above(base: Tip) -> Self {
         Self { base: Some(base), ..Self::default() }
     }
 
-    /// How many blocks up to a height are in this log.
+    /// Returns the number of blocks that this log stores up to and including `height`.
     fn held(&self, height: Height) -> usize {
         let below = self.base.map_or(0, |base| base.height.0);
         height.0.saturating_sub(below) as usize

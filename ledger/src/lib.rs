@@ -1,22 +1,24 @@
-//! The ledger: accounts and their history. It turns the payloads that an ordering decided into durable blocks
-//! with a state root.
+//! The ledger stores accounts and their history. It turns the payloads decided by the ordering (consensus
+//! protocol) into durable blocks with a state root.
 //!
-//! - [`chain`]: [`Ledger`], which owns everything: append, rewind, build, commit, prove. [`open`] starts it.
-//! - [`reader`]: [`Reader`], the ledger as other threads read it: blocks, receipts, the state at every kept
-//!   height. [`movements`]: an account's whole history.
-//! - [`verify`]: checks each signature once.
-//! - [`execution`]: executes a block, as a pure function of parent and payload.
-//! - `epochs`: the committees of a chain.
-//! - [`state`]: the accounts at the tip and at each recent block, shared with readers.
-//! - [`call`]: calls and traces on the state of a block. [`trial`]: calls as the next block would run
-//!   them. [`overrides`]: what they see differently from the chain. [`simulation`]: blocks of such calls.
-//! - [`logs`]: contracts' events over a range of blocks.
-//! - [`trie`]: the state tree and its root. [`prove`]: proofs that can be checked offline.
-//! - [`log`] and [`disk`]: the block log, which is the source of truth, over real and simulated disks.
-//!   [`history`]: the block log as the ledger uses it.
-//! - [`snapshot`]: a whole state in proven parts, for nodes that join late.
-//! - `index` and `store`: the accounts in sled, and tables of the past. Both derive from the log.
-//! - [`mod@bench`]: measurements. [`testing`]: chains for tests and benches. [`hostile`]: measures
+//! - [`chain`] defines [`Ledger`], which appends, rewinds, builds and commits blocks. [`open`] starts it.
+//! - [`reader`] defines [`Reader`], through which other threads read blocks, receipts and the state at any
+//!   retained height. [`movements`] provides account histories.
+//! - [`verify`] ensures that each signature is verified only once.
+//! - [`execution`] executes a block as a pure function of its parent and payload.
+//! - `epochs` looks up the chain's committees.
+//! - [`state`] holds the accounts at the tip and at each recent block, and shares them with readers.
+//! - [`call`] runs read-only calls and traces at a given block, and [`trial`] runs calls as if they were in
+//!   the next block. [`overrides`] alters the state that a call sees, and [`simulation`] simulates whole
+//!   blocks of calls.
+//! - [`logs`] searches contract events over a range of blocks.
+//! - [`trie`] implements the state tree, and [`prove`] provides proofs that can be verified offline.
+//! - [`log`] is the block log, which is the source of truth, and [`disk`] provides real and simulated disks.
+//!   [`history`] is the ledger's interface to the log.
+//! - [`snapshot`] splits a whole state into verifiable chunks, for nodes that join later.
+//! - `index` and `store` keep the accounts in sled and historical data in tables. Both are derived from the
+//!   log.
+//! - [`mod@bench`] contains benchmarks, [`testing`] builds chains for tests, and [`hostile`] supports
 //!   hostile-input tests.
 
 pub mod bench;

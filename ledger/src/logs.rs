@@ -1,9 +1,10 @@
-//! Finds contracts' events by contract and topics, over a range of blocks.
+//! Searches a range of blocks for contract events (logs) by address and topics.
 //!
-//! Each block's commitment has a bloom filter over its events. Receipts are read only for blocks whose filter
-//! matches. A page ends after [`PAGE_BLOCKS`] blocks, after [`PAGE_READS`] blocks that had to be read, or after the
-//! requested number of events. It names the place where the next one begins (RPC-3). The index knows the blocks in which
-//! each contract has events, so a page for a few contracts may cover the whole chain.
+//! Each block's commitment contains a bloom filter of its events, and receipts are read only for blocks whose
+//! filter matches. Results are paginated. A page ends after [`PAGE_BLOCKS`] blocks, after [`PAGE_READS`]
+//! blocks were read from disk, or at the requested number of events, and it says where the next page begins
+//! (RPC-3). The index also lists the blocks in which each contract emitted events, so a page for a few
+//! contracts may span the whole chain.
 
 use std::collections::BTreeSet;
 
@@ -14,39 +15,43 @@ use crate::history::BlockHistory;
 use crate::reader::Reader;
 use crate::store::StoreError;
 
-/// The most blocks that one page covers.
+/// The maximum number of blocks that are examined for one page of events.
 pub const PAGE_BLOCKS: u64 = 1_000;
-/// The most blocks that are read from the disk for one page. The bloom filter of a busy block matches everything, so
-/// without this limit a page without any event could take as long as reading [`PAGE_BLOCKS`] full blocks.
+/// The maximum number of blocks that are read from disk for one page of events. The bloom filter of a busy
+/// block matches everything, so without this limit even an empty page could require reading [`PAGE_BLOCKS`]
+/// full blocks.
 pub const PAGE_READS: usize = 100;
-/// For a filter with more contracts, reading the bloom filters is faster than asking for each contract.
+/// The maximum number of contracts in a filter for which the per-contract index is used. With more contracts,
+/// scanning the bloom filters is faster.
 const FEW_CONTRACTS: usize = 32;
-/// The most events that one page has.
+/// The maximum number of events in one page of results.
 pub const PAGE_LOGS: usize = 10_000;
-/// The most bytes of event data in one page, without the last event.
+/// The maximum size of the event data in one page of results, in bytes. The page's last event may exceed the
+/// limit.
 pub const PAGE_BYTES: usize = 4 * 1024 * 1024;
 
-/// The events to find.
+/// A filter that selects contract events by address and topics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LogFilter {
-    /// Events of one of these contracts. Empty means any contract.
+    /// The contracts whose events match. An empty list matches any contract.
     pub addresses: Vec<Address>,
-    /// For each topic in order, the values that match. Empty means any value.
+    /// The accepted values for each topic position. An empty list matches any value.
     pub topics: Vec<Vec<B256>>,
 }
 
 impl LogFilter {
-    /// Whether a block with this bloom filter may have a matching event.
+    /// Returns true if a block with this bloom filter may contain a matching event.
     pub fn may_match(&self, bloom: &Bloom) -> bool {
         !bloom.is_zero() && BloomQuery::of(self).may_match(bloom)
     }
 
-    /// Whether an event matches.
+    /// Returns true if the event matches the filter.
     pub fn matches(&self, log: &Log) -> bool {
         self.matcher()(log)
     }
 
-    /// The same for many events. A filter may name thousands of values, so they are sorted once.
+    /// Returns a predicate that efficiently tests many events against the filter. A filter may contain
+    /// thousands of values, so they are sorted once for binary search.
     pub fn matcher(&self) -> impl Fn(&Log) -> bool + use<> {
         let Self { mut addresses, mut topics } = self.clone();
         addresses.sort_unstable();
@@ -62,8 +67,8 @@ impl LogFilter {
     }
 }
 
-/// A filter's values as their three bits in a bloom filter. A filter may name thousands of values, so they are hashed
-/// once for a page, not for each block.
+/// The three bloom filter bits of each address and topic in an event filter. A filter may contain thousands
+/// of values, so they are hashed once per query instead of once per block.
 struct BloomQuery(Vec<Vec<[u16; 3]>>);
 
 impl BloomQuery {
@@ -84,59 +89,59 @@ impl BloomQuery {
     }
 }
 
-/// An event's place: its block, and its number among the block's events.
+/// The position of an event in the chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogPlace {
     /// The block's height.
     pub height: Height,
-    /// From 0.
+    /// The zero-based index of the event among all events of its block.
     pub index: u32,
 }
 
-/// An event and its place.
+/// An event that matched a filter, with its block and transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundLog {
-    /// Its place.
+    /// The event's position in the chain.
     pub place: LogPlace,
-    /// Its block.
+    /// The hash of the block that contains the event.
     pub block_hash: BlockHash,
-    /// The block's time.
+    /// The block's timestamp.
     pub time: UnixMillis,
-    /// The transaction that emitted it.
+    /// The id of the transaction that emitted the event.
     pub transaction: TransactionId,
-    /// That transaction's index in the block.
+    /// The index of the emitting transaction in its block.
     pub transaction_index: u32,
-    /// The event.
+    /// The event's contract address, topics and data.
     pub log: Log,
 }
 
 /// A page of events, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogsPage {
-    /// The events.
+    /// The matching events, oldest first.
     pub logs: Vec<FoundLog>,
-    /// Where the next page begins; `None` at the end of the range.
+    /// The position at which the next page begins, or `None` if the whole range has been searched.
     pub next: Option<LogPlace>,
 }
 
-/// Why events cannot be read.
+/// An error from searching for events.
 #[derive(Debug, thiserror::Error)]
 pub enum LogsError {
-    /// The index failed.
+    /// Reading the on-disk index failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The block log failed.
+    /// Reading the block log failed.
     #[error("the block log failed: {0}")]
     History(String),
-    /// The range begins below this node's first block.
+    /// The requested range starts below the oldest retained block, whose height is given.
     #[error("blocks below height {0} are pruned: this node keeps blocks from there on")]
     Pruned(Height),
-    /// A reorganisation discarded the index, and it is not rebuilt yet.
+    /// The index does not cover the given height yet, because it is being rebuilt after a reorganisation.
     #[error("the receipts at height {0} are not indexed yet: try again in a few seconds")]
     NotIndexed(Height),
 }
 
-/// The events in one block that match a filter, with their places.
+/// Returns the events of one block that match `filter`, with their positions.
 pub fn matching(
     filter: &LogFilter,
     height: Height,
@@ -147,7 +152,7 @@ pub fn matching(
     each_matching(filter, height, hash, time, receipts).collect()
 }
 
-/// The same one by one, for a caller that may need only the first few.
+/// Iterates lazily over the events of one block that match `filter`.
 pub fn each_matching<'a>(
     filter: &LogFilter,
     height: Height,
@@ -171,8 +176,8 @@ pub fn each_matching<'a>(
 }
 
 impl<H: BlockHistory> Reader<H> {
-    /// The events that match `filter`, from a place up to a height (at most the head's). There are at most
-    /// `limit`.
+    /// Returns one page of up to `limit` events that match `filter`, searching from position `from` to height
+    /// `to` (capped at the head).
     pub fn logs(
         &self,
         filter: &LogFilter,
@@ -184,6 +189,8 @@ impl<H: BlockHistory> Reader<H> {
         if base > Height(0) && from.height <= base {
             return Err(LogsError::Pruned(Height(base.0.saturating_add(1))));
         }
+        // Capture the in-memory blocks first. Everything below them is already in the index, so the two
+        // sources leave no gap.
         let mut recent = self.recent_blocks();
         recent.retain(|block| block.has_receipts());
         recent.reverse();
@@ -216,8 +223,8 @@ impl<H: BlockHistory> Reader<H> {
         Ok(LogsPage { logs: page.logs, next })
     }
 
-    /// The blocks in a range, below a height, that are only in the index and may have matching events. Also returns the
-    /// last height that the page can cover.
+    /// Uses the index to find the blocks in `from..=to` that may have matching events. Blocks from height
+    /// `below` on are in memory, and are skipped. Also returns the last height that the current page covers.
     fn indexed_candidates(
         &self,
         filter: &LogFilter,
@@ -265,7 +272,7 @@ impl<H: BlockHistory> Reader<H> {
     }
 }
 
-/// A page that is being filled.
+/// Collects matching events until the page's count or size limit is reached.
 struct Page {
     from: LogPlace,
     limit: usize,
@@ -274,7 +281,8 @@ struct Page {
 }
 
 impl Page {
-    /// Adds a block's events. Returns the place of the first one for which there is no room.
+    /// Adds a block's matching events to the page. If the page fills up, returns the position of the first
+    /// event that did not fit.
     fn take(&mut self, found: impl Iterator<Item = FoundLog>) -> Option<LogPlace> {
         for log in found.filter(|log| log.place >= self.from) {
             if self.logs.len() == self.limit || self.bytes > PAGE_BYTES {
@@ -309,8 +317,8 @@ mod tests {
         }
     }
 
-    /// A filter names contracts, and for each topic the values that match. An event without that topic does
-    /// not match.
+    /// Checks that a filter matches by contract and by each topic, and rejects events that have too few
+    /// topics.
     #[test]
     fn a_filter_goes_by_contract_and_by_each_topic() {
         let seen = log(1, &[2, 3]);

@@ -1,4 +1,5 @@
-//! An account's whole history: everything that changed its balance, and the transfers of its tokens.
+//! Provides account histories. An entry (a *movement*) is a transaction, another change of the account's
+//! balance, or a token transfer.
 
 use alloy_primitives::b256;
 use synod_types::committee::COMMITTEE_ADDRESS;
@@ -9,29 +10,31 @@ use crate::state::{Record, RecordKey};
 
 /// The first topic of `Transfer(address,address,uint256)`, in ERC-20 and ERC-721.
 const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
-/// The index of tips and rewards: they come after all transactions.
+/// The transaction index given to a block's tips and reward, so that they sort after all transactions.
 const END_OF_BLOCK: u32 = u32::MAX;
-/// The parts of a transaction from this one on are its events.
+/// The first `part` number used for a transaction's token transfer events, so that they sort after its
+/// internal payments.
 const FIRST_EVENT: u32 = 1 << 31;
 
-/// The place of a movement in the chain.
+/// The position of an account history entry in the chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MovementPlace {
     /// The block's height.
     pub height: Height,
-    /// The transaction's index in it, or `u32::MAX` for the block's own movements.
+    /// The transaction's index in the block, or `u32::MAX` for the block's tips and reward.
     pub index: u32,
-    /// 0 for the transaction itself. Its other movements follow.
+    /// The order of the entry within its transaction: 0 for the transaction itself, and higher for internal
+    /// payments and token transfers.
     pub part: u32,
 }
 
 impl MovementPlace {
-    /// The last place in a block.
+    /// Returns the highest possible position in the block at `height`.
     pub fn end_of(height: Height) -> Self {
         Self { height, index: u32::MAX, part: u32::MAX }
     }
 
-    /// The place just before this one.
+    /// Returns the position directly before this position, or `None` at the start of the chain.
     pub fn previous(self) -> Option<Self> {
         match (self.part.checked_sub(1), self.index.checked_sub(1)) {
             (Some(part), _) => Some(Self { part, ..self }),
@@ -41,41 +44,42 @@ impl MovementPlace {
     }
 }
 
-/// The kind of a movement.
+/// The kind of an account history entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MovementKind {
-    /// A transaction that the account sent, that was sent to it, or that created it. Its amounts are in the block.
+    /// A transaction that the account sent or received, or that created the account. The amounts must be read
+    /// from the block.
     Transaction,
-    /// A payment by code that a transaction ran.
+    /// An internal transfer made by contract code.
     Contract,
-    /// The tips of a block.
+    /// The transaction tips that a block's fee recipient earned.
     Tips,
-    /// The reward for a block. It counts from that block on, although it cannot be spent until it is mature.
+    /// A mining reward. It is listed at the mined block, although it cannot be spent until it matures.
     Reward,
-    /// The balance in the genesis.
+    /// The account's initial balance in the genesis.
     Genesis,
     /// An ERC-20 transfer.
     Token,
-    /// An ERC-721 transfer. The value is the token's number.
+    /// An ERC-721 transfer. The entry's `value` is the token id.
     Nft,
-    /// Money that the committee made.
+    /// New coins that the committee minted.
     Minted,
 }
 
 /// One entry of an account's history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Movement {
-    /// Its place.
+    /// The entry's position in the chain.
     pub place: MovementPlace,
-    /// Its kind.
+    /// The kind of transfer that the entry records.
     pub kind: MovementKind,
-    /// The payer, if there is one. Payments by code that release 0.3.0 indexed lack their other side.
+    /// The payer, if any. Internal transfers that release 0.3.0 indexed do not include the counterparty.
     pub from: Option<Address>,
-    /// The receiver; `None` for money that a contract destroyed.
+    /// The recipient, or `None` if a contract destroyed the coins.
     pub to: Option<Address>,
-    /// The token's contract.
+    /// The address of the token contract, for token transfers.
     pub token: Option<Address>,
-    /// The amount.
+    /// The amount in wei or token units, or the token id of an NFT.
     pub value: U256,
 }
 
@@ -90,14 +94,14 @@ impl Movement {
     }
 }
 
-/// The kinds of movement to list.
+/// Selects the kinds of account history entries to return.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Movements {
-    /// The transactions that name the account.
+    /// True to include the transactions that the account sent or received.
     pub transactions: bool,
-    /// All other changes of its balance.
+    /// True to include other balance changes, such as internal transfers, tips and rewards.
     pub money: bool,
-    /// Transfers of tokens.
+    /// True to include ERC-20 and ERC-721 transfers.
     pub tokens: bool,
 }
 
@@ -112,7 +116,7 @@ impl Movements {
 }
 
 impl Executed {
-    /// Calls `each` with every movement of the block, once for each account that it concerns.
+    /// Calls `each` with every account history entry of the block, once for each account involved.
     pub(crate) fn movements(&self, each: &mut dyn FnMut(&Address, &Movement)) {
         let mut both = |accounts: [Option<Address>; 2], movement: Movement| {
             let second = accounts[1].filter(|_| accounts[0] != accounts[1]);
@@ -142,7 +146,8 @@ impl Executed {
             };
             let to = paid.to;
             let value = paid.value;
-            // A creator finds its new contract's first balance in the transaction itself.
+            // The creator's history already shows the new contract's initial balance as the transaction's
+            // value.
             let payer = from.filter(|_| !paid.is_first_balance);
             both([payer, to], Movement { from, to, value, ..at(paid.index, part, kind) });
         }

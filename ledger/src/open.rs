@@ -1,4 +1,5 @@
-//! Starts the ledger from the newest valid checkpoint, or from genesis, and replays the log after it.
+//! Opens the ledger by loading the newest valid checkpoint, or the genesis, and replaying the later blocks
+//! from the log.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, RwLock};
@@ -20,10 +21,11 @@ use crate::replay::{Replayed, Source};
 use crate::store::StoreError;
 
 impl<H: BlockHistory> Ledger<H> {
-    /// Opens the ledger of `genesis` over its block log. An unusable index is made again.
+    /// Opens the ledger of the network `genesis` on the given block log. An unusable index is rebuilt
+    /// automatically.
     ///
     /// # Errors
-    /// [`OpenError`], which says what to do.
+    /// Fails with an [`OpenError`], whose message describes the remedy.
     pub fn open(
         genesis: Genesis,
         history: H,
@@ -58,11 +60,13 @@ impl<H: BlockHistory> Ledger<H> {
     }
 }
 
-/// The reason why an index cannot be used, and whether its tables are the cause.
+/// An error from loading the index, and a flag that is true if the tables (not only the accounts) are at
+/// fault.
 type FailedIndex<E> = (OpenError<E>, bool);
 
 impl<H: BlockHistory> Source<'_, H> {
-    /// Opens the index and replays the log. If that fails, the accounts are made again, and after that the whole index.
+    /// Opens the index and replays the log. On failure, retries with the stored accounts discarded, and then
+    /// with the whole index discarded.
     fn open_index(&self, home: &dyn Home) -> Result<(Arc<Index>, Replayed), OpenError<H::Error>> {
         let mut discarded = None;
         let mut reason = None;
@@ -74,6 +78,8 @@ impl<H: BlockHistory> Source<'_, H> {
                 }
                 Err((error, is_whole)) => (error, is_whole || discarded.is_some()),
             };
+            // Give up if even a new index has failed, or if discarding the index cannot help, as with a full
+            // disk.
             let found = match &error {
                 _ if discarded == Some(true) => return Err(error),
                 OpenError::Index(StoreError::Full) => return Err(error),
@@ -95,11 +101,13 @@ impl<H: BlockHistory> Source<'_, H> {
                 Broken::Tables(error) => (OpenError::Index(error), true),
             },
         )?);
-        // A failed read of an account unwinds.
+        // A failed account read unwinds. Catch it, so that the index can be rebuilt.
         let replayed = catch_unwind(AssertUnwindSafe(|| {
             let replayed = self.replay(Some(&index))?;
             self.expect_tables(&index).map(|()| replayed)
         }));
+        // A damaged table does not require a whole new index. Delete its file and retry, so that it is
+        // treated as lost.
         if matches!(replayed, Ok(Err(OpenError::Index(StoreError::Table { .. }))))
             && index.remove_damaged() == Ok(true)
         {

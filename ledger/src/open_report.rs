@@ -7,64 +7,64 @@ use synod_types::{BlockHash, Height};
 use crate::snapshot::SnapshotError;
 use crate::store::StoreError;
 
-/// The result of a start.
+/// A report of how the ledger was opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenReport {
-    /// The head.
+    /// The height of the head block.
     pub height: Height,
-    /// Its hash.
+    /// The hash of the head block.
     pub hash: BlockHash,
-    /// From which height the log was replayed.
+    /// The height from which the block log was replayed.
     pub replayed_from: Height,
-    /// The state of the index at the start.
+    /// The condition in which the index was found.
     pub index: IndexFound,
 }
 
-/// The state of the index at a start.
+/// The condition of the on-disk index when the ledger was opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum IndexFound {
     /// The ledger runs without an index.
     None,
-    /// It is new, or has no checkpoint yet.
+    /// The index was new, or had no checkpoint yet.
     Empty,
-    /// It was used from its checkpoint on.
+    /// The index was usable, and the ledger resumed from its checkpoint.
     Used {
         /// The checkpoint's height.
         height: Height,
     },
-    /// It was unusable, and was made again from the log: its accounts, or all of it.
+    /// The index was unusable, so its accounts or the whole index were rebuilt from the block log.
     Rebuilt {
-        /// Why.
+        /// The reason why the index had to be rebuilt.
         reason: Unusable,
     },
 }
 
-/// Why an index cannot be used.
+/// The reason why an existing index cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unusable {
-    /// It cannot be opened, or is damaged.
+    /// The index cannot be opened, or is damaged.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Its checkpoint is above the end of the log.
+    /// The index is ahead of the block log.
     #[error("the index is at height {height}, but the block log ends at {log}")]
     Newer {
-        /// The index's height.
+        /// The height of the last indexed block.
         height: Height,
-        /// The log's height.
+        /// The height of the last block in the log.
         log: Height,
     },
-    /// Its checkpoint's block is not on the log's chain.
+    /// The index was built from a different branch than the chain in the block log.
     #[error("at height {height} the index and the block log have different blocks")]
     OtherBranch {
         /// The checkpoint's height.
         height: Height,
     },
-    /// A replay from its checkpoint does not give the head's state root.
+    /// Replaying the log from the index's checkpoint did not produce the head's state root.
     #[error("the replay from the index does not give the head's state root")]
     Root,
 }
 
-/// Why a ledger cannot start.
+/// An error from opening the ledger.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError<E> {
     /// The block log failed.
@@ -72,7 +72,8 @@ pub enum OpenError<E> {
     History(E),
     /// The log's first block belongs to another network.
     #[error(
-        "the block log belongs to another network: use the folder of this genesis, or start with an empty one"
+        "the block log belongs to another network: use the data directory of this genesis, or start \
+         with an empty one"
     )]
     OtherNetwork,
     /// The log begins at a snapshot that is missing.
@@ -87,7 +88,7 @@ pub enum OpenError<E> {
          and the node syncs again"
     )]
     Base(SnapshotError),
-    /// A block in the log does not follow from the previous one.
+    /// A block in the log is missing, or is invalid on top of its predecessor.
     #[error(
         "block {height} in the log does not follow from the previous block: {reason}; remove blocks/ and \
          index/, and the node syncs from peers"
@@ -95,18 +96,18 @@ pub enum OpenError<E> {
     Broken {
         /// The block's height.
         height: Height,
-        /// The problem.
+        /// The reason why the block could not be replayed.
         reason: String,
     },
     /// A new index cannot be created.
     #[error(transparent)]
     Index(StoreError),
-    /// The index's folder cannot be moved aside.
+    /// The directory of an unusable index could not be moved aside.
     #[error("cannot move {} aside ({error}): move or remove it by hand, and the node rebuilds it", folder.display())]
     Folder {
-        /// The folder.
+        /// The path of the index directory.
         folder: PathBuf,
-        /// The system's error.
+        /// The error reported by the operating system.
         error: std::io::Error,
     },
 }

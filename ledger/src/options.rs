@@ -12,42 +12,47 @@ use crate::recent::Extent;
 use crate::snapshot::{Base, Bases};
 use crate::store::Alarm;
 
-/// With an index, the window and a checkpoint also end at these weights. A start replays the window and two checkpoints
-/// at most.
+/// The maximum weight (estimated replay cost) of the in-memory window of recent blocks, if there is an index.
+/// Together with the weight limit of a checkpoint, it bounds the startup time: at most the window and two
+/// checkpoints are replayed.
 const WINDOW_WEIGHT: usize = 16 << 20;
 const CHECKPOINT_WEIGHT: usize = 32 << 20;
 
-/// How a ledger is run.
+/// The settings for opening and running a ledger.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// How many blocks can be rewound in memory. With an index they are fewer if they are large.
+    /// The number of recent blocks that can be rewound in memory. With an index, fewer blocks are kept if
+    /// they are large.
     pub layers: usize,
-    /// A checkpoint is written when this many blocks have left the window, or fewer large ones.
+    /// The number of blocks between checkpoints. Large blocks trigger a checkpoint sooner.
     pub checkpoint_every: usize,
-    /// The folder for checkpoints and indexes. Without it, the ledger replays its log at every start, and
-    /// finds only the transactions and receipts of the window.
+    /// The directory for checkpoints and index tables. If `None`, the ledger replays the whole log at every
+    /// startup, and can look up only recent transactions and receipts.
     pub index: Option<PathBuf>,
-    /// An index on a simulated machine, in place of the folder.
+    /// A simulated disk that stores the index instead of the `index` directory.
     #[doc(hidden)]
     pub simulated: Option<SimulatedIndex>,
-    /// The memory for accounts, slots, code and the state tree, in bytes. Without an index all of them are in memory.
+    /// The cache size for accounts, storage slots, code and the state tree, in bytes. Without an index, the
+    /// whole state stays in memory.
     pub cache_bytes: usize,
-    /// Further snapshots. Lost accounts are made again from the newest one.
+    /// The available state snapshots besides `base`. If the stored accounts are lost, they are rebuilt from
+    /// the newest snapshot.
     pub snapshots: Bases,
     /// The snapshot at which the block log begins, if it does not begin at genesis.
     pub base: Option<Base>,
-    /// How far down the tables must reach. Without it, the past begins wherever they do.
+    /// The pruning heights, above which missing index tables are rebuilt. If `None`, the history simply
+    /// starts at the oldest existing table.
     pub floor: Option<Floor>,
-    /// Called with the index's first failure. The index is not used afterwards. The caller must stop the
-    /// ledger, and the next start rebuilds the index (STO-5).
+    /// The callback for the index's first failure, after which the index is unusable. The caller must stop
+    /// the ledger, and the next startup rebuilds the index (STO-5).
     pub on_index_failure: Alarm,
-    /// Reports the progress of replays, when the ledger opens and when it rewinds below its window.
+    /// The callback that reports the progress of block replays, at startup and during deep rewinds.
     pub on_progress: Progress,
-    /// Random bytes for checking signatures in batches.
+    /// The random seed for batch signature verification.
     pub seed: [u8; 32],
 }
 
-/// The shares of the cache, in bytes.
+/// The division of the cache budget among state entries, tree nodes and stored pages, in bytes.
 pub(crate) struct Cache {
     pub(crate) state: usize,
     pub(crate) tree: usize,
@@ -55,9 +60,10 @@ pub(crate) struct Cache {
 }
 
 impl Options {
-    /// The default size of the cache.
+    /// The default cache size, in bytes.
     pub const CACHE_BYTES: usize = 256 << 20;
-    /// 256 layers and a checkpoint for every 64 blocks, without an index.
+    /// Returns the default options: 256 rewindable blocks, a checkpoint every 64 blocks, and no on-disk
+    /// index.
     pub fn new(seed: [u8; 32]) -> Self {
         Self {
             layers: 256,
@@ -96,18 +102,18 @@ impl Options {
         self.base.clone().into_iter().chain(self.snapshots.list())
     }
 
-    /// A header that a snapshot has for `BLOCKHASH`.
+    /// Looks up the header at `height` among the ancestor headers that snapshots include for `BLOCKHASH`.
     pub(crate) fn header_in_snapshots(&self, height: Height) -> Option<Header> {
         self.all_snapshots().find_map(|snapshot| snapshot.manifest.header_at(height).copied())
     }
 }
 
-/// Reports how far a replay is: the block that it has reached, and the last block.
+/// A callback that reports the progress of a block replay, with the current and the final height.
 #[derive(Clone, Default)]
 pub struct Progress(Option<Arc<dyn Fn(Height, Height) + Send + Sync>>);
 
 impl Progress {
-    /// Calls `tell` for every replayed block.
+    /// Creates a progress reporter that calls `tell` after every replayed block.
     pub fn new(tell: impl Fn(Height, Height) + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(tell)))
     }

@@ -1,7 +1,8 @@
-//! Overrides for one call: other balances, nonces, code and storage, or another block.
+//! Defines state and block overrides for read-only calls: substitute balances, nonces, code, storage and
+//! block fields.
 //!
-//! They are never written. Tools use them to try a call as if an account had more money, or as if a contract had other
-//! code.
+//! Overrides are never persisted. Tools use them to simulate a call as if an account had a higher balance, or
+//! as if a contract had different code.
 
 use std::collections::BTreeMap;
 
@@ -9,55 +10,55 @@ use synod_types::{Address, B256, Bytes, U256};
 use synod_vm::code::code_hash;
 use synod_vm::{Account, Host, StateDiff, Transaction};
 
-/// The overrides of one call.
+/// The state and block overrides for one read-only call.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Overrides {
-    /// Accounts with other contents.
+    /// The overrides of individual accounts, by address.
     pub accounts: BTreeMap<Address, AccountOverride>,
-    /// The block that the call sees.
+    /// The overrides of the block environment that the call sees.
     pub block: BlockOverride,
 }
 
-/// An account's other contents. Fields that are `None` stay as they are.
+/// Replacement values for one account during a call. Fields that are `None` keep their real values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccountOverride {
-    /// Its balance, in wei.
+    /// The replacement balance, in wei.
     pub balance: Option<U256>,
-    /// Its nonce.
+    /// The replacement nonce.
     pub nonce: Option<u64>,
-    /// Its code.
+    /// The replacement contract code.
     pub code: Option<Bytes>,
-    /// Storage slots with other values.
+    /// The replacement values of storage slots.
     pub slots: BTreeMap<U256, U256>,
-    /// Whether all other slots are empty.
+    /// True if `slots` replaces the account's entire storage, so that all other slots read as zero.
     pub has_no_other_slots: bool,
 }
 
-/// The block's other data. Fields that are `None` stay as they are.
+/// Replacement values for the block environment during a call. Fields that are `None` keep their real values.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct BlockOverride {
-    /// Its number.
+    /// The block number.
     pub number: Option<u64>,
-    /// Its time, in seconds since 1970.
+    /// The block's timestamp, in seconds since the Unix epoch.
     pub time_seconds: Option<u64>,
-    /// Its gas limit, as contracts see it.
+    /// The block gas limit that contracts see.
     pub gas_limit: Option<u64>,
     /// The account that receives the tips.
     pub coinbase: Option<Address>,
-    /// Its random number.
+    /// The value of the `PREVRANDAO` opcode.
     pub prev_randao: Option<B256>,
-    /// The burnt price for a unit of gas, in wei.
+    /// The base fee, in wei per gas.
     pub base_fee: Option<U256>,
-    /// The price for a unit of blob gas, in wei.
+    /// The blob base fee, in wei per blob gas.
     pub blob_base_fee: Option<U256>,
 }
 
-/// A call without a transaction, and its overrides.
+/// A request for a read-only call (`eth_call`), with optional overrides.
 #[derive(Debug, Clone, Copy)]
 pub struct Question<'a> {
-    /// The call.
+    /// The call to execute, as an unsigned transaction.
     pub call: &'a Transaction,
-    /// Its overrides.
+    /// The state and block overrides to apply during the call.
     pub overrides: Option<&'a Overrides>,
 }
 
@@ -68,7 +69,7 @@ impl<'a> From<&'a Transaction> for Question<'a> {
 }
 
 impl Question<'_> {
-    /// Runs something on a state and a block, as this question sees them.
+    /// Calls `run` with `host` and `block`, after applying this request's overrides to them.
     pub(crate) fn on<T>(
         &self,
         host: &dyn Host,
@@ -97,7 +98,7 @@ impl BlockOverride {
     }
 }
 
-/// A state with other contents of some accounts, and other hashes of some blocks.
+/// A VM host that overlays overridden accounts, storage and block hashes on another host.
 pub(crate) struct Overridden<'a> {
     host: &'a dyn Host,
     accounts: BTreeMap<Address, Account>,
@@ -113,13 +114,13 @@ struct Slots {
 }
 
 impl<'a> Overridden<'a> {
-    /// The same state as `host`.
+    /// Creates an overlay on `host` that has no overrides yet.
     pub(crate) fn new(host: &'a dyn Host) -> Self {
         let (accounts, storage, code, block_hashes) = Default::default();
         Self { host, accounts, storage, code, block_hashes }
     }
 
-    /// Gives accounts other contents.
+    /// Applies account overrides to the overlay.
     pub(crate) fn set(&mut self, accounts: &BTreeMap<Address, AccountOverride>) {
         for (address, other) in accounts {
             let mut account = self.account(address).unwrap_or_default();
@@ -138,7 +139,7 @@ impl<'a> Overridden<'a> {
         }
     }
 
-    /// Applies the changes of a transaction.
+    /// Applies a transaction's state changes to the overlay.
     pub(crate) fn apply(&mut self, diff: StateDiff) {
         self.code.extend(diff.code);
         for (address, change) in diff.accounts {

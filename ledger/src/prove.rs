@@ -1,3 +1,3 @@
-//! A proof of an account that anyone can check offline, given a header that they trust.
+//! Re-exports account proofs, which anyone can verify offline against a trusted header.
 
 pub use synod_types::proof::account::{AccountProof, AccountProofError};

@@ -1,4 +1,4 @@
-//! The ledger as other threads read it: blocks, receipts, and the state at every kept height.
+//! Gives other threads read access to the ledger: blocks, receipts, and the state at every retained height.
 
 use std::sync::{Arc, Mutex, RwLock};
 
@@ -16,7 +16,8 @@ use crate::store::StoreError;
 
 pub(crate) const UNPOISONED: &str = "a panic under the ledger's lock stops the process";
 
-/// Reads the ledger from any thread. It is cheap to clone and always up to date.
+/// A handle for reading the ledger from any thread. The handle is cheap to clone, and always sees the current
+/// chain.
 pub struct Reader<H> {
     pub(crate) beginning: Arc<Beginning>,
     pub(crate) rules: Arc<Rules>,
@@ -39,31 +40,32 @@ impl<H> Clone for Reader<H> {
     }
 }
 
-/// The state at this height is not available.
+/// The reason why the state at a requested height is not available.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoState {
-    /// The disk failed, or the chain was reorganised meanwhile.
+    /// A disk read failed, or the chain was reorganised during the request.
     #[error("the state at height {asked} cannot be read now: {reason}")]
     Unreadable {
         /// The requested height.
         asked: Height,
-        /// Why.
+        /// The reason why the state could not be read.
         reason: String,
     },
-    /// It was removed.
+    /// The state at the requested height has been pruned.
     #[error("the state at height {asked} is pruned: this node keeps heights {oldest} to {head}")]
     Pruned {
         /// The requested height.
         asked: Height,
-        /// The oldest height that is kept.
+        /// The oldest height whose state is retained.
         oldest: Height,
         /// The head's height.
         head: Height,
     },
-    /// An account had code then that is not kept. The tables of release 0.3.0 have no old code.
+    /// The account's code at the given height is no longer stored. Tables written by release 0.3.0 do not
+    /// retain replaced code.
     #[error("the code that this account had at height {0} is pruned")]
     Code(Height),
-    /// There is no such block yet.
+    /// The requested height is above the head.
     #[error("there is no block at height {asked} yet: the head is at {head}")]
     Future {
         /// The requested height.
@@ -73,40 +75,40 @@ pub enum NoState {
     },
 }
 
-/// One entry of an account's history.
+/// The position of a transaction that appears in an account's history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HistoryEntry {
     /// The block's height.
     pub height: Height,
-    /// The transaction's index in it.
+    /// The transaction's index in the block.
     pub index: u32,
 }
 
 impl<H: BlockHistory> Reader<H> {
-    /// The rules of the genesis. [`Self::next_rules`] are the present ones.
+    /// Returns the chain rules as defined in the genesis. Use [`Self::next_rules`] for the current rules.
     pub fn rules(&self) -> &Arc<Rules> {
         &self.rules
     }
 
-    /// The genesis document.
+    /// Returns the genesis document.
     pub fn genesis(&self) -> &Arc<Genesis> {
         self.beginning.genesis()
     }
 
-    /// The top block.
+    /// Returns the head (latest) block of the chain.
     pub fn head(&self) -> Arc<Executed> {
         self.recent.read().expect(UNPOISONED).head().clone()
     }
 
-    /// The state after the top block.
+    /// Returns the state after the head block.
     pub fn view(&self) -> View {
         self.head().view.clone()
     }
 
-    /// The state after the block at a height.
+    /// Returns the state after the block at `height`.
     ///
     /// # Errors
-    /// [`NoState`] when it is not available.
+    /// Fails with [`NoState`] if that state is pruned, unreadable or in the future.
     pub fn view_at(&self, height: Height) -> Result<View, NoState> {
         let (found, lowest, head) = self.with_recent(|recent| {
             (recent.at(height).cloned(), recent.at(recent.oldest()).cloned(), recent.head().height())
@@ -133,10 +135,11 @@ impl<H: BlockHistory> Reader<H> {
         }
     }
 
-    /// The block at a height with the state after it. Below the window it has no transactions, receipts or changes.
+    /// Returns the block at `height` together with the state after it. For blocks that are no longer in
+    /// memory, the transactions, receipts and diff are left empty.
     ///
     /// # Errors
-    /// [`NoState`] when it is not available.
+    /// Fails with [`NoState`] if the state is pruned, unreadable or in the future.
     pub fn state_at(&self, height: Height) -> Result<Arc<Executed>, NoState> {
         if let Some(block) = self.recent_block_at(height) {
             return Ok(block);
@@ -152,46 +155,50 @@ impl<H: BlockHistory> Reader<H> {
         Ok(Arc::new(Executed::loaded(block.ok_or_else(|| unreadable("its block is gone".to_owned()))?, view)))
     }
 
-    /// The lowest height whose state is kept.
+    /// Returns the lowest height whose state is available.
     pub fn state_base(&self) -> Height {
         let oldest = self.with_recent(Recent::oldest);
         self.index.as_ref().map_or(oldest, |index| index.state_base().max(self.log_base()).min(oldest))
     }
 
-    /// The height of the last checkpoint. A start replays the blocks above it.
+    /// Returns the height of the last checkpoint. A restart replays the blocks above this height.
     pub fn checkpoint(&self) -> Height {
         self.index.as_ref().map_or_else(|| self.log_base(), |index| index.version().height())
     }
 
-    /// Has the index remove the receipts and histories below one height, and the states below another. It does so soon,
-    /// and never beyond its checkpoint. [`Self::base`] and [`Self::state_base`] show how far it is.
+    /// Schedules the pruning of receipts and account histories below height `receipts`, and of historical
+    /// state below height `state`.
+    ///
+    /// Pruning runs in the background, and never passes the last checkpoint. [`Self::base`] and
+    /// [`Self::state_base`] show its progress.
     pub fn forget_below(&self, receipts: Height, state: Height) {
         self.index.iter().for_each(|index| index.forget_below(receipts, state));
     }
 
-    /// Does all pruning and merging that is due, on the caller's thread.
+    /// Runs all pending pruning and merging of the index tables on the calling thread.
     ///
     /// # Errors
-    /// The index failed.
+    /// Fails if the index cannot be read or written.
     #[doc(hidden)]
     pub fn compact(&self) -> Result<(), StoreError> {
         while self.index.as_ref().map_or(Ok(false), |index| index.compact())? {}
         Ok(())
     }
 
-    /// How many free bytes the compaction of the tables waits for.
+    /// Returns the free disk space, in bytes, that a postponed table compaction is waiting for.
     #[doc(hidden)]
     pub fn wanted_room(&self) -> Option<u64> {
         self.index()?.wanted_room()
     }
 
-    /// Whether the start had no room to copy the accounts into the present format.
+    /// Returns true if the stored accounts still use the old format, because there was not enough disk space
+    /// to migrate them at startup.
     #[doc(hidden)]
     pub fn has_old_account_format(&self) -> bool {
         self.index.as_ref().is_some_and(|index| index.version().has_unpacked_pages())
     }
 
-    /// The size of the state at the last checkpoint.
+    /// Returns the size of the state at the last checkpoint, in bytes.
     #[doc(hidden)]
     pub fn state_bytes(&self) -> u64 {
         self.index().map_or(0, |index| index.version().bytes())
@@ -201,7 +208,8 @@ impl<H: BlockHistory> Reader<H> {
         self.index.as_deref()
     }
 
-    /// Whether the block at a height is one that this node no longer has, or never had.
+    /// Returns true if the block at `height` was pruned, or was skipped because this node started from a
+    /// snapshot.
     pub(crate) fn is_pruned(&self, height: Height) -> bool {
         let base = self.base();
         base > Height(0) && height <= base
@@ -211,23 +219,23 @@ impl<H: BlockHistory> Reader<H> {
         look(&self.recent.read().expect(UNPOISONED))
     }
 
-    /// A block in the window, without its body.
+    /// Returns the execution results of the block with this hash, if it is among the recent blocks in memory.
     pub fn recent_block(&self, hash: &BlockHash) -> Option<Arc<Executed>> {
         self.recent.read().expect(UNPOISONED).by_hash(hash).cloned()
     }
 
-    /// The block at a height in the window, without its body.
+    /// Returns the execution results of the block at `height`, if it is among the recent blocks in memory.
     pub fn recent_block_at(&self, height: Height) -> Option<Arc<Executed>> {
         self.recent.read().expect(UNPOISONED).at(height).cloned()
     }
 
-    /// The blocks in the window from the head down to the floor, without their bodies.
+    /// Returns the execution results of all recent blocks in memory, newest first.
     pub fn recent_blocks(&self) -> Vec<Arc<Executed>> {
         self.recent.read().expect(UNPOISONED).newest_first().cloned().collect()
     }
 
-    /// The height below the first block of which this node has everything: 0, that of the snapshot at which it began
-    /// (GEN-13), or the last one that was pruned.
+    /// Returns the height above which this node has all blocks and receipts. This is 0, the height of the
+    /// snapshot that the node started from (GEN-13), or the last pruned height.
     pub fn base(&self) -> Height {
         self.log_base().max(self.index.as_ref().map_or(Height(0), |index| index.base()))
     }
@@ -236,18 +244,20 @@ impl<H: BlockHistory> Reader<H> {
         self.history.lock().expect(UNPOISONED).base().map_or(Height(0), |base| base.height)
     }
 
-    /// The block with this hash on the current chain. While there is a [`Self::damaged_table`], it may miss an old one.
+    /// Returns the block with this hash, if it is on the current chain. An old block may not be found while
+    /// there is a [`Self::damaged_table`].
     ///
     /// # Errors
-    /// The log failed.
+    /// Fails if the block log cannot be read.
     pub fn block(&self, hash: &BlockHash) -> Result<Option<Block>, H::Error> {
         let logged = self.history.lock().expect(UNPOISONED).block_with(hash)?;
         if let Some(block) = logged {
             return Ok(Some(block).filter(|block| !self.is_pruned(block.height())));
         }
-        // A log may know only its newest blocks by hash.
+        // The log may index only its newest blocks by hash, so look up the height elsewhere.
         let recent = self.recent_block(hash).map(|block| block.height());
         let indexed = self.index.iter().filter(|_| recent.is_none()).flat_map(|index| index.heights_of(hash));
+        // A missing or pruned index has no entry for the genesis block, so try height 0 as well.
         let is_unlisted = self.index.as_ref().is_none_or(|index| index.base() > Height(0));
         let kept = recent.into_iter().chain(indexed).filter(|height| !self.is_pruned(*height));
         for height in kept.chain(is_unlisted.then_some(Height(0))) {
@@ -258,10 +268,11 @@ impl<H: BlockHistory> Reader<H> {
         Ok(None)
     }
 
-    /// The header at a height of the current chain. The 256 headers below the first kept block are there, too.
+    /// Returns the current chain's header at `height`. The 256 headers below the oldest retained block are
+    /// also available.
     ///
     /// # Errors
-    /// The log failed.
+    /// Fails if the block log cannot be read.
     pub fn header_at(&self, height: Height) -> Result<Option<Header>, H::Error> {
         match self.recent_block_at(height) {
             Some(block) => Ok(Some(block.header)),
@@ -271,10 +282,10 @@ impl<H: BlockHistory> Reader<H> {
         }
     }
 
-    /// The block at a height of the current chain.
+    /// Returns the current chain's block at `height`.
     ///
     /// # Errors
-    /// The log failed.
+    /// Fails if the block log cannot be read.
     pub fn block_at(&self, height: Height) -> Result<Option<Block>, H::Error> {
         if height == Height(0) {
             return Ok(Some(self.beginning.block().clone()));
@@ -283,10 +294,11 @@ impl<H: BlockHistory> Reader<H> {
         read.map(|decode| decode()).transpose()
     }
 
-    /// Where a transaction is on the current chain, as far back as the index goes.
+    /// Returns the position and receipt of a transaction on the current chain, or `None` if the transaction
+    /// is unknown or pruned.
     ///
     /// # Errors
-    /// The index failed.
+    /// Fails if the index cannot be read.
     pub fn transaction(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
         let recent = self.recent.read().expect(UNPOISONED);
         if let Some((height, index)) = recent.place(id) {
@@ -298,11 +310,10 @@ impl<H: BlockHistory> Reader<H> {
         Ok(located.filter(|located| !self.is_pruned(located.height)))
     }
 
-    /// The receipts of the block at a height. `None` if the index or this node's blocks do not reach that
-    /// far.
+    /// Returns the receipts of the block at `height`, or `None` if the block is pruned or not indexed.
     ///
     /// # Errors
-    /// The index failed.
+    /// Fails if the index cannot be read.
     pub fn receipts(&self, height: Height) -> Result<Option<Vec<Receipt>>, StoreError> {
         if let Some(block) = self.kept_with_receipts(height) {
             return Ok(Some(block.receipts.clone()));
@@ -310,11 +321,11 @@ impl<H: BlockHistory> Reader<H> {
         self.index_at(height).map(|index| index.receipts(height)).transpose()
     }
 
-    /// The receipts of some of a block's transactions, by their indexes in the block. `None` for unknown
-    /// ones.
+    /// Returns the receipts at the given transaction `indexes` of a block, with `None` for each unavailable
+    /// receipt.
     ///
     /// # Errors
-    /// The index failed.
+    /// Fails if the index cannot be read.
     pub fn receipts_of(&self, height: Height, indexes: &[u32]) -> Result<Vec<Option<Receipt>>, StoreError> {
         if let Some(block) = self.kept_with_receipts(height) {
             return Ok(indexes.iter().map(|index| block.receipts.get(*index as usize).cloned()).collect());
@@ -329,17 +340,17 @@ impl<H: BlockHistory> Reader<H> {
         self.recent_block_at(height).filter(|block| block.has_receipts())
     }
 
-    /// The index, if it covers `height` and this node has the block.
+    /// Returns the index if it covers `height` and the block at that height has not been pruned.
     fn index_at(&self, height: Height) -> Option<&Index> {
         let is_pruned = height > Height(0) && self.is_pruned(height);
         self.index.as_deref().filter(|index| index.height() >= height && !is_pruned)
     }
 
-    /// The transactions that an account sent or received, newest first, at most `limit`. With `before`, the
-    /// last entry of the previous page, only older ones are returned.
+    /// Returns up to `limit` transactions that an account sent or received, newest first. To get the next
+    /// page, pass the last entry of the previous page as `before`.
     ///
     /// # Errors
-    /// The index failed.
+    /// Fails if the index cannot be read.
     pub fn history(
         &self,
         address: &Address,
@@ -355,11 +366,13 @@ impl<H: BlockHistory> Reader<H> {
         Ok(places.map(|MovementPlace { height, index, .. }| HistoryEntry { height, index }).collect())
     }
 
-    /// An account's movements from the place `last` downwards, at most `limit`. Transactions and the other movements of
-    /// money together sum to its balance and its immature rewards, if the node has all blocks.
+    /// Returns up to `limit` entries of an account's history, newest first, starting at position `last`.
+    ///
+    /// On an unpruned node, the transactions and other balance changes add up to the account's balance plus
+    /// its immature rewards.
     ///
     /// # Errors
-    /// The index failed.
+    /// Fails if the index cannot be read.
     pub fn movements(
         &self,
         account: &Address,

@@ -1,7 +1,8 @@
-//! Finds damaged tables and makes them again, while the ledger runs.
+//! Detects and rebuilds damaged index tables while the ledger is running.
 //!
-//! The table's blocks are executed into a scratch index, from the newest snapshot below them or from the genesis. Each of
-//! its checkpoints must give the state root of its block. Its entries then replace the table.
+//! The table's blocks are re-executed into a scratch index, starting from the newest earlier snapshot or from
+//! the genesis. Each checkpoint of the scratch index must match its block's state root. The resulting entries
+//! then replace the damaged table.
 
 use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -25,18 +26,19 @@ use crate::state::State;
 use crate::store::StoreError;
 use crate::window::push;
 
-/// The scratch index writes a checkpoint after so much.
+/// The checkpoint interval of the scratch index, in blocks and in replay cost (weight).
 const CHECKPOINT: Extent = Extent { blocks: 1_024, weight: 16 << 20 };
 
 type Failed = Box<dyn Error + Send + Sync>;
 
 impl<H: BlockHistory> Reader<H> {
-    /// The error of the reads that need a table which is damaged or lost, if one is known.
+    /// Returns an error that describes the first index table known to be damaged or lost, if any.
     pub fn damaged_table(&self) -> Option<StoreError> {
         self.index()?.tables().find(|(_, part)| part.is_damaged()).map(|(_, part)| part.fail())
     }
 
-    /// Reads all tables, beginning with any one, for as long as `goes_on` says so.
+    /// Verifies all index tables and marks the damaged ones, starting at table number `first`. Stops early if
+    /// `goes_on` returns false.
     #[doc(hidden)]
     pub fn scrub_tables(&self, first: usize, goes_on: &dyn Fn() -> bool) {
         let Some(index) = self.index() else { return };
@@ -49,18 +51,19 @@ impl<H: BlockHistory> Reader<H> {
         }
     }
 
-    /// Makes one damaged table again on the caller's thread, unless `goes_on` says no. If no state below it is left, the
-    /// index begins above it from then on.
+    /// Rebuilds one damaged table on the calling thread, stopping early if `goes_on` returns false. If no
+    /// earlier state is available to replay from, the unrecoverable heights are pruned from the index
+    /// instead.
     ///
     /// # Errors
-    /// A block cannot be read, or the disk has no room or has failed. It can be tried again.
+    /// Fails if a block cannot be read, or if the disk is full or fails. The call can be retried.
     pub fn rebuild_table(&self, goes_on: &dyn Fn() -> bool) -> Result<(), Box<dyn Error + Send + Sync>> {
         let (Some(index), Some(home)) = (self.index(), self.options.home()) else { return Ok(()) };
         let Some((kind, part)) = index.tables().find(|(_, part)| part.is_damaged()) else { return Ok(()) };
         if index.room() < 2 * (index.version().bytes() + part.bytes()) {
             return Err(StoreError::Full.into());
         }
-        // A failed read of an account unwinds.
+        // A failed account read unwinds, so catch it here to clean up the scratch index.
         let rebuilt =
             catch_unwind(AssertUnwindSafe(|| self.rebuild(index, kind, &part, &*home.scratch(), goes_on)));
         home.clear_scratch()?;
@@ -80,7 +83,8 @@ impl<H: BlockHistory> Reader<H> {
         let scratch = Index::open(home, self.rules().genesis, options.cache().pages);
         let scratch = Arc::new(scratch.map_err(|(Broken::Accounts(error) | Broken::Tables(error))| error)?);
         let set = index.set()[kind];
-        // The first block of a table set needs only its hash and its state.
+        // Replay starts one block below the table. The lowest table is an exception, because only the hash
+        // and state of its first block are stored.
         let is_lowest = set.span().is_some_and(|(first, _)| first == part.first);
         let wanted = Height(part.first.saturating_sub(u64::from(!is_lowest)));
         let start = match self.load_start(&scratch, wanted)? {
@@ -107,7 +111,8 @@ impl<H: BlockHistory> Reader<H> {
         Ok(())
     }
 
-    /// Loads the newest state up to a height, or else the oldest one above it. Returns its block.
+    /// Loads the newest snapshot (or the genesis) at or below `wanted` into the scratch index, falling back
+    /// to the oldest later snapshot. Returns the block of the loaded state.
     fn load_start(&self, scratch: &Index, wanted: Height) -> Result<Option<Block>, Failed> {
         let base = self.log_base();
         let genesis = self.genesis();
@@ -136,7 +141,7 @@ impl<H: BlockHistory> Reader<H> {
         Ok(Some(block))
     }
 
-    /// Executes the blocks above `start` up to `last`.
+    /// Re-executes the blocks after `start` up to height `last`, writing the results to the scratch index.
     fn execute_into(
         &self,
         scratch: &Arc<Index>,

@@ -1,4 +1,5 @@
-//! The recent blocks in memory: the tip and a window below it, which can be rewound without a replay.
+//! Keeps the most recent blocks in memory with their state changes. Blocks in this *window* can be rewound
+//! without replaying the log.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -10,40 +11,42 @@ use synod_types::{
 use crate::execution::{Ancestors, BLOCK_HASHES, Outcome, Payment};
 use crate::state::{Diff, View};
 
-/// An executed block, without its body. After a start from a checkpoint, the oldest one has neither
-/// transactions nor receipts: these are in the index.
+/// A block's header and execution results, without the transaction bodies.
+///
+/// If the block's state was loaded from a checkpoint, its transactions and receipts are empty here and must
+/// be read from the index.
 #[derive(Debug)]
 pub struct Executed {
-    /// Its hash.
+    /// The block's hash.
     pub hash: BlockHash,
-    /// Its header.
+    /// The block's header.
     pub header: Header,
     /// The fields that the header commits to.
     pub commitment: Commitment,
-    /// Its transactions, in order.
+    /// The ids, senders and recipients of the block's transactions, in order.
     pub transactions: Vec<Included>,
-    /// One for each transaction.
+    /// The receipts of the block's transactions, in order.
     pub receipts: Vec<Receipt>,
-    /// The payments that their code made.
+    /// The internal value transfers made by contract code or by minting.
     pub payments: Vec<Payment>,
-    /// Its changes. `None` for a block whose state was loaded.
+    /// The block's state changes, or `None` if its state was loaded instead of being computed by execution.
     pub diff: Option<Arc<Diff>>,
-    /// The state after it.
+    /// The state after the block.
     pub view: View,
 }
 
-/// A transaction, as the indexes store it.
+/// A summary of an included transaction, with the fields that the index needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Included {
-    /// Its id.
+    /// The transaction's id.
     pub id: TransactionId,
-    /// The account that paid.
+    /// The account that sent the transaction.
     pub sender: Address,
-    /// The receiver, or the created contract.
+    /// The transaction's recipient, or the contract that it created.
     pub recipient: Option<Address>,
 }
 
-/// A limit for some blocks: their number, and their weight together.
+/// A limit on a group of blocks, by count and by total weight (estimated memory use and replay cost).
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Extent {
     pub(crate) blocks: usize,
@@ -51,7 +54,8 @@ pub(crate) struct Extent {
 }
 
 impl Executed {
-    /// A block whose state was loaded.
+    /// Creates an entry without execution results, for a block whose state `view` was loaded instead of
+    /// computed.
     pub(crate) fn loaded(block: Block, view: View) -> Self {
         let hash = block.hash();
         let Block { header, commitment, .. } = block;
@@ -59,8 +63,9 @@ impl Executed {
         Self { hash, header, commitment, transactions, receipts, payments, diff: None, view }
     }
 
-    /// Its memory in bytes, and more for the work of executing it again at a start: about 8 ns for each byte. Each changed
-    /// entry adds `key_bytes`.
+    /// Returns the block's weight: its approximate memory use in bytes, plus a surcharge for the work of
+    /// replaying it at startup. One unit corresponds to about 8 ns. Each changed state entry adds
+    /// `key_bytes`.
     pub(crate) fn weight(&self, key_bytes: usize) -> usize {
         let logs = self.receipts.iter().flat_map(|receipt| &receipt.logs);
         let changes =
@@ -71,23 +76,23 @@ impl Executed {
             + self.diff.as_deref().map_or(0, changes)
             + (self.commitment.gas_used.0.saturating_sub(21_000 * self.receipts.len() as u64) / 16) as usize
     }
-    /// Its height.
+    /// Returns the block's height.
     pub fn height(&self) -> Height {
         self.commitment.height
     }
 
-    /// Whether its receipts are in memory, and not only in the index.
+    /// Returns true if the block's receipts are in memory, and false if they must be read from the index.
     pub fn has_receipts(&self) -> bool {
         self.diff.is_some() || self.height() == Height(0)
     }
 
-    /// Its time.
+    /// Returns the block's timestamp.
     pub fn time(&self) -> UnixMillis {
         UnixMillis(u64::from(self.header.time) * 1000 + u64::from(self.commitment.millis))
     }
 }
 
-/// An outcome's transactions, as the indexes store them.
+/// Returns the id, sender and recipient of each transaction included in `outcome`.
 pub(crate) fn included(outcome: &Outcome) -> Vec<Included> {
     let entry = |(transaction, receipt): (&synod_types::VerifiedTransaction, &Receipt)| Included {
         id: transaction.id(),
@@ -97,24 +102,27 @@ pub(crate) fn included(outcome: &Outcome) -> Vec<Included> {
     outcome.included.iter().zip(&outcome.receipts).map(entry).collect()
 }
 
-/// The window, and below it the blocks that wait for a checkpoint. The window's oldest block is the floor. It
-/// and all blocks below it cannot be rewound in memory.
+/// The recent blocks in memory: a window of blocks that can be rewound, preceded by older blocks that await a
+/// checkpoint.
+///
+/// The oldest block of the window is called the *floor*. Only blocks above the floor can be undone in memory.
 #[derive(Debug)]
 pub(crate) struct Recent {
     room: Extent,
-    /// The weights of the blocks above the floor, and their sum.
+    /// The weight (estimated replay cost) of each rewindable block, and the sum of these weights.
     weights: (VecDeque<usize>, usize),
     blocks: VecDeque<Arc<Executed>>,
-    /// The floor's index in `blocks`.
+    /// The index in `blocks` of the oldest block that the chain can be rewound to in memory.
     floor: usize,
-    /// The hashes of the blocks just below `blocks`, newest last. Contracts may ask for them.
+    /// The hashes of the blocks that precede `blocks`, oldest first, kept for the `BLOCKHASH` opcode.
     older: VecDeque<BlockHash>,
     heights: HashMap<BlockHash, Height>,
     places: HashMap<TransactionId, (Height, u32)>,
 }
 
 impl Recent {
-    /// A window with this room above its floor. `older` are the hashes below it, newest last.
+    /// Creates a window with the capacity `room`, starting at the block `floor`. `older` holds the hashes of
+    /// that block's ancestors, oldest first.
     pub(crate) fn new(room: Extent, floor: Arc<Executed>, older: Vec<BlockHash>) -> Self {
         let heights = HashMap::new();
         let places = HashMap::new();
@@ -134,7 +142,7 @@ impl Recent {
         &self.blocks[self.floor]
     }
 
-    /// Adds a block on top.
+    /// Adds a new head block with the given weight.
     pub(crate) fn push(&mut self, block: Arc<Executed>, weight: usize) {
         self.index(&block);
         self.blocks.push_back(block);
@@ -142,7 +150,8 @@ impl Recent {
         self.weights.1 += weight;
     }
 
-    /// If the window is too full, raises its floor by one block. Returns that block and its weight.
+    /// If the window exceeds its capacity, makes its oldest rewindable block the new floor (lower end).
+    /// Returns that block and its weight.
     pub(crate) fn raise_floor(&mut self) -> Option<(Arc<Executed>, usize)> {
         let (weights, sum) = &mut self.weights;
         let is_heavy = *sum > self.room.weight && weights.len() > 1;
@@ -155,13 +164,13 @@ impl Recent {
         Some((self.floor().clone(), weight))
     }
 
-    /// The changes of the blocks above a height, newest first.
+    /// Returns the state diffs of the blocks above `height`, newest first.
     pub(crate) fn diffs_above(&self, height: Height) -> Vec<Arc<Diff>> {
         let above = self.newest_first().take_while(|block| block.height() > height);
         above.filter_map(|block| block.diff.clone()).collect()
     }
 
-    /// Releases the blocks below a height, as far as they are below the floor.
+    /// Drops the blocks below height `below` from memory, except those still in the rewindable window.
     pub(crate) fn release(&mut self, below: Height) {
         while self.floor > 0 && self.blocks[0].height() < below {
             let oldest = self.blocks.pop_front().expect("it is below the floor");
@@ -174,7 +183,7 @@ impl Recent {
         }
     }
 
-    /// Removes the top block, unless it is the floor.
+    /// Removes and returns the head block, or returns `None` if no rewindable block is left.
     pub(crate) fn pop(&mut self) -> Option<Arc<Executed>> {
         if self.blocks.len() - self.floor == 1 {
             return None;
@@ -185,7 +194,7 @@ impl Recent {
         Some(top)
     }
 
-    /// The oldest height that is kept.
+    /// Returns the height of the oldest block in memory.
     pub(crate) fn oldest(&self) -> Height {
         self.blocks[0].height()
     }
@@ -195,7 +204,7 @@ impl Recent {
         self.blocks.get(usize::try_from(index).ok()?)
     }
 
-    /// The hash of a block in memory, or of one just below.
+    /// Returns the hash at `height`, for the blocks in memory and up to 256 blocks before them.
     pub(crate) fn hash_at(&self, height: Height) -> Option<BlockHash> {
         let Some(below) = self.oldest().0.checked_sub(height.0).filter(|below| *below > 0) else {
             return self.at(height).map(|block| block.hash);
@@ -212,7 +221,7 @@ impl Recent {
         self.places.get(id).copied()
     }
 
-    /// The blocks in memory, newest first.
+    /// Iterates over the blocks in memory, newest first.
     pub(crate) fn newest_first(&self) -> impl Iterator<Item = &Arc<Executed>> {
         self.blocks.iter().rev()
     }
@@ -232,20 +241,20 @@ impl Recent {
     }
 }
 
-/// While the next block is executed on the head, contracts ask the window for hashes.
+/// Supplies the hashes for `BLOCKHASH` while the next block is executed.
 impl Ancestors for Recent {
     fn block_hash(&self, height: Height) -> Option<BlockHash> {
         self.hash_at(height)
     }
 }
 
-/// Where a transaction is, and its receipt.
+/// The position of a transaction in the chain, and its receipt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Located {
     /// The block's height.
     pub height: Height,
     /// The transaction's index in it.
     pub index: u32,
-    /// Its receipt.
+    /// The transaction's receipt.
     pub receipt: Receipt,
 }

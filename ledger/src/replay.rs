@@ -1,4 +1,5 @@
-//! Makes the state at the log's tip: from the index's checkpoint, a snapshot or the genesis, and the blocks above it.
+//! Reconstructs the state at the tip of the block log, by replaying blocks on top of the index's checkpoint,
+//! a snapshot or the genesis.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use crate::store::StoreError;
 use crate::trie::{Change, Trie};
 use crate::window::{apply_to_tree, push};
 
-/// Everything that a state is made from.
+/// The inputs for reconstructing the state: the genesis, the block log and the ledger's options.
 pub(crate) struct Source<'a, H> {
     pub(crate) rules: &'a Rules,
     pub(crate) beginning: &'a Beginning,
@@ -27,7 +28,7 @@ pub(crate) struct Source<'a, H> {
     pub(crate) options: &'a Options,
 }
 
-/// The result of a replay.
+/// The ledger's in-memory components, as reconstructed by replaying the block log.
 pub(crate) struct Replayed {
     pub(crate) state: State,
     pub(crate) trie: Trie,
@@ -38,8 +39,10 @@ pub(crate) struct Replayed {
 }
 
 impl<H: BlockHistory> Source<'_, H> {
-    /// Executes the log's blocks above the best start. Signatures are not checked again, since they were checked when
-    /// the blocks arrived. Each checkpoint and the last block must have the root that their headers name.
+    /// Loads the best available starting state, and executes all later blocks in the log.
+    ///
+    /// Signatures are not verified again, because they were verified when the blocks arrived. The state root
+    /// is checked against the header at each checkpoint and at the last block.
     pub(crate) fn replay(&self, index: Option<&Arc<Index>>) -> Result<Replayed, OpenError<H::Error>> {
         let (found, (block, mut state)) = match index {
             None => (IndexFound::None, self.start_in_memory()?),
@@ -79,7 +82,7 @@ impl<H: BlockHistory> Source<'_, H> {
         Ok(Replayed { state, trie, recent, writer, from, found })
     }
 
-    /// The height below the log's first block.
+    /// Returns the height directly below the first block in the log.
     fn base(&self) -> Height {
         self.history.base().map_or(Height(0), |base| base.height)
     }
@@ -95,8 +98,9 @@ impl<H: BlockHistory> Source<'_, H> {
         Ok((snapshot.block(), snapshot.load().map_err(OpenError::Base)?))
     }
 
-    /// Leaves the index with a checkpoint on the log's chain, and no tables above it (STO-4): a rewind within the
-    /// window would not cut them.
+    /// Ensures that the index has a checkpoint on the log's chain, rolling back or reloading the accounts if
+    /// necessary (STO-4). Table entries above the checkpoint are removed, because a later in-memory rewind
+    /// would leave them stale.
     fn restore(&self, index: &Index) -> Result<IndexFound, OpenError<H::Error>> {
         let log = self.history.height();
         let (shared, found) = match index.shared_prefix(self.base(), log, |height| self.hash_at(height))? {
@@ -109,6 +113,8 @@ impl<H: BlockHistory> Source<'_, H> {
                 (None, IndexFound::Rebuilt { reason: Unusable::OtherBranch { height } })
             }
         };
+        // A checkpoint above the fork point must be rolled back. A lower checkpoint is usable if it is on the
+        // chain and is above the pruned range.
         let is_usable = match shared.zip(index.checkpoint()) {
             Some((shared, (height, _))) if height > shared => match self.block_at(shared)? {
                 Some(block) => match index.roll_back(&block) {
@@ -129,8 +135,10 @@ impl<H: BlockHistory> Source<'_, H> {
         self.load_accounts(index, shared).map(|()| found)
     }
 
-    /// Loads the newest state that the tables reach, so that they can stay. Without one, it takes the oldest state,
-    /// from which most of them can be made again.
+    /// Reloads the stored accounts from a snapshot or the genesis.
+    ///
+    /// The newest state at or below height `shared` is preferred, so that the existing tables can be kept.
+    /// Otherwise the oldest state is used, from which the most tables can be rebuilt.
     fn load_accounts(&self, index: &Index, shared: Option<Height>) -> Result<(), OpenError<H::Error>> {
         let genesis = self.beginning.genesis();
         let mut last_error = OpenError::NoBase(self.base());
@@ -160,7 +168,8 @@ impl<H: BlockHistory> Source<'_, H> {
         Ok(index.begin_at(update, self.beginning.block(), system, genesis)?)
     }
 
-    /// Notes the tables as lost that are missing above the floor, as far down as there is a state to make them from.
+    /// Marks the tables that are missing above the pruning heights as lost, so that they get rebuilt. This
+    /// extends only down to the oldest state that can be replayed from.
     pub(crate) fn expect_tables(&self, index: &Index) -> Result<(), OpenError<H::Error>> {
         let Some(floor) = self.options.floor else { return Ok(()) };
         let lowest = match self.base() {
@@ -170,7 +179,8 @@ impl<H: BlockHistory> Source<'_, H> {
         Ok(lowest.map_or(Ok(()), |lowest| index.extend_down(floor.at_least(lowest)))?)
     }
 
-    /// The snapshots on the log's chain, above which it has all blocks. The lowest comes first.
+    /// Returns the snapshots that a replay can start from, lowest first. Each is on the log's chain, and the
+    /// log has all later blocks.
     pub(crate) fn snapshots(&self) -> Result<Vec<Base>, OpenError<H::Error>> {
         let mut found = Vec::new();
         for snapshot in self.options.all_snapshots() {
@@ -184,7 +194,7 @@ impl<H: BlockHistory> Source<'_, H> {
         Ok(found)
     }
 
-    /// The hash of the block at a height from the log's base to its tip.
+    /// Returns the hash of the block at `height`, which must be between the log's base and its tip.
     fn hash_at(&self, height: Height) -> Result<BlockHash, OpenError<H::Error>> {
         match self.history.base().filter(|base| base.height == height) {
             Some(base) => Ok(base.hash),
@@ -193,7 +203,7 @@ impl<H: BlockHistory> Source<'_, H> {
         }
     }
 
-    /// A block that the log or a snapshot has, perhaps without its transactions.
+    /// Returns the block at `height` from the log, or from a snapshot, in which case it has no transactions.
     fn block_at(&self, height: Height) -> Result<Option<Block>, OpenError<H::Error>> {
         match height {
             Height(0) => Ok(Some(self.beginning.block().clone())),
@@ -214,10 +224,11 @@ impl<H: BlockHistory> Source<'_, H> {
         self.options.header_in_snapshots(height).ok_or(OpenError::NoBase(self.base()))
     }
 
-    /// The hashes of the blocks below a block, as far down as contracts above it may ask, newest last.
+    /// Returns the ancestor hashes of the block at `height` that later blocks can read with `BLOCKHASH`,
+    /// oldest first.
     fn hashes_below(&self, header: &Header, height: Height) -> Result<Vec<BlockHash>, OpenError<H::Error>> {
         let lowest = height.0.saturating_sub(BLOCK_HASHES).saturating_add(1);
-        // Each block names its parent, down to the genesis block.
+        // Take each hash from the child's header, because the genesis block is not in the log.
         let parents = (lowest..height.0).map(|above| Ok(self.header_at(Height(above))?.parent));
         parents.chain((height > Height(0)).then_some(Ok(header.parent))).collect()
     }
@@ -231,7 +242,8 @@ fn missing<E>(height: Height) -> OpenError<E> {
     OpenError::Broken { height, reason: "it is missing".to_owned() }
 }
 
-/// The tree of the state: all of it if the state is in memory, or else the paths that have changed since the checkpoint.
+/// Builds the state tree. The tree is complete if the whole state is in memory, and otherwise holds only the
+/// paths changed since the checkpoint.
 fn tree(state: &State, recent: &Recent) -> Trie {
     let Some(stored) = state.stored().filter(|_| !state.is_complete()) else {
         return leaves::tree(&state.view());

@@ -1,6 +1,6 @@
-//! Simulates blocks of calls on top of a state, as `eth_simulateV1` defines it. Nothing is written.
+//! Simulates blocks of calls on top of a state, as specified by `eth_simulateV1`. Nothing is persisted.
 //!
-//! Each call sees the changes of those before it. All calls share one limit of gas, memory and time.
+//! Each call sees the changes of the earlier calls. All calls share one set of gas, memory and time limits.
 
 use alloy_primitives::{Log, keccak256};
 use synod_types::{B256, U256};
@@ -10,84 +10,91 @@ use synod_vm::{Block, Execution, Host, Refusal, Transaction, Vm};
 use crate::call::{Bounds, CallError};
 use crate::overrides::{BlockOverride, Overridden, Overrides};
 
-/// The most blocks of one simulation, with the empty ones between given numbers.
+/// The maximum number of blocks in one simulation, including the empty blocks that fill gaps between
+/// requested block numbers.
 pub const MOST_BLOCKS: u64 = 256;
-/// The most bytes of all outputs and logs.
+/// The maximum total size of all return data and logs in one simulation, in bytes.
 const MOST_BYTES: usize = 4 * 1024 * 1024;
-/// The seconds between blocks whose time is not given. The method's definition has Ethereum's.
+/// The default interval between simulated blocks, in seconds. `eth_simulateV1` specifies Ethereum's block
+/// time.
 const SPACING_SECONDS: u64 = 12;
 
-/// The blocks to simulate.
+/// A simulation request: the blocks of calls to run, and the options.
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
-    /// The blocks, in order.
+    /// The blocks to simulate, in order.
     pub blocks: Vec<PlannedBlock>,
-    /// Whether nonces and fees are checked as in a real block. Otherwise the base fee is 0.
+    /// True if nonces and fees are validated as in a real block. If false, the base fee defaults to 0.
     pub validates: bool,
-    /// Whether each transfer of wei gets a log.
+    /// True if each transfer of the native coin is reported as a synthetic log.
     pub traces_transfers: bool,
 }
 
 /// One block of a [`Plan`].
 #[derive(Debug, Clone, Default)]
 pub struct PlannedBlock {
-    /// The accounts that change before its calls, and its header.
+    /// The account overrides to apply before the block's calls, and the overrides of its header.
     pub overrides: Overrides,
-    /// Its calls.
+    /// The calls to execute in the block, in order.
     pub calls: Vec<PlannedCall>,
 }
 
 /// One call of a [`PlannedBlock`].
 #[derive(Debug, Clone, Default)]
 pub struct PlannedCall {
-    /// The call. The two fields below replace its nonce and its gas limit.
+    /// The call to execute. Its nonce and gas limit are ignored in favour of the `nonce` and `gas_limit`
+    /// fields.
     pub call: Transaction,
-    /// Its nonce; by default the sender's.
+    /// The call's nonce, which defaults to the sender's current nonce.
     pub nonce: Option<u64>,
-    /// Its gas limit; by default all that is left.
+    /// The call's gas limit, which defaults to all remaining gas.
     pub gas_limit: Option<u64>,
 }
 
 /// The block on which a simulation builds.
 pub struct Base<'a> {
-    /// The state after it.
+    /// The state after the base block.
     pub host: &'a dyn Host,
-    /// Its data.
+    /// The VM environment of the base block.
     pub block: &'a Block,
-    /// Its hash.
+    /// The hash of the base block.
     pub hash: B256,
-    /// The first simulated block is not earlier, unless its time is given. The tip of an idle chain may be old.
+    /// The current time in Unix seconds. It is the minimum default timestamp for simulated blocks, because
+    /// the tip of an idle chain may be old.
     pub now_seconds: u64,
 }
 
-/// A simulated block. Its hashes are made up: they differ from each other, and no chain has them.
+/// The result of simulating one block. Its block and call hashes are distinct placeholders that exist on no
+/// chain.
 #[derive(Debug, Clone)]
 pub struct SimulatedBlock {
-    /// Its data.
+    /// The VM environment in which the block was simulated.
     pub block: Block,
-    /// Its hash.
+    /// The placeholder hash of the simulated block.
     pub hash: B256,
-    /// The hash of the block below.
+    /// The hash of the parent block.
     pub parent: B256,
-    /// Its calls.
+    /// The results of the block's calls, in order.
     pub calls: Vec<SimulatedCall>,
 }
 
-/// A simulated call.
+/// The result of one simulated call.
 #[derive(Debug, Clone)]
 pub struct SimulatedCall {
-    /// Its hash.
+    /// The placeholder transaction hash of the call.
     pub hash: B256,
-    /// The call, with its nonce and gas limit.
+    /// The call as executed, with its nonce and gas limit filled in.
     pub call: Transaction,
-    /// Its result, without its diff. The logs include the transfers if the plan asks for them.
+    /// The call's result, without its state diff. The logs include native transfers if the request asked for
+    /// them.
     pub execution: Execution,
 }
 
-/// Runs a plan. A call that reverts or halts is a result, and the next one runs.
+/// Simulates the blocks of `plan` on top of `base`. A call that reverts or halts is a normal result, and does
+/// not stop the simulation.
 ///
 /// # Errors
-/// [`CallError`], when a call cannot begin, the blocks are out of order, or the bounds are exceeded.
+/// Fails with a [`CallError`] if a call is invalid, the blocks are out of order, or `bounds` are exceeded.
 pub fn simulate(base: &Base<'_>, plan: &Plan, bounds: &Bounds<'_>) -> Result<Vec<SimulatedBlock>, CallError> {
     let mut state = Overridden::new(base.host);
     state.block_hashes.insert(base.block.number, base.hash);
@@ -151,7 +158,8 @@ impl Run<'_> {
         let mut room = block.gas_limit;
         for (index, planned) in (0..).zip(&planned.calls) {
             let call = self.complete(planned, &block, room)?;
-            // A call that names no limit, or gets less than it names, cannot ask for more.
+            // If the limit was defaulted or capped, raising it would not help, so report that the shared gas
+            // has run out.
             let has_the_rest = planned.gas_limit != Some(call.gas_limit);
             let execution = self.call(&block, &call).map_err(|error| match error {
                 CallError::Refused(Refusal::IntrinsicGasTooLow { .. }) if has_the_rest => CallError::Plan(
@@ -166,7 +174,8 @@ impl Run<'_> {
         Ok(SimulatedBlock { block, hash, parent, calls })
     }
 
-    /// The call with its nonce and gas limit, checked against the gas that its block has left.
+    /// Fills in a call's default nonce and gas limit, and validates the call. `room` is the gas remaining in
+    /// the block.
     fn complete(&self, planned: &PlannedCall, block: &Block, room: u64) -> Result<Transaction, CallError> {
         let expected = self.state.account(&planned.call.sender).unwrap_or_default().nonce;
         let most = room.min(block.transaction_gas_cap.filter(|_| self.plan.validates).unwrap_or(u64::MAX));

@@ -1,18 +1,24 @@
-//! Stores pages of accounts. This is the one file that names sled (STO-2, STO-3).
+//! Stores the pages of the account state in sled. This is the only file that uses sled (STO-2, STO-3).
 //!
-//! Everything here can be rebuilt from a snapshot and the block log. So it is written later than the log, and discarded
-//! when anything about it is wrong. sled 0.34 is used in a simple way: one tree, values of a kilobyte or more (many
-//! small ones need tens of times their size in memory), and one write at a time. A leaf of sled's tree
-//! holds up to 17 values. If it exceeds a quarter of a segment, it becomes an unsynced blob file. With
-//! segments of 2 MiB and values of at most 24 KiB, no leaf comes close to that.
+//! All data here can be rebuilt from a snapshot and the block log. It is therefore written after the log, and
+//! discarded if anything about it is wrong.
 //!
-//! **Nothing waits for a sync here.** (This departs from STO-3, which would sync through a descriptor of our
-//! own on sled's file.) A power cut may leave an older state or damage, and in both cases the next start only
-//! replays more of the log (STO-4). sled's transactions could deadlock and would need a watchdog (STO-6), so they
-//! are not used: one thread writes, and readers hold a version whose pages stay ([`crate::state::stored`]).
+//! **Layout.** The store uses a single tree of sled 0.34. Values are generally a kilobyte or more, because
+//! small values need tens of times their size in memory. A leaf of sled's tree holds up to 17 values, and is
+//! written as a separate, unsynced blob file if it exceeds a quarter of a segment. With 2 MiB segments and
+//! values of at most 24 KiB, no leaf reaches that size.
 //!
-//! Each value has a checksum of its key and content. So a flipped bit, or a value under the wrong key, is an
-//! error and never an answer. After the first error the store must not be used again (STO-5).
+//! **Durability.** sled's periodic flushing is disabled. Instead, each checkpoint ends with a flush that
+//! blocks until sled has written its log, and sled also syncs its file when it is closed. On Linux the flush
+//! uses `sync_file_range`, which covers neither file metadata nor the drive's cache. A power failure may thus
+//! leave an older checkpoint or a damaged store. In both cases, the next startup recovers by replaying more
+//! of the block log (STO-4).
+//!
+//! **Concurrency.** sled's transactions can deadlock, and are not used. One thread writes (STO-6), and each
+//! reader holds a checkpoint whose pages are retained for it ([`crate::state::stored`]).
+//!
+//! **Integrity.** Each value carries a checksum of its key and content, so a flipped bit or a value under the
+//! wrong key is reported as an error. After its first error, the store must not be used again (STO-5).
 
 mod failure;
 pub(crate) mod memory;
@@ -28,41 +34,45 @@ use synod_types::hash::sha256;
 pub use self::failure::{Alarm, StoreError};
 pub(crate) use self::failure::{FirstFailure, forget_failure, noted_failure};
 
-/// The longest value, in bytes.
+/// The maximum size of a stored value, in bytes. It keeps sled from writing separate, unsynced blob files.
 pub(crate) const VALUE_LIMIT: usize = 24 * 1024;
 const SEGMENT_BYTES: usize = 2 * 1024 * 1024;
-/// sled divides its cache into 256 parts. With less, a few of its leaves push its own inner nodes out of a part.
+/// The size of sled's own cache, in bytes. sled splits the cache into 256 shards, and with a smaller size a
+/// few leaves would evict the inner nodes from a shard.
 const CACHE_BYTES: u64 = 32 * 1024 * 1024;
 const CHECKSUM_BYTES: usize = 8;
-/// How often a locked folder is tried again, and the pause in between.
+/// The number of times to retry opening a locked database, with `LOCK_PAUSE` between attempts.
 const LOCK_TRIES: u32 = 200;
 const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
-/// A write: a key, and its value or its removal.
+/// A single write to the store: a key with its new value, or with `None` to delete the key.
 pub(crate) type Write = (Vec<u8>, Option<Vec<u8>>);
-/// Pages, ordered by key.
+/// An ordered key-value store for the pages of the account state.
 pub(crate) trait Pages: Send + Sync {
-    /// The value of a key.
+    /// Returns the value stored under `key`, if any.
     fn page(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError>;
 
-    /// The keys that begin with `prefix`, in order.
+    /// Returns all keys that start with `prefix`, in sorted order.
     fn keys(&self, prefix: &[u8]) -> Result<Vec<Vec<u8>>, StoreError>;
 
-    /// Writes the batch in its order. After a crash, the writes up to some one are there, and no later ones.
+    /// Applies the writes in order. The batch is not atomic, but after a crash the surviving writes are a
+    /// prefix of all writes.
     fn write(&self, batch: Vec<Write>) -> Result<(), StoreError>;
 
-    /// Passes the written data to the operating system.
+    /// Blocks until all buffered writes have been written out. This does not guarantee that they survive a
+    /// power failure.
     fn flush(&self) -> Result<(), StoreError>;
 
     fn first_failure(&self) -> &FirstFailure;
 
-    /// Reports a failure that a reader of the pages has found. Returns the store's first failure.
+    /// Marks the store as failed because a caller found invalid data. Returns the store's first recorded
+    /// failure.
     fn fail(&self, error: StoreError) -> StoreError {
         self.first_failure().fail(error)
     }
 }
 
-/// Pages in sled.
+/// The page store backed by a sled database.
 #[derive(Debug)]
 pub(crate) struct SledPages {
     db: sled::Db,
@@ -70,10 +80,10 @@ pub(crate) struct SledPages {
 }
 
 impl SledPages {
-    /// Opens or creates the store in a folder.
+    /// Opens or creates the store in the directory `folder`.
     ///
     /// # Errors
-    /// [`StoreError`], also where sled itself would panic (STO-4).
+    /// Fails with a [`StoreError`] if sled returns an error or panics (STO-4).
     pub(crate) fn open(folder: &Path) -> Result<Self, StoreError> {
         let config = sled::Config::new()
             .path(folder)
@@ -95,7 +105,8 @@ impl SledPages {
         Ok(Self { db: opened?, first_failure: FirstFailure::of(folder) })
     }
 
-    /// Calls sled, unless something has failed before.
+    /// Runs an operation on the database, converting a panic into an error. If the store has already failed,
+    /// returns that failure instead.
     pub(crate) fn run<T>(
         &self,
         call: impl FnOnce(&sled::Db) -> Result<T, StoreError>,
@@ -107,8 +118,8 @@ impl SledPages {
     }
 }
 
-/// sled's own threads may hold the file for a moment after the store was dropped, so a new store may find it
-/// locked. sled reports that only in its message.
+/// Returns true if sled failed because its file is locked, which sled reports only in the error text. sled's
+/// threads may hold the lock briefly after an earlier store was dropped.
 fn is_locked(error: &sled::Error) -> bool {
     matches!(error, sled::Error::Io(error) if error.to_string().contains("could not acquire lock"))
 }
@@ -128,7 +139,7 @@ impl Pages for SledPages {
                 match value {
                     None => db.remove(key)?,
                     Some(value) if value.len() <= VALUE_LIMIT => db.insert(&key, seal(&key, &value))?,
-                    // sled might store the value as a blob.
+                    // Reject oversized values, which sled might write as unsynced blob files (STO-3).
                     Some(value) => {
                         let length = value.len();
                         return Err(StoreError::Failed(format!(
@@ -172,7 +183,7 @@ fn seal(key: &[u8], value: &[u8]) -> Vec<u8> {
 
 fn unseal(key: &[u8], sealed: &[u8]) -> Result<Vec<u8>, StoreError> {
     let (sum, value) = sealed.split_at_checked(CHECKSUM_BYTES).ok_or(StoreError::Damaged("a short value"))?;
-    // Format 1 has the beginning of a SHA-256 hash.
+    // Values written in format 1 use a truncated SHA-256 as their checksum.
     if sum == checksum(key, value)
         || sha256(&[&(key.len() as u64).to_be_bytes(), key, value]).starts_with(sum)
     {
@@ -195,7 +206,7 @@ mod failure_tests {
 
     use super::*;
 
-    /// A store with one good page, and the failures that its alarm received.
+    /// Returns a store with one valid page, and the list in which its failure callback records errors.
     fn store(folder: &Path) -> (SledPages, Arc<Mutex<Vec<StoreError>>>) {
         let heard = Arc::new(Mutex::new(Vec::new()));
         let told = heard.clone();
@@ -205,13 +216,14 @@ mod failure_tests {
         (pages, heard)
     }
 
-    /// STO-8: opening a folder waits while an earlier store there is still being dropped.
+    /// Checks that opening a store waits for an earlier store in the same directory to be dropped (STO-8).
     #[test]
     fn sto_8_a_store_that_is_being_dropped_is_waited_for() {
         let home = tempfile::tempdir().unwrap();
         let folder = home.path().join("index");
         let (pages, _) = store(&folder);
-        // Otherwise the drop would sync, and a slow disk would outlast the wait.
+        // Flush now, so that the drop has little left to write. On a slow disk it could otherwise outlast the
+        // retries.
         pages.flush().unwrap();
         let dropped = std::thread::spawn(move || {
             std::thread::sleep(5 * LOCK_PAUSE);
@@ -252,7 +264,7 @@ mod failure_tests {
         assert_eq!(pages.page(b"good"), Err(failure.clone()));
         assert_eq!(pages.write(Vec::new()), Err(failure.clone()));
         assert_eq!(*heard.lock().unwrap(), std::slice::from_ref(&failure));
-        // The next process is told, until the folder is replaced.
+        // The failure is recorded for the next process, until the directory is replaced.
         assert_eq!(noted_failure(&folder), Some(StoreError::Failed(failure.to_string())));
         forget_failure(&folder).unwrap();
         forget_failure(&folder).unwrap();

@@ -1,4 +1,4 @@
-//! Makes chains for this crate's tests and benches.
+//! Builds keys, transactions and chains for this crate's tests and benchmarks.
 
 use synod_types::amount::{GWEI, SYN};
 use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
@@ -10,19 +10,20 @@ use synod_types::{
 use crate::execution::{Proposal, Rules};
 use crate::{BlockHistory, Ledger, MemoryHistory};
 
-/// A secret key for each small number.
+/// Returns the deterministic test key with the given number.
 pub fn key(number: u64) -> SecretKey {
     let mut seed = [7; 32];
     seed[..8].copy_from_slice(&number.to_be_bytes());
     SecretKey::from_seed(&seed)
 }
 
-/// The account of [`key`].
+/// Returns the address of the test [`key`] with the given number.
 pub fn account(number: u64) -> Address {
     synod_types::address::address_of(&key(number).public())
 }
 
-/// A test network in which accounts 0 to 9 have 1,000 SYN each. Rewards mature after 5 blocks.
+/// Returns the genesis of a test network in which accounts 0 to 9 have 1,000 SYN each, and rewards mature
+/// after 5 blocks.
 pub fn genesis() -> Genesis {
     let pow = ProofOfWork { settled_depth: 5, ..ProofOfWork::testnet(0x207f_ffff) };
     Genesis {
@@ -45,7 +46,7 @@ pub fn genesis() -> Genesis {
     }
 }
 
-/// An unsigned transfer that pays up to 10 gwei, including a tip of 1 gwei.
+/// Returns an unsigned transfer with a maximum fee of 10 gwei per gas, including a tip of 1 gwei.
 pub fn unsigned(rules: &Rules, from: PublicKey, nonce: u64, to: Address, value: u128) -> NativeTransaction {
     NativeTransaction {
         chain_id: rules.chain_id,
@@ -68,7 +69,7 @@ pub fn signed(rules: &Rules, from: &SecretKey, transaction: NativeTransaction) -
     signed.verify(&rules.chain()).expect("it was just signed")
 }
 
-/// A signed transfer of `value` wei.
+/// Returns a signed transfer of `value` wei.
 pub fn transfer(
     rules: &Rules,
     from: &SecretKey,
@@ -80,7 +81,7 @@ pub fn transfer(
     signed(rules, from, unsigned(rules, from.public(), nonce, to, value))
 }
 
-/// Init code that deploys `code`, which is at most 65,535 bytes long.
+/// Returns init code that deploys `code`, which must be at most 65,535 bytes long.
 pub fn deploying(code: &[u8]) -> Bytes {
     let [high, low] = (code.len() as u16).to_be_bytes();
     // PUSH2 length, PUSH1 12, PUSH0, CODECOPY, PUSH2 length, PUSH0, RETURN
@@ -88,7 +89,8 @@ pub fn deploying(code: &[u8]) -> Bytes {
     [&init[..], code].concat().into()
 }
 
-/// An unsigned transaction that runs code. It calls `to` with `data`, or creates a contract with it.
+/// Returns an unsigned transaction that calls `to` with `data`, or runs `data` as init code if `to` is
+/// `None`.
 pub fn running(
     rules: &Rules,
     from: PublicKey,
@@ -122,7 +124,7 @@ pub fn extend(chain: &mut Ledger<MemoryHistory>, count: u64, branch: u64) -> Vec
     blocks
 }
 
-/// A log in memory that holds these blocks.
+/// Returns an in-memory block log that contains `blocks`.
 pub fn log_of(blocks: &[Block]) -> MemoryHistory {
     let mut log = MemoryHistory::default();
     for block in blocks {

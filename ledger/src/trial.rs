@@ -1,8 +1,10 @@
-//! Runs calls and gas estimates as if in the next block: what a transaction would do if it were sent now.
+//! Simulates calls and estimates gas in the context of the next block, to show what a transaction would do if
+//! it were sent now.
 //!
-//! A call sees the next block's number, the time now, and the state after the caller's own waiting
-//! transactions. These run first, by nonce. All of them share one limit of gas, memory and time with the
-//! call. Before them the next block's other transactions may run, within that block's own limits.
+//! A call sees the next block's number, the current time, and the state after the caller's own pending
+//! transactions. These transactions run first, in nonce order, and share the call's gas, memory and time
+//! limits. Optionally, the other transactions expected in the next block run before them, within the block's
+//! own limits.
 
 use synod_types::block::transactions_root;
 use synod_types::{Block, Commitment, Receipt, U256, UnixMillis, VerifiedTransaction};
@@ -18,21 +20,23 @@ use crate::reader::Reader;
 use crate::recent::Executed;
 use crate::state::View;
 
-/// The time of a question, and the caller's waiting transactions.
+/// The context for simulating a call in the next block: the current time and the pending transactions to run
+/// first.
 #[derive(Debug, Clone)]
 pub struct Next {
-    /// The time now. A block is never earlier than its parent.
+    /// The current time. The simulated block uses its parent's timestamp if that is later.
     pub now: UnixMillis,
-    /// The transactions that the next block would hold. They run before all else.
+    /// The transactions expected in the next block, which run before the caller's pending transactions.
     pub block: Vec<VerifiedTransaction>,
-    /// The caller's waiting transactions, by nonce. One that cannot run yet is left out, with all that follow
-    /// it.
+    /// The caller's pending transactions, in nonce order. Execution stops at the first transaction that
+    /// cannot run yet.
     pub waiting: Vec<VerifiedTransaction>,
-    /// Whether contracts see the latest block's number, not the next one's. Ethereum's tools mean that by `latest`.
+    /// True if contracts should see the latest block's number instead of the next number, as Ethereum tools
+    /// expect for the `latest` tag.
     pub as_latest: bool,
 }
 
-/// The VM for one question, and the gas that is left.
+/// The VM, limits and remaining gas of one simulation request.
 struct Run<'a> {
     vm: Vm,
     bounds: &'a Bounds<'a>,
@@ -40,10 +44,10 @@ struct Run<'a> {
 }
 
 impl<H: BlockHistory> Reader<H> {
-    /// Executes a call as the next block would.
+    /// Simulates a call as if it were included in the next block.
     ///
     /// # Errors
-    /// [`CallError`]. A call that reverts or halts is an answer, not an error.
+    /// Fails with a [`CallError`]. A call that reverts or halts is a normal result, not an error.
     pub fn call_next<'a>(
         &self,
         next: &Next,
@@ -53,10 +57,11 @@ impl<H: BlockHistory> Reader<H> {
         self.call_next_traced(next, question, NoTracer, bounds).map(|(execution, NoTracer)| execution)
     }
 
-    /// As [`Self::call_next`], with a tracer. The waiting transactions are not traced.
+    /// Simulates a call like [`Self::call_next`], and records it with `tracer`. The pending transactions are
+    /// not traced.
     ///
     /// # Errors
-    /// As [`Self::call_next`].
+    /// Fails in the same cases as [`Self::call_next`].
     pub fn call_next_traced<'a, T: Tracer>(
         &self,
         next: &Next,
@@ -70,7 +75,7 @@ impl<H: BlockHistory> Reader<H> {
         Ok((At { height: answer.height, block_hash: answer.block_hash, answer: execution }, tracer))
     }
 
-    /// Finds the gas that a call needs in the next block.
+    /// Estimates the gas that a call would need in the next block.
     pub fn estimate_next<'a>(
         &self,
         next: &Next,
@@ -81,7 +86,8 @@ impl<H: BlockHistory> Reader<H> {
         self.ask_next(next, bounds, |run, draft| run.estimate(draft, question))
     }
 
-    /// Shows the state after the transactions of `next`, and the next block's data. The answer names the tip.
+    /// Calls `look` with the state after the transactions in `next`, and with the next block's VM
+    /// environment. The result carries the current head's height and hash.
     pub fn inspect_next<A>(
         &self,
         next: &Next,
@@ -91,8 +97,8 @@ impl<H: BlockHistory> Reader<H> {
         self.ask_next(next, bounds, |_, draft| Ok(look(&draft.host(), draft.environment())))
     }
 
-    /// The next block as it would be with these transactions, and its receipts. Its state root is not computed: it has
-    /// the tip's.
+    /// Returns the pending block that `transactions` would produce, and its receipts. The state root is not
+    /// computed, but copied from the current head.
     pub fn next_block(
         &self,
         now: UnixMillis,
@@ -145,7 +151,8 @@ impl<H: BlockHistory> Reader<H> {
 }
 
 impl Run<'_> {
-    /// Runs the waiting transactions, as far as they can run now.
+    /// Applies the caller's pending transactions to the draft block, stopping at a nonce gap or an invalid
+    /// transaction.
     fn go_through(
         &mut self,
         waiting: &[VerifiedTransaction],
@@ -162,7 +169,8 @@ impl Run<'_> {
                 return Ok(());
             }
             let mut transaction = for_machine(&body, sender);
-            // A transaction that waits for a lower base fee still comes before the call.
+            // Raise the fee cap, because a transaction that is waiting for a lower base fee will still run
+            // before the call.
             transaction.max_fee_per_gas =
                 transaction.max_fee_per_gas.max(U256::from(draft.environment().base_fee));
             match self.call(draft, (&transaction).into(), NoTracer) {
@@ -202,8 +210,12 @@ impl Run<'_> {
         Ok(estimate)
     }
 
-    /// The result of a stopped run does not count. Neither does a failure with less gas than the call asked
-    /// for, if it used most of that gas: an inner call that runs out leaves its callers a little.
+    /// Returns an error if a call's result was caused by the simulation's limits instead of by the call
+    /// itself.
+    ///
+    /// That is the case if execution was stopped, or if the call received less gas than it requested and
+    /// failed after using most of it. It need not use all gas, because a nested call that runs out leaves its
+    /// callers a little.
     fn check(
         &self,
         call: &Transaction,
@@ -224,7 +236,7 @@ impl Run<'_> {
         }
     }
 
-    /// Whether the earlier transactions left less gas than the call may use.
+    /// Returns true if the pending transactions have left less gas than the call would otherwise get.
     fn is_short_of_gas(&self, call: &Transaction) -> bool {
         self.gas_left < call.gas_limit.min(self.bounds.gas)
     }

@@ -1,9 +1,9 @@
-//! Checks signatures. Each is checked once in a process, in batches, by one rule (CRY-1).
+//! Verifies transaction signatures in batches, once per process, and under a single validity rule (CRY-1).
 //!
-//! The pool checks arriving transactions, and remembers them in a [`VerifiedCache`]. Most transactions of a
-//! block are then checked already. The cache knows a transaction by the hash of *all* its bytes, because its
-//! id does not cover the signature. A block that contains a known transaction with a bad signature must be
-//! refused here, as by a node that never saw the valid one.
+//! The mempool verifies incoming transactions, and the results can be kept in a [`VerifiedCache`], so most
+//! transactions of a block are already verified. The cache is keyed by the hash of *all* transaction bytes,
+//! because the id does not cover the signature. A block that contains a known transaction with an invalid
+//! signature must be rejected, just as it is by a node that never saw the valid transaction.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -15,23 +15,24 @@ use synod_types::{B256, Transaction, VerifiedTransaction};
 
 use crate::execution::Rules;
 
-/// Remembers checked transactions.
+/// A source of transactions whose signatures have already been verified, such as the mempool.
 pub trait AlreadyVerified {
-    /// The checked form of exactly this transaction, including its signature, if it is remembered.
+    /// Returns the verified form of `transaction`, if an identical transaction with the same signature was
+    /// verified before.
     fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction>;
 }
 
 #[deprecated(since = "0.3.0", note = "use `AlreadyVerified`")]
 pub use self::AlreadyVerified as Door;
 
-/// Remembers nothing.
+/// An empty source, with which every signature is verified.
 impl AlreadyVerified for () {
     fn verified(&self, _: &Transaction) -> Option<VerifiedTransaction> {
         None
     }
 }
 
-/// The last checked transactions. The oldest are forgotten first.
+/// A bounded cache of recently verified transactions, which evicts the oldest entry first.
 #[derive(Debug, Clone)]
 pub struct VerifiedCache {
     capacity: usize,
@@ -40,12 +41,12 @@ pub struct VerifiedCache {
 }
 
 impl VerifiedCache {
-    /// Remembers at most `capacity` transactions.
+    /// Creates a cache for at most `capacity` transactions.
     pub fn new(capacity: usize) -> Self {
         Self { capacity, known: HashMap::new(), order: VecDeque::new() }
     }
 
-    /// Remembers a transaction.
+    /// Adds a verified transaction, evicting the oldest entry if the cache is full.
     pub fn insert(&mut self, transaction: VerifiedTransaction) {
         let digest = digest(transaction.transaction());
         if self.capacity == 0 || self.known.insert(digest, transaction).is_some() {
@@ -58,12 +59,12 @@ impl VerifiedCache {
         }
     }
 
-    /// How many are remembered.
+    /// Returns the number of cached transactions.
     pub fn len(&self) -> usize {
         self.known.len()
     }
 
-    /// Whether it is empty.
+    /// Returns true if the cache is empty.
     pub fn is_empty(&self) -> bool {
         self.known.is_empty()
     }
@@ -79,7 +80,8 @@ fn digest(transaction: &Transaction) -> B256 {
     sha256(&[b"synod/verified/v1", &transaction.to_bytes()])
 }
 
-/// The verdict on each transaction, in order. Those that `remembered` does not remember are checked in one batch.
+/// Verifies transactions, and returns one result for each, in order. Transactions not found in `remembered`
+/// are verified in one batch.
 pub fn verify<R: CryptoRng>(
     transactions: &[Transaction],
     rules: &Rules,
@@ -111,8 +113,7 @@ mod tests {
         (genesis, rules)
     }
 
-    /// The ids are equal, but the remembered valid transaction must not vouch for one with a broken
-    /// signature.
+    /// Checks that a cached transaction does not validate a copy with the same id but an invalid signature.
     #[test]
     fn cry_3_a_known_id_with_another_signature_is_checked_anew() {
         let (_, rules) = rules();

@@ -13,13 +13,16 @@ use crate::recent::{Executed, Recent};
 use crate::state::State;
 use crate::trie::{Change, Trie};
 
-/// A state fits into the cache if that has this many bytes for each leaf.
+/// The estimated cache size per leaf of the state tree, in bytes. It is used to decide whether the whole
+/// state fits in memory.
 const LEAF_BYTES: usize = 400;
 
-/// If it does not fit, a start reads each changed entry from the disk. That takes as long as executing so much weight.
+/// The replay cost (weight) added to a block for each changed entry when the state does not fit in the cache.
+/// A restart must then read each such entry from disk.
 const COLD_READ_WEIGHT: usize = 2_400;
 
-/// Applies changes to the tree, after loading their paths. Returns the inverse.
+/// Applies changes to the state tree, first loading any evicted paths from disk. Returns the changes that
+/// undo the update.
 pub(crate) fn apply_to_tree(trie: &mut Trie, state: &State, changes: &[Change]) -> Vec<Change> {
     if let Some(stored) = state.stored() {
         trie.warm(changes.iter().map(|change| &change.key), &*stored);
@@ -27,7 +30,8 @@ pub(crate) fn apply_to_tree(trie: &mut Trie, state: &State, changes: &[Change]) 
     trie.apply(changes)
 }
 
-/// Puts a replayed block on top, and passes those that leave the window to the writer.
+/// Adds a replayed block to the window of recent blocks, and passes the blocks that leave the window to the
+/// checkpoint writer.
 pub(crate) fn push(
     block: Arc<Executed>,
     recent: &mut Recent,
@@ -42,7 +46,8 @@ pub(crate) fn push(
     }
 }
 
-/// Puts a block on top of the window, and releases those below the checkpoint. Returns the new floors with their weights.
+/// Adds a block to the window of recent blocks, and frees the blocks that the last checkpoint covers. Returns
+/// the blocks that are now old enough to be checkpointed, each with its weight (estimated replay cost).
 pub(crate) fn raise(
     block: Arc<Executed>,
     recent: &mut Recent,
@@ -59,7 +64,7 @@ pub(crate) fn raise(
     floors
 }
 
-/// Lets the state read from the last checkpoint, and returns its height.
+/// Makes the latest checkpoint the backing store of `state`, and returns the checkpoint's height.
 pub(crate) fn follow(index: &Index, state: &State, recent: &Recent, options: &Options) -> Height {
     let version = index.version();
     let height = version.height();

@@ -1,11 +1,11 @@
-//! The machine beside revm 43: the same code and inputs, in turns, in one run.
+//! Benchmarks the VM against revm 43, alternating between them on the same code and inputs.
 //!
-//! `SYNOD_VECTORS=… cargo bench -p synod-vm` prints a line for each program, with the ratio of the times
-//! (above 1: we are faster), and the geometric mean. Arguments choose programs by name. `synod bench vm` is
-//! the same in the command, built with the feature `beside-revm`.
+//! `SYNOD_VECTORS=… cargo bench -p synod-vm` prints each program's speed ratio (above 1 means that this VM is
+//! faster) and the geometric mean. Arguments select programs by name. `synod bench vm` runs the same
+//! comparison if the CLI is built with the `beside-revm` feature.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
-// A bench measures time.
+// A benchmark has to read the clock, which this crate otherwise forbids.
 #![allow(clippy::disallowed_methods)]
 
 use std::path::Path;

@@ -1,30 +1,32 @@
-//! Contract code after analysis: the bytes, and the places where jumps may land.
+//! Analyses contract code to find its valid jump destinations.
 //!
-//! A jump may land on a `JUMPDEST` that is not push data (EVM-12). The analysis is one linear pass over the
-//! code. [`CodeCache`] keeps the results by code hash, up to a limit.
+//! A valid destination is a `JUMPDEST` byte that is not part of push data (EVM-12). The analysis is one
+//! linear pass over the code, and [`CodeCache`] caches the results by code hash.
 
 use crate::opcode;
 use alloy_primitives::{B256, Bytes, KECCAK256_EMPTY, U256, keccak256};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Code that is ready to run.
+/// Contract bytecode with its jump destinations analysed, ready for execution.
 #[derive(Debug, Default)]
 pub struct Code {
     /// The code, followed by [`PADDING_BYTES`] zeros.
     padded: Bytes,
-    /// The code alone, in the same memory.
+    /// The code without padding, which shares its memory with `padded`.
     bytes: Bytes,
     jump_destinations: Box<[u64]>,
-    /// A [`CodeCache`] numbers the bytes of all code that it ever analyses. This is the number of the first byte.
+    /// The offset of this code within all code that its [`CodeCache`] has analysed, which gives every
+    /// instruction a unique number. `None` for uncached code.
     pub(crate) cache_position: Option<u64>,
 }
 
-/// Zeros after the code. So the code ends with a `STOP`, and push data that is cut off reads as zeros.
+/// The number of zero bytes appended to the code, so that it always ends with `STOP` and truncated push data
+/// reads as zeros.
 const PADDING_BYTES: usize = 33;
 
 impl Code {
-    /// Analyses `bytes`. Any bytes are allowed.
+    /// Analyses and pads bytecode. Any byte sequence is accepted.
     pub fn new(bytes: &[u8]) -> Self {
         let jump_destinations = analyse(bytes);
         let mut padded = Vec::with_capacity(bytes.len() + PADDING_BYTES);
@@ -34,18 +36,20 @@ impl Code {
         Self { bytes: padded.slice(..bytes.len()), padded, jump_destinations, cache_position: None }
     }
 
-    /// The deployed code.
+    /// Returns the original bytecode, without padding.
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
     }
 
-    /// The code with the zeros after it, for the interpreter. Without code it is empty.
+    /// Returns the bytecode with its zero padding, for the interpreter. The slice is empty for an account
+    /// without code.
     #[inline(always)]
     pub(crate) fn padded(&self) -> &[u8] {
         &self.padded
     }
 
-    /// A stack item as a position in the code, if a jump may land there.
+    /// Converts a jump target from the stack to a code offset, or returns `None` if it is not a valid
+    /// destination.
     #[inline(always)]
     pub(crate) fn destination(&self, target: &U256) -> Option<usize> {
         crate::memory::small(target).filter(|&offset| self.is_jump_destination(offset))
@@ -58,7 +62,7 @@ impl Code {
     }
 }
 
-/// One bit for each byte of code: set for a `JUMPDEST` that is not push data.
+/// Returns a bitmap with one bit per code byte, set for each `JUMPDEST` that is not push data.
 fn analyse(code: &[u8]) -> Box<[u64]> {
     let mut bits = vec![0u64; code.len().div_ceil(64)];
     let mut at = 0;
@@ -72,8 +76,10 @@ fn analyse(code: &[u8]) -> Box<[u64]> {
     bits.into()
 }
 
-/// Analysed code by hash, in two generations. When the young one is full it becomes the old one, and code
-/// that was not used since then is dropped.
+/// A bounded cache of analysed code, keyed by code hash.
+///
+/// Entries are kept in two generations, and a hit promotes an entry to the young generation. When the young
+/// generation is full, it replaces the old generation.
 #[derive(Debug, Default)]
 pub struct CodeCache {
     young: BTreeMap<B256, Arc<Code>>,
@@ -83,12 +89,13 @@ pub struct CodeCache {
 }
 
 impl CodeCache {
-    /// The most memory of one generation, in bytes.
+    /// The memory limit for each of the cache's two generations, in bytes.
     const GENERATION_BYTES: usize = 16 << 20;
-    /// The memory of an entry beside its buffers: the map's slot, the [`Code`], and the headers of four allocations.
+    /// The memory overhead of a cache entry beyond its buffers: the map slot, the [`Code`] struct, and four
+    /// allocation headers.
     const ENTRY_OVERHEAD_BYTES: usize = 288;
 
-    /// The code with this hash, from the cache or from `load`.
+    /// Returns the analysed code with this hash, calling `load` for the bytecode on a cache miss.
     pub fn code(&mut self, hash: &B256, load: impl FnOnce() -> Bytes) -> Arc<Code> {
         if let Some(code) = self.young.get(hash) {
             return code.clone();
@@ -117,7 +124,7 @@ impl CodeCache {
     }
 }
 
-/// The hash by which an account refers to `code`.
+/// Returns the Keccak-256 hash by which an account references `code`.
 pub fn code_hash(code: &[u8]) -> B256 {
     if code.is_empty() { KECCAK256_EMPTY } else { keccak256(code) }
 }
@@ -131,7 +138,8 @@ mod tests {
         (0..code.bytes.len() + 70).filter(|&at| code.is_jump_destination(at)).collect()
     }
 
-    /// EVM-12: a `JUMPDEST` byte in push data is data. A push that is cut off by the end hides nothing more.
+    /// Checks that a `JUMPDEST` byte inside push data, even truncated push data, is not a jump destination
+    /// (EVM-12).
     #[test]
     fn evm_12_push_data_is_no_jump_destination() {
         assert_eq!(destinations(&[0x5b, 0x60, 0x5b, 0x5b]), [0, 3]);

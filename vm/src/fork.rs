@@ -1,6 +1,7 @@
-//! The rules that differ between forks. A [`Block`](crate::Block) names its fork, and [`Fork::named`] gives the rules.
+//! Defines the EVM rules that differ between hard forks. A [`Block`](crate::Block) names its fork, and
+//! [`Fork::named`] returns the fork's rules.
 //!
-//! The fork includes the set of precompiled contracts, so a network's genesis fixes that set too (EVM-14).
+//! The set of precompiles is part of the fork, so a network's choice of fork also fixes that set (EVM-14).
 
 use crate::gas;
 use crate::opcode::{self, Opcode};
@@ -8,42 +9,44 @@ use crate::precompile::{self, Precompile};
 use alloy_primitives::{Address, U256};
 pub use synod_types::ForkName;
 
-/// The rules that differ between forks.
+/// The EVM rules and limits of one hard fork.
 #[derive(Debug)]
 pub struct Fork {
-    /// The name in the official tests.
+    /// The fork's name in Ethereum's official tests.
     pub name: &'static str,
-    /// The instructions by opcode byte.
+    /// The fork's instruction table, indexed by opcode byte.
     pub opcodes: &'static [Option<Opcode>; 256],
-    /// The longest contract code, in bytes (EIP-170).
+    /// The maximum size of deployed code, in bytes (EIP-170).
     pub code_limit_bytes: usize,
-    /// The longest init code, in bytes (EIP-3860).
+    /// The maximum size of init code, in bytes (EIP-3860).
     pub init_code_limit_bytes: usize,
-    /// The refund is at most the used gas divided by this (EIP-3529).
+    /// The divisor that caps gas refunds: at most `gas_used / refund_quotient` is refunded (EIP-3529).
     pub refund_quotient: u64,
-    /// The least gas for a token of a transaction's data (EIP-7623); 0 without such a floor.
+    /// The minimum gas per calldata token (EIP-7623), or 0 if the fork has no calldata floor.
     pub floor_per_token: u64,
     /// Whether an account can delegate to a contract's code (EIP-7702).
     pub has_delegation: bool,
-    /// Ethereum's cap on a transaction's gas (EIP-7825). The state tests apply it. A network has its own.
+    /// Ethereum's per-transaction gas cap (EIP-7825), as applied by the state tests. A Synod network sets its
+    /// own cap.
     pub ethereum_gas_cap: Option<u64>,
-    /// The most blobs in a block (EIP-4844).
+    /// The maximum number of blobs per block (EIP-4844).
     pub blobs_per_block: usize,
-    /// The most blobs in a transaction (EIP-7594).
+    /// The maximum number of blobs per transaction (EIP-7594).
     pub blobs_per_transaction: usize,
-    /// How slowly the blob base fee changes (EIP-4844, `BLOB_BASE_FEE_UPDATE_FRACTION`).
+    /// The `BLOB_BASE_FEE_UPDATE_FRACTION` of EIP-4844. A larger value makes the blob base fee change more
+    /// slowly.
     pub blob_fee_update_fraction: U256,
-    /// The precompiled contracts from address 1 on. The one at index `i` has address `i + 1`.
+    /// The precompiles at consecutive addresses. The entry at index `i` has the address `i + 1`.
     pub precompiles: &'static [Precompile],
-    /// Those at other addresses.
+    /// The precompiles outside the consecutive address range, with their addresses.
     pub other_precompiles: &'static [(Address, Precompile)],
 }
 
-/// The fork of a genesis that names none.
+/// The default fork (Cancun), used by a genesis that does not specify a fork.
 #[deprecated(note = "a network names its fork: use `Fork::named`")]
 pub const FORK: Fork = CANCUN;
 
-/// Cancun, March 2024.
+/// The rules of the Cancun fork (March 2024).
 pub const CANCUN: Fork = Fork {
     name: "Cancun",
     opcodes: &opcode::TABLE,
@@ -60,7 +63,7 @@ pub const CANCUN: Fork = Fork {
     other_precompiles: &[],
 };
 
-/// Osaka, December 2025, with the changes of Prague.
+/// The rules of the Osaka fork (December 2025), including the changes of Prague.
 pub const OSAKA: Fork = Fork {
     name: "Osaka",
     opcodes: &opcode::OSAKA,
@@ -75,7 +78,7 @@ pub const OSAKA: Fork = Fork {
 };
 
 impl Fork {
-    /// The rules of a fork.
+    /// Returns the rules of the fork `name`.
     pub const fn named(name: ForkName) -> &'static Self {
         match name {
             ForkName::Cancun => &CANCUN,
@@ -83,21 +86,23 @@ impl Fork {
         }
     }
 
-    /// The precompiled contract at an address.
+    /// Returns the precompile at `address`, if there is one.
     #[inline]
     pub fn precompile(&self, address: &Address) -> Option<Precompile> {
         let other = || self.other_precompiles.iter().find(|(at, _)| at == address).map(|(_, found)| *found);
         precompile::at(self.precompiles, address).or_else(other)
     }
 
-    /// The least gas that a transaction with this data uses (EIP-7623). A zero byte is one token, any other four.
+    /// Returns the minimum gas that a transaction with this calldata uses (EIP-7623). A zero byte counts as
+    /// one token, and any other byte as four.
     pub fn data_floor(&self, data: &[u8]) -> u64 {
         let others = data.iter().filter(|&&byte| byte != 0).count() as u64;
         let tokens = (data.len() as u64).saturating_add(others.saturating_mul(3));
         tokens.saturating_mul(self.floor_per_token).saturating_add(gas::TRANSACTION)
     }
 
-    /// The account whose code runs in place of `code`, if `code` is a delegation (EIP-7702).
+    /// Returns the delegation target if `code` is an EIP-7702 delegation designator and the fork supports
+    /// delegation.
     #[inline]
     pub fn delegate(&self, code: &[u8]) -> Option<Address> {
         let address = code.strip_prefix(&DELEGATION_PREFIX).filter(|_| self.has_delegation)?;
@@ -105,5 +110,5 @@ impl Fork {
     }
 }
 
-/// The code of an account that delegates is these bytes and an address.
+/// The prefix of an EIP-7702 delegation designator, which is followed by the target address.
 pub(crate) const DELEGATION_PREFIX: [u8; 3] = [0xef, 1, 0];

@@ -1,4 +1,5 @@
-//! A frame: one run of one contract's code, and everything that its instructions can use.
+//! Defines call frames. A frame is one execution of a contract's code, with the context that its instructions
+//! can access.
 
 use crate::code::Code;
 use crate::interpreter::{STACK_LIMIT, STACK_ROOM, Stack};
@@ -9,16 +10,17 @@ use crate::transaction::Block;
 use alloy_primitives::{Address, B256, U256};
 use std::sync::Arc;
 
-/// A frame on the explicit stack of frames.
+/// The execution state of one call or creation. Frames are kept on an explicit stack instead of the native
+/// call stack.
 pub(crate) struct Frame {
     pub(crate) kind: CallKind,
     pub(crate) code: Arc<Code>,
     pub(crate) pc: usize,
     pub(crate) gas: u64,
-    /// The start of the frame's stack in [`Stacks`], and its height.
+    /// The index in [`Stacks`] at which this frame's operand stack begins.
     pub(crate) stack_base: usize,
     pub(crate) stack_height: usize,
-    /// The memory window of the calling frame, restored when this one ends.
+    /// The start of the calling frame's memory in the shared buffer, which is restored when this frame ends.
     pub(crate) caller_memory: usize,
     /// The account whose storage the code uses.
     pub(crate) account: AccountId,
@@ -27,13 +29,13 @@ pub(crate) struct Frame {
     pub(crate) value: U256,
     pub(crate) input: Input,
     pub(crate) is_static: bool,
-    /// The state to which a revert returns.
+    /// The journal position to roll back to if this frame reverts.
     pub(crate) checkpoint: Checkpoint,
-    /// The place for a call's output in the caller's memory: (offset, length).
+    /// The offset and length of the region in the caller's memory that receives this frame's output.
     pub(crate) output: (usize, usize),
 }
 
-/// The place of a frame's input: its call data, or init code.
+/// The location of a frame's input, which is call data or init code.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Input {
     pub(crate) source: Source,
@@ -41,7 +43,7 @@ pub(crate) struct Input {
     pub(crate) len: usize,
 }
 
-/// The source of an [`Input`].
+/// The buffer that holds a frame's [`Input`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Source {
     /// The transaction's data.
@@ -54,13 +56,14 @@ pub(crate) enum Source {
 pub(crate) struct Environment<'a> {
     pub(crate) block: &'a Block,
     pub(crate) origin: Address,
-    /// The price that the sender really pays for a unit of gas, in wei.
+    /// The effective gas price that the sender pays, in wei per gas.
     pub(crate) gas_price: U256,
     pub(crate) data: &'a [u8],
     pub(crate) blob_hashes: &'a [B256],
 }
 
-/// Everything that an instruction can use besides its own frame's stack.
+/// The resources that instructions can access besides their frame's stack, such as memory, state and the
+/// tracer.
 pub(crate) struct Scope<'s, 'h, T> {
     pub(crate) memory: &'s mut Memory,
     pub(crate) journal: &'s mut Journal<'h>,
@@ -73,7 +76,7 @@ pub(crate) struct Scope<'s, 'h, T> {
 }
 
 impl<T> Scope<'_, '_, T> {
-    /// The frame's call data.
+    /// Returns the frame's call data.
     #[inline(always)]
     pub(crate) fn input(&self, frame: &Frame) -> &[u8] {
         let Input { source, start, len } = frame.input;
@@ -84,16 +87,17 @@ impl<T> Scope<'_, '_, T> {
     }
 }
 
-/// The stacks of all frames, one after the other. A frame's stack begins where its caller's ends, and has
-/// room for 1,024 items.
+/// The operand stacks of all frames in one buffer. Each frame's stack starts at the top of its caller's
+/// stack, and can hold 1,024 items.
 #[derive(Debug, Default)]
 pub(crate) struct Stacks(Vec<U256>);
 
 impl Stacks {
-    /// How many items may stay allocated between transactions: enough for calls of ordinary depth.
+    /// The number of stack items that stay allocated between transactions, which is enough for ordinary call
+    /// depths.
     const KEPT_ITEMS: usize = 32 * STACK_LIMIT;
 
-    /// The stack that begins at `base`.
+    /// Returns the operand stack that starts at index `base`, growing the buffer if necessary.
     #[inline]
     pub(crate) fn window(&mut self, base: usize) -> &mut Stack {
         let end = base + STACK_ROOM;

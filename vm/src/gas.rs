@@ -1,88 +1,93 @@
-//! The gas schedule: costs that depend on operands or state, on top of an instruction's base gas.
+//! Defines the dynamic gas costs, which depend on operands or state and are added to an instruction's base
+//! gas.
 //!
-//! Names follow the Yellow Paper's appendix G and the EIPs. All sums are checked: if a cost exceeds 64 bits,
-//! no transaction has enough gas for it.
+//! Names follow appendix G of the Yellow Paper and the EIPs. Costs never wrap around: a cost that exceeds 64
+//! bits is more than any transaction can pay.
 
 use crate::halt::Halt;
 use alloy_primitives::U256;
 use synod_types::transaction::Body;
 
-/// Added at the first access to an account in a transaction: 2,600 in all (EIP-2929).
+/// The extra gas for the first (cold) access to an account in a transaction, which brings the total to 2,600
+/// (EIP-2929).
 pub const COLD_ACCOUNT: u64 = 2_500;
-/// The whole price of a cold account, for `SELFDESTRUCT` and delegates, where no warm price is charged first.
+/// The full gas cost of a cold account access. It applies to `SELFDESTRUCT` and delegation targets, for which
+/// no warm cost is charged first.
 pub const COLD_ACCOUNT_WHOLE: u64 = 2_600;
-/// The first access to a storage slot in a transaction (EIP-2929).
+/// The gas cost of the first (cold) access to a storage slot in a transaction (EIP-2929).
 pub const COLD_SLOT: u64 = 2_100;
-/// Any later access.
+/// The gas cost of accessing an account or storage slot that is already warm (EIP-2929).
 pub const WARM: u64 = 100;
 
-/// `SSTORE` that fills an empty slot.
+/// The gas cost of an `SSTORE` that changes a slot from zero to non-zero.
 pub const SSTORE_SET: u64 = 20_000;
-/// `SSTORE` that changes a filled slot, without the price of a cold slot (EIP-2929).
+/// The gas cost of an `SSTORE` that changes a non-zero slot, excluding the cold access cost (EIP-2929).
 pub const SSTORE_RESET: u64 = 2_900;
-/// Refund for emptying a slot (EIP-3529).
+/// The gas refund for clearing a storage slot (EIP-3529).
 pub const SSTORE_CLEARS_REFUND: i64 = 4_800;
-/// `SSTORE` fails with this much gas or less, so that a stipend cannot write (EIP-2200).
+/// The remaining gas at or below which `SSTORE` fails, so that a call stipend cannot be used to write storage
+/// (EIP-2200).
 pub const SSTORE_SENTRY: u64 = 2_300;
 
-/// A call that moves value.
+/// The extra gas cost of a call that transfers value.
 pub const CALL_VALUE: u64 = 9_000;
-/// Gas that such a call gives to the callee for free.
+/// The free gas that the callee receives in a call that transfers value.
 pub const CALL_STIPEND: u64 = 2_300;
-/// A call or self-destruct that creates an account.
+/// The extra gas cost of a call or self-destruct that creates a new account.
 pub const NEW_ACCOUNT: u64 = 25_000;
 
-/// Each byte of deployed code.
+/// The gas cost per byte of deployed code.
 pub const CODE_DEPOSIT: u64 = 200;
-/// Each word of init code (EIP-3860).
+/// The gas cost per 32-byte word of init code (EIP-3860).
 pub const INIT_CODE_WORD: u64 = 2;
-/// Each word hashed.
+/// The gas cost per 32-byte word hashed with Keccak-256.
 pub const KECCAK_WORD: u64 = 6;
-/// Each word copied.
+/// The gas cost per 32-byte word copied into memory.
 pub const COPY_WORD: u64 = 3;
-/// Each byte of a log's data.
+/// The gas cost per byte of log data.
 pub const LOG_BYTE: u64 = 8;
-/// Each byte of an exponent (EIP-160).
+/// The gas cost per byte of the exponent in `EXP` (EIP-160).
 pub const EXP_BYTE: u64 = 50;
 
-/// Every transaction.
+/// The base gas cost of every transaction.
 pub const TRANSACTION: u64 = 21_000;
-/// A transaction that creates a contract.
+/// The extra gas cost of a transaction that creates a contract.
 pub const TRANSACTION_CREATE: u64 = 32_000;
-/// Each zero byte of a transaction's data.
+/// The gas cost per zero byte of transaction data.
 pub const DATA_ZERO_BYTE: u64 = 4;
-/// Each other byte of it (EIP-2028).
+/// The gas cost per non-zero byte of transaction data (EIP-2028).
 pub const DATA_BYTE: u64 = 16;
-/// Each address of an access list (EIP-2930).
+/// The gas cost per address in an access list (EIP-2930).
 pub const ACCESS_LIST_ADDRESS: u64 = 2_400;
-/// Each slot of an access list.
+/// The gas cost per storage slot in an access list (EIP-2930).
 pub const ACCESS_LIST_SLOT: u64 = 1_900;
-/// Each authorization (EIP-7702).
+/// The gas cost per EIP-7702 authorization.
 pub const AUTHORIZATION: u64 = 25_000;
-/// Refund for an authorization of an account that exists.
+/// The gas refund for an EIP-7702 authorization whose signer account already exists.
 pub const AUTHORIZATION_REFUND: i64 = 12_500;
-/// Blob gas of one blob (EIP-4844).
+/// The blob gas that one blob uses (EIP-4844).
 pub const BLOB: u64 = 131_072;
 
-/// Subtracts `cost` from `gas`.
+/// Returns the gas that remains after paying `cost`, or an out-of-gas halt.
 #[inline(always)]
 pub(crate) fn charge(gas: u64, cost: u64) -> Result<u64, Halt> {
     gas.checked_sub(cost).ok_or(Halt::OutOfGas)
 }
 
-/// The number of words that `bytes` fill.
+/// Returns the number of 32-byte words needed to hold `bytes` bytes.
 #[inline(always)]
 pub(crate) const fn words(bytes: usize) -> u64 {
     (bytes as u64).div_ceil(32)
 }
 
-/// The price of `bytes` at `per_word`. Lengths are limited by the memory's limit, so it cannot overflow.
+/// Returns the gas cost of `bytes` bytes at `per_word` gas per 32-byte word. The memory limit keeps real
+/// lengths far from overflow.
 #[inline(always)]
 pub const fn per_word(bytes: usize, per_word: u64) -> u64 {
     words(bytes).saturating_mul(per_word)
 }
 
-/// The whole price of a memory of `words`: 3w + ⌊w²/512⌋ (EVM-1).
+/// Returns the total gas cost of a memory of w `words`: 3w + ⌊w²/512⌋ (EVM-1).
 #[inline(always)]
 pub(crate) fn memory(words: u64) -> u64 {
     if synod_types::mutant!("evm-memory-without-its-square") {
@@ -91,7 +96,7 @@ pub(crate) fn memory(words: u64) -> u64 {
     words.saturating_mul(3).saturating_add(words.saturating_mul(words) / 512)
 }
 
-/// The most gas that a call or creation may forward: all but a 64th (EIP-150, EVM-2).
+/// Returns the maximum gas that a call or creation may forward, which is all but one 64th (EIP-150, EVM-2).
 #[inline(always)]
 pub(crate) fn forwardable(gas: u64) -> u64 {
     if synod_types::mutant!("evm-64th-kept-off") {
@@ -100,16 +105,17 @@ pub(crate) fn forwardable(gas: u64) -> u64 {
     gas - gas / 64
 }
 
-/// The price of an `EXP` beyond its base.
+/// Returns the dynamic gas cost of `EXP` for this exponent.
 #[inline(always)]
 pub(crate) fn exponent(exponent: &U256) -> u64 {
     EXP_BYTE * exponent.byte_len() as u64
 }
 
-/// The cost and the refund of an `SSTORE`: EIP-2200's table with the prices of EIP-2929 and EIP-3529.
+/// Returns the gas cost and refund of an `SSTORE`, following EIP-2200 with the prices of EIP-2929 and
+/// EIP-3529.
 ///
-/// `original` is the slot's value at the start of the transaction, `current` the one before this write, and
-/// `new` the one after it.
+/// `original` is the slot's value at the start of the transaction, `current` is its value before this write,
+/// and `new` is the value being written.
 #[inline]
 pub(crate) fn sstore(original: &U256, current: &U256, new: &U256) -> (u64, i64) {
     if new == current {
@@ -125,7 +131,7 @@ pub(crate) fn sstore(original: &U256, current: &U256, new: &U256) -> (u64, i64) 
     (WARM, dirty_sstore_refund(original, current, new))
 }
 
-/// The refund of a write to a slot that this transaction has already changed.
+/// Returns the refund adjustment for writing a slot that this transaction has already changed.
 fn dirty_sstore_refund(original: &U256, current: &U256, new: &U256) -> i64 {
     let mut refund = 0;
     if !original.is_zero() {
@@ -142,12 +148,12 @@ fn dirty_sstore_refund(original: &U256, current: &U256, new: &U256) -> i64 {
     refund
 }
 
-/// The price of a unit of gas (EIP-1559): the base fee plus the tip, but at most the max fee.
+/// Returns the effective gas price (EIP-1559): the base fee plus the tip, capped at the maximum fee.
 pub fn effective_price(base_fee: U256, max_tip: U256, max_fee: U256) -> U256 {
     base_fee.saturating_add(max_tip).min(max_fee)
 }
 
-/// The [`effective_price`] of a signed transaction.
+/// Returns the [`effective_price`] that a transaction pays at the given base fee.
 pub fn price_of(transaction: &Body<'_>, base_fee: u128) -> u128 {
     effective_price(U256::from(base_fee), U256::from(transaction.max_tip), U256::from(transaction.max_fee))
         .to()
@@ -157,7 +163,7 @@ pub fn price_of(transaction: &Body<'_>, base_fee: u128) -> u128 {
 mod tests {
     use super::*;
 
-    /// EVM-1: the quadratic part is rounded down, and huge sizes saturate instead of wrapping.
+    /// Checks that the quadratic memory cost is rounded down, and saturates for huge sizes (EVM-1).
     #[test]
     fn evm_1_memory_costs_three_a_word_and_a_square() {
         assert_eq!([0, 1, 22, 23, 32, 1024].map(memory), [0, 3, 66, 70, 98, 5_120]);
@@ -170,8 +176,8 @@ mod tests {
         assert_eq!([0, 1, 63, 64, 6_400].map(forwardable), [0, 1, 63, 63, 6_300]);
     }
 
-    /// EVM-6: the table of EIP-3529's appendix, copied by hand: (original, current, new) → (gas for a warm
-    /// slot, refund).
+    /// Checks `SSTORE` against the table in EIP-3529's appendix (EVM-6). Each row maps (original, current,
+    /// new) to (gas for a warm slot, refund).
     #[test]
     fn evm_6_sstore_costs_and_refunds_follow_the_table() {
         let table = [

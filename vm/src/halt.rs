@@ -1,6 +1,8 @@
-//! Why a frame failed. An exceptional halt uses up all of the frame's gas and undoes its changes.
+//! Defines the reasons why a call frame can fail. An exceptional halt consumes all of the frame's gas and
+//! reverts its changes.
 //!
-//! Each message begins with geth's words for that halt. Indexers tell a failed call from a failed node by them.
+//! Messages begin with geth's wording for the same halt, because indexers match on it to tell a failed call
+//! from a failed node.
 
 /// An exceptional halt (Yellow Paper, section 9.4.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -17,16 +19,16 @@ pub enum Halt {
     /// The byte is not an instruction of this fork.
     #[error("invalid opcode: opcode 0x{0:02x} not defined; compile the contract for this network's fork")]
     UndefinedOpcode(u8),
-    /// `INVALID`, which compilers emit for a failed assertion.
+    /// The code executed `INVALID`, which compilers emit for a failed assertion.
     #[error("invalid opcode: INVALID; one of the contract's own assertions failed")]
     Invalid,
-    /// A jump to a byte that is not a `JUMPDEST`, or is push data.
+    /// The code jumped to a byte that is not a `JUMPDEST`, or that is push data.
     #[error("invalid jump destination: the code jumps to a place that is not a JUMPDEST")]
     BadJump,
     /// A static frame tried to change the state (EIP-214).
     #[error("write protection: a static call tried to change the state")]
     WriteInStaticFrame,
-    /// `RETURNDATACOPY` beyond the end of the returned data (EIP-211).
+    /// `RETURNDATACOPY` tried to read past the end of the return data (EIP-211).
     #[error("return data out of bounds: RETURNDATACOPY reads past its end")]
     ReturnDataOutOfBounds,
     /// The init code is longer than EIP-3860 allows.
@@ -41,22 +43,24 @@ pub enum Halt {
     /// The new contract's address already has a nonce, code or storage.
     #[error("contract address collision: the new contract's address is already in use")]
     AddressInUse,
-    /// A call or creation by a frame at depth 1,024. The forwarded gas is returned.
+    /// A call or creation would exceed the depth limit of 1,024. The forwarded gas is returned.
     #[error("max call depth exceeded: calls are nested more than 1,024 deep")]
     TooDeep,
-    /// A call or creation with more wei than the caller has. The forwarded gas is returned.
+    /// A call or creation tried to send more than the caller's balance. The forwarded gas is returned.
     #[error("insufficient balance for transfer: the contract has less money than it tries to send")]
     InsufficientBalance,
-    /// A creation by an account with the last nonce. The forwarded gas is returned.
+    /// The creating account's nonce has reached its maximum. The forwarded gas is returned.
     #[error("nonce uint64 overflow: the creator has used up its nonces")]
     NonceUsedUp,
-    /// The caller of the VM stopped the run. This never happens in a block.
+    /// The VM's caller aborted execution, for example on a timeout. This never happens during block
+    /// execution.
     #[error("stopped: the call takes more time or memory than this node allows")]
     Stopped,
-    /// A precompiled contract refused its input.
+    /// A precompile rejected its input.
     #[error("a precompiled contract refused its input")]
     PrecompileFailed,
-    /// A creation in a transaction whose sender may not deploy. The forwarded gas is returned.
+    /// A creation was attempted, but the transaction's sender lacks permission to deploy. The forwarded gas
+    /// is returned.
     #[error("creation not permitted: the transaction's sender may not deploy contracts on this network")]
     MayNotDeploy,
 }

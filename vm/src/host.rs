@@ -1,6 +1,6 @@
-//! The VM's read-only view of the state before the transaction.
+//! Defines the interface through which the VM reads the state from before the transaction.
 //!
-//! The VM never writes through it. A transaction's changes are returned as a [`crate::StateDiff`].
+//! The interface is read-only. A transaction's changes are returned as a [`crate::StateDiff`].
 
 use alloy_primitives::{Address, B256, Bytes, KECCAK256_EMPTY, U256};
 
@@ -9,9 +9,9 @@ use alloy_primitives::{Address, B256, Bytes, KECCAK256_EMPTY, U256};
 pub struct Account {
     /// The balance, in wei.
     pub balance: U256,
-    /// The number of transactions sent, or of contracts created. A new contract has 1.
+    /// The account's nonce, which counts its transactions or contract creations. A new contract starts at 1.
     pub nonce: u64,
-    /// The Keccak-256 hash of the code. Without code, the hash of no bytes.
+    /// The Keccak-256 hash of the account's code, which is the hash of the empty string if there is no code.
     pub code_hash: B256,
 }
 
@@ -28,38 +28,41 @@ impl Account {
         self.nonce == 0 && self.balance.is_zero() && !self.has_code()
     }
 
-    /// Whether there is code.
+    /// Returns true if the account has code.
     pub fn has_code(&self) -> bool {
         self.code_hash != KECCAK256_EMPTY
     }
 }
 
-/// A view of accounts, code, storage and block hashes, which does not change while a transaction runs.
+/// The VM's read-only access to accounts, code, storage and block hashes. The data must not change while a
+/// transaction runs.
 ///
-/// Reads cannot fail: the state is in memory, and a failed disk stops the node elsewhere.
+/// Reads cannot return errors. An implementation whose disk fails must abort execution instead.
 pub trait Host {
-    /// The account, or `None` if it does not exist.
+    /// Returns the account at `address`, or `None` if it does not exist.
     fn account(&self, address: &Address) -> Option<Account>;
 
-    /// The code with this hash. Called only with hashes of accounts in this view.
+    /// Returns the code with this hash. The VM requests only the code hashes of accounts that this host
+    /// returned.
     fn code(&self, hash: &B256) -> Bytes;
 
-    /// The value of a storage slot, or zero if nothing was stored.
+    /// Returns the value of a storage slot, or zero if the slot is unset.
     fn storage(&self, address: &Address, slot: &U256) -> U256;
 
-    /// Returns whether the account has any filled slot. If so, no contract can be created at its address
-    /// (EVM-9).
+    /// Returns true if the account has any non-zero storage slot, which prevents creating a contract at its
+    /// address (EVM-9).
     fn has_storage(&self, address: &Address) -> bool;
 
-    /// The hash of a block of this chain. Called only for the last 256 blocks (EVM-15).
+    /// Returns the hash of the block with this number. The VM requests only the last 256 blocks (EVM-15).
     fn block_hash(&self, number: u64) -> B256;
 
-    /// Whether the account may send transactions. If not, its authorizations and its delegated code have no effect.
+    /// Returns true if the account is permitted to send transactions. Otherwise its EIP-7702 authorizations
+    /// and delegated code have no effect.
     fn may_send(&self, _account: &Address) -> bool {
         true
     }
 
-    /// Whether the transactions of this sender may create contracts, at any depth.
+    /// Returns true if this sender's transactions are permitted to create contracts, at any call depth.
     fn may_deploy(&self, _sender: &Address) -> bool {
         true
     }

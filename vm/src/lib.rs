@@ -1,17 +1,19 @@
-//! Synod's virtual machine (VM): a small EVM for the forks Cancun and Osaka. It sees the state only through a [`Host`].
+//! Synod's virtual machine (VM), a small EVM that supports the Cancun and Osaka forks.
 //!
-//! It is a pure function: host, block and transaction go in, and an [`Execution`] comes out. All changes to
-//! the state are in a value ([`StateDiff`]), which the ledger applies. The VM uses no clock, no I/O, no
-//! threads, and no hash maps with random order.
+//! The VM is a pure function from a [`Host`], a block and a transaction to an [`Execution`]. It reads the
+//! state only through the host, and returns all changes as a [`StateDiff`] for the ledger to apply. It uses
+//! no clock, I/O, threads or randomly ordered hash maps.
 //!
-//! Where to find things:
-//! - [`opcode`]: the tables of instructions; `interpreter` runs them (`interpreter/storage.rs` has `SSTORE`);
-//! - [`gas`]: the gas schedule; [`fork`]: the rules that differ between forks;
-//! - `machine`: runs the frames; `journal`: the state with undo; `memory`: one buffer for all frames;
-//! - [`transaction`]: checks, the payment and refund of gas, fees; `eth_call` and estimation;
-//! - [`precompile`], [`tracer`], and with the feature `state-tests` the runner of the official tests;
-//! - `contracts/` (next to `src/`): example contracts in Solidity; with the feature `bench`, programs for
-//!   benchmarks.
+//! - [`opcode`] has the instruction tables, and `interpreter` executes the instructions.
+//! - [`gas`] has the gas schedule, and [`fork`] has the rules that differ between forks.
+//! - `machine` runs the call frames, `journal` holds the revertible state, and `memory` is one buffer for all
+//!   frames.
+//! - [`transaction`] validates transactions, handles gas payment, refunds and fees, and implements `eth_call`
+//!   and gas estimation.
+//! - [`precompile`] has the precompiled contracts, and [`tracer`] has the tracers.
+//! - The `state-tests` feature adds a runner for Ethereum's official tests, and the `bench` feature adds
+//!   benchmark programs.
+//! - `contracts/` (next to `src/`) has example contracts in Solidity.
 //!
 //! ```
 //! use alloy_primitives::{Address, U256, bytes};

@@ -1,8 +1,8 @@
-//! Runs a transaction's frames. They are on an explicit stack on the heap, so even the deepest chain of calls
-//! needs no native recursion (EVM-3).
+//! Runs a transaction's call frames. The frames are kept on an explicit stack on the heap, so even the
+//! deepest call chain needs no native recursion (EVM-3).
 //!
-//! The interpreter runs the topmost frame until it ends or makes a call or creation. A call to a precompiled
-//! contract, or to an account without code, ends at once and needs no frame.
+//! The interpreter runs the top frame until it ends, or starts a call or creation. A call to a precompile or
+//! to an account without code completes immediately, without a frame.
 
 use crate::code::Code;
 use crate::frame::{Environment, Frame, Input, Scope, Source, Stacks};
@@ -16,28 +16,30 @@ use crate::tracer::{CallEnd, CallKind, CallStart, Tracer};
 use alloy_primitives::{Address, U256};
 use std::sync::Arc;
 
-/// A frame at this depth cannot make another one. The transaction's own frame has depth 0 (EVM-2).
+/// The maximum call depth, at which a frame cannot start another call. The transaction's top-level frame has
+/// depth 0 (EVM-2).
 const DEPTH_LIMIT: usize = 1024;
 
-/// How a transaction or a frame of it ended.
+/// The outcome of a transaction or call frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Status {
-    /// It succeeded.
+    /// Execution succeeded.
     Success,
-    /// It reverted its changes itself (`REVERT`). Unused gas is returned.
+    /// The code executed `REVERT`. Its changes are undone, and unused gas is returned.
     Revert,
-    /// It failed. Its changes are undone, and all its gas is lost.
+    /// Execution ended with an exceptional halt, which undoes its changes and normally consumes all of its
+    /// gas.
     Halt(Halt),
 }
 
-/// The result of a frame. Its output is in the buffer for return data.
+/// The status and remaining gas of a finished frame. The frame's output is in the shared return data buffer.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct End {
     pub(crate) status: Status,
     pub(crate) gas_left: u64,
 }
 
-/// Buffers that are reused by the next transaction.
+/// The VM's frame, stack and memory buffers, which are reused across transactions to avoid allocations.
 #[derive(Default)]
 pub(crate) struct Buffers {
     frames: Vec<Frame>,
@@ -47,7 +49,7 @@ pub(crate) struct Buffers {
     pub(crate) segments: Segments,
 }
 
-/// The running transaction.
+/// The executor of one transaction, which manages its stack of call frames.
 pub(crate) struct Machine<'m, 'h, T> {
     pub(crate) buffers: &'m mut Buffers,
     pub(crate) journal: Journal<'h>,
@@ -56,10 +58,10 @@ pub(crate) struct Machine<'m, 'h, T> {
 }
 
 impl Buffers {
-    /// The most return data that may stay allocated between transactions, in bytes.
+    /// The capacity, in bytes, that the return data buffer retains between transactions.
     const KEPT_RETURN_BYTES: usize = 1 << 16;
 
-    /// Clears the last transaction's data, and frees the memory that only a large one needs.
+    /// Clears the previous transaction's data, and releases excess capacity.
     pub(crate) fn reset(&mut self) {
         self.frames.clear();
         self.stacks.shrink();
@@ -70,7 +72,7 @@ impl Buffers {
 }
 
 impl<T: Tracer> Machine<'_, '_, T> {
-    /// Runs the transaction's call with all its inner calls.
+    /// Runs the transaction's top-level call to completion, including all nested calls.
     pub(crate) fn run_call(&mut self, request: CallRequest) -> End {
         match self.call(request) {
             Some(end) => end,
@@ -78,7 +80,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
         }
     }
 
-    /// Runs the transaction's creation by `creator` with all its inner calls.
+    /// Runs the transaction's top-level contract creation to completion, including all nested calls.
     pub(crate) fn run_create(&mut self, request: CreateRequest, creator: AccountId) -> End {
         match self.create(request, creator) {
             Some(end) => end,
@@ -86,12 +88,12 @@ impl<T: Tracer> Machine<'_, '_, T> {
         }
     }
 
-    /// The output of the last frame.
+    /// Returns the output of the most recently finished frame.
     pub(crate) fn output(&self) -> &[u8] {
         &self.buffers.return_data
     }
 
-    /// Runs until the lowest frame has ended.
+    /// Runs frames until the top-level frame ends, and returns its result.
     fn run(&mut self) -> End {
         loop {
             match self.run_top_frame() {
@@ -140,7 +142,8 @@ impl<T: Tracer> Machine<'_, '_, T> {
         self.buffers.frames.last_mut().expect("a frame is running")
     }
 
-    /// Starts a call. Returns its result if it needs no frame.
+    /// Starts a call. Returns the result if the call completes immediately, or `None` if a new frame was
+    /// pushed.
     fn call(&mut self, request: CallRequest) -> Option<End> {
         self.tracer.enter(&CallStart {
             kind: request.kind,
@@ -196,8 +199,8 @@ impl<T: Tracer> Machine<'_, '_, T> {
         None
     }
 
-    /// Checks the conditions for calls and creations: the depth is within the limit, and the payer has the
-    /// wei.
+    /// Checks the preconditions of a call or creation: the call depth limit, and that `payer` can afford
+    /// `value`.
     fn may_descend(&self, payer: AccountId, value: U256) -> Result<(), Halt> {
         let too_deep = DEPTH_LIMIT + usize::from(synod_types::mutant!("evm-one-frame-more"));
         if self.buffers.frames.len() > too_deep {
@@ -213,7 +216,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
         self.buffers.frames.last().map_or(0, |caller| caller.stack_base + caller.stack_height)
     }
 
-    /// A failing precompiled contract uses up all gas that it was given (EVM-14).
+    /// Runs a precompile. If the precompile fails, the call is reverted and consumes all of its gas (EVM-14).
     fn call_precompile(
         &mut self,
         precompile: Precompile,
@@ -233,7 +236,8 @@ impl<T: Tracer> Machine<'_, '_, T> {
         }
     }
 
-    /// Starts a creation. Returns its result if it fails at once.
+    /// Starts a contract creation. Returns the result if the creation fails immediately, or `None` if a new
+    /// frame was pushed.
     fn create(&mut self, request: CreateRequest, creator: AccountId) -> Option<End> {
         self.tracer.enter(&CallStart {
             kind: request.kind,
@@ -262,7 +266,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
         if !self.journal.may_deploy(&self.environment.origin) {
             return Some(End { status: Status::Halt(Halt::MayNotDeploy), gas_left: request.gas });
         }
-        // The creator's new nonce stays and the address stays warm, whatever follows (EVM-9).
+        // The nonce increment and the warming of the address persist even if the creation fails (EVM-9).
         let before = self.journal.checkpoint();
         self.journal.increment_nonce(creator);
         let (account, _) = self.journal.access(&request.address);
@@ -295,7 +299,8 @@ impl<T: Tracer> Machine<'_, '_, T> {
         None
     }
 
-    /// Ends the topmost frame and passes its result to its caller. Returns the result of the lowest frame.
+    /// Pops the current frame, and passes its result to the calling frame. If there is no calling frame,
+    /// returns the result instead.
     fn end_top_frame(&mut self, exit: Exit) -> Option<End> {
         let frame = self.buffers.frames.pop().expect("a frame is running");
         let end = self.end_frame(&frame, exit);
@@ -359,8 +364,8 @@ impl<T: Tracer> Machine<'_, '_, T> {
         self.deliver(end, if success { address.into_word().into() } else { U256::ZERO });
     }
 
-    /// Returns the remaining gas to the caller and pushes `result`. There is room, since the call took its
-    /// operands from the stack.
+    /// Returns a finished call's unused gas to the caller, and pushes `result`. The stack cannot overflow,
+    /// because the call's operands were popped.
     fn deliver(&mut self, end: End, result: U256) {
         let caller = self.buffers.frames.last_mut().expect("a call has a caller");
         caller.gas += end.gas_left;
@@ -378,8 +383,8 @@ impl<T: Tracer> Machine<'_, '_, T> {
     }
 }
 
-/// Deploys the code that init code returned (EVM-9). It must not be too long or begin with 0xEF, and it is
-/// charged for. Returns the gas left.
+/// Stores the code that init code returned, and returns the gas left after the deposit cost (EVM-9). Fails if
+/// the code is too long, starts with 0xEF, or cannot be paid for.
 fn deploy(journal: &mut Journal<'_>, frame: &Frame, code: &[u8]) -> Result<u64, Halt> {
     if code.first() == Some(&0xef) && !synod_types::mutant!("evm-ef-code-allowed") {
         return Err(Halt::CodeBeginsWithEf);
@@ -392,8 +397,7 @@ fn deploy(journal: &mut Journal<'_>, frame: &Frame, code: &[u8]) -> Result<u64, 
     Ok(gas_left)
 }
 
-/// The bytes of an input: from the transaction, or from the memory of the caller, which is still the topmost
-/// frame.
+/// Returns the bytes that `input` refers to, in the transaction's data or in the caller's memory.
 fn bytes<'a>(input: Input, environment: &Environment<'a>, memory: &'a Memory) -> &'a [u8] {
     match input.source {
         Source::Transaction => &environment.data[input.start..input.start + input.len],
@@ -402,7 +406,7 @@ fn bytes<'a>(input: Input, environment: &Environment<'a>, memory: &'a Memory) ->
 }
 
 impl CallKind {
-    /// Returns whether it creates a contract.
+    /// Returns true for `CREATE` and `CREATE2`.
     pub fn is_creation(self) -> bool {
         matches!(self, Self::Create | Self::Create2)
     }

@@ -1,20 +1,22 @@
-//! Memory: one buffer for all frames of a transaction. Each frame has a window at its end.
+//! Implements EVM memory as one buffer that all frames of a transaction share. Each frame owns a window of
+//! the buffer, and the running frame's window is at the end.
 //!
-//! A callee's window begins where its caller's ends, so a call allocates nothing. The callee can read its
-//! call data in place in the caller's window, which cannot change while the callee runs. Gas is charged
-//! before anything is allocated (EVM-1).
+//! A callee's window begins where its caller's ends, so a call needs no allocation. The callee reads its call
+//! data directly from the caller's window, which cannot change during the call. Gas is always charged before
+//! memory is allocated (EVM-1).
 
 use crate::gas;
 use crate::halt::Halt;
 use alloy_primitives::U256;
 
-/// More memory than this is always out of gas: 4 GiB cost 2⁴⁵ gas, far above any block's limit.
+/// The memory size beyond which expansion always runs out of gas. 4 GiB would cost 2⁴⁵ gas, far above any
+/// block's limit.
 const LIMIT_BYTES: usize = 0xffff_ffe0;
 
-/// The most memory that may stay allocated between transactions.
+/// The capacity, in bytes, that the memory buffer retains between transactions.
 const KEPT_BYTES: usize = 1 << 20;
 
-/// The memory of the running frame, after the memory of its callers.
+/// The memory of all active frames in one buffer. The running frame's memory starts at `base`.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
     buffer: Vec<u8>,
@@ -29,45 +31,48 @@ impl Memory {
         self.base = 0;
     }
 
-    /// Opens an empty window for a callee and returns the caller's base, for [`Self::leave`].
+    /// Starts an empty memory for a new frame. Returns the caller's base offset, to be passed to
+    /// [`Self::leave`].
     pub(crate) fn enter(&mut self) -> usize {
         std::mem::replace(&mut self.base, self.buffer.len())
     }
 
-    /// Removes the window of the frame that ended, and returns to its caller's.
+    /// Discards the finished frame's memory, and switches back to its caller's memory.
     pub(crate) fn leave(&mut self, caller_base: usize) {
         self.buffer.truncate(self.base);
         self.base = caller_base;
     }
 
-    /// The size of the window in bytes, always whole words.
+    /// Returns the size of the current frame's memory in bytes, which is always a multiple of 32.
     #[inline(always)]
     pub(crate) fn len(&self) -> usize {
         self.buffer.len() - self.base
     }
 
-    /// The size of all frames' windows, in bytes.
+    /// Returns the combined memory size of all active frames, in bytes.
     pub(crate) fn total(&self) -> usize {
         self.buffer.len()
     }
 
-    /// The whole window.
+    /// Returns the current frame's whole memory.
     pub(crate) fn window(&self) -> &[u8] {
         &self.buffer[self.base..]
     }
 
-    /// The start of the window in the buffer. Call data is passed on as a range of the buffer.
+    /// Returns the offset of the current frame's memory in the shared buffer. Call data is passed to callees
+    /// as a range of that buffer.
     pub(crate) fn base(&self) -> usize {
         self.base
     }
 
-    /// A range of the whole buffer.
+    /// Returns a range of the shared buffer, which may lie in any frame's memory.
     #[inline(always)]
     pub(crate) fn absolute(&self, start: usize, len: usize) -> &[u8] {
         &self.buffer[start..start + len]
     }
 
-    /// Makes `len` bytes at `offset` usable, and charges for growth. Returns the gas left.
+    /// Expands the current frame's memory to cover `len` bytes at `offset`, and charges for the growth.
+    /// Returns the remaining gas.
     #[inline(always)]
     pub(crate) fn expand(&mut self, gas: u64, offset: usize, len: usize) -> Result<u64, Halt> {
         match offset.checked_add(len) {
@@ -90,7 +95,7 @@ impl Memory {
         Ok(left)
     }
 
-    /// Reads a word. The range must have been expanded.
+    /// Reads the 32-byte word at `offset`. Memory must already be expanded to cover it.
     #[inline(always)]
     pub(crate) fn word(&self, offset: usize) -> U256 {
         let start = self.base + offset;
@@ -98,7 +103,7 @@ impl Memory {
         U256::from_be_bytes(*bytes)
     }
 
-    /// Writes a word. The range must have been expanded.
+    /// Writes a 32-byte word at `offset`. Memory must already be expanded to cover it.
     #[inline(always)]
     pub(crate) fn set_word(&mut self, offset: usize, value: &U256) {
         let start = self.base + offset;
@@ -106,14 +111,15 @@ impl Memory {
         *bytes = value.to_be_bytes();
     }
 
-    /// Writes a byte. The range must have been expanded.
+    /// Writes one byte at `offset`. Memory must already be expanded to cover it.
     #[inline(always)]
     pub(crate) fn set_byte(&mut self, offset: usize, value: u8) {
         let at = self.base + offset;
         self.buffer[at] = value;
     }
 
-    /// A range of the window. It must have been expanded.
+    /// Returns `len` bytes at `offset` of the current frame's memory, which must already be expanded to cover
+    /// them.
     #[inline(always)]
     pub(crate) fn slice(&self, offset: usize, len: usize) -> &[u8] {
         // An empty range may have any offset, even beyond the window.
@@ -123,7 +129,8 @@ impl Memory {
         self.absolute(self.base + offset, len)
     }
 
-    /// Copies `source[from..]` to `len` bytes at `offset`, with zeros past the end of `source` (EVM-8).
+    /// Copies `len` bytes from `source[from..]` into memory at `offset`, padding with zeros past the end of
+    /// `source` (EVM-8).
     pub(crate) fn copy_padded(&mut self, offset: usize, len: usize, source: &[u8], from: usize) {
         if len == 0 {
             return;
@@ -132,8 +139,8 @@ impl Memory {
         copy_padded(&mut self.buffer[start..start + len], source, from);
     }
 
-    /// Copies a range of the callers' windows, given as (start, length), with zeros past its end. It is used
-    /// for call data.
+    /// Copies call data from a caller's memory into the current frame's memory, padding with zeros. `source`
+    /// is the call data's (start, length) in the shared buffer.
     pub(crate) fn copy_from_callers(
         &mut self,
         offset: usize,
@@ -149,7 +156,8 @@ impl Memory {
         copy_padded(&mut window[offset..offset + len], &callers[start..start + source_len], from);
     }
 
-    /// `MCOPY`: both ranges must have been expanded, and may overlap (EVM-11).
+    /// Copies bytes within the current frame's memory, for `MCOPY`. Both ranges must already be expanded, and
+    /// may overlap (EVM-11).
     pub(crate) fn copy_within(&mut self, to: usize, from: usize, len: usize) {
         if len == 0 {
             return;
@@ -167,7 +175,7 @@ fn copy_padded(target: &mut [u8], source: &[u8], from: usize) {
     target[copied..].fill(0);
 }
 
-/// A stack item as an offset or length; `None` if no memory can be that large.
+/// Converts a stack item to an offset or length, or returns `None` if it does not fit in a `usize`.
 #[inline(always)]
 pub(crate) fn small(value: &U256) -> Option<usize> {
     match value.as_limbs() {
@@ -176,7 +184,8 @@ pub(crate) fn small(value: &U256) -> Option<usize> {
     }
 }
 
-/// A stack item as an offset. Larger numbers become the largest offset, which has the same effect.
+/// Converts a stack item to an offset, saturating at `usize::MAX`. Any larger offset would be equally out of
+/// range.
 #[inline(always)]
 pub(crate) fn saturated(value: &U256) -> usize {
     small(value).unwrap_or(usize::MAX)
@@ -208,7 +217,7 @@ mod tests {
         assert_eq!(memory.buffer.capacity(), 0);
     }
 
-    /// A callee sees zeros in its window and cannot change its caller's.
+    /// Checks that a callee starts with zeroed memory, and cannot change its caller's memory.
     #[test]
     fn windows_are_apart() {
         let mut memory = Memory::default();

@@ -1,28 +1,28 @@
-//! The opcode table: each instruction's name, stack use, base gas, and whether it changes the state.
+//! Defines the opcode table, with each instruction's name, stack effect, base gas, and whether it changes the
+//! state.
 //!
-//! The interpreter's checks, code analysis, tracers, and the fuzzer's generator and coverage report all read
-//! this one table. The gas in it is always charged; an instruction itself adds the gas that depends on its
-//! operands or the state (see [`crate::gas`]). Yellow Paper, appendix H, as of Osaka.
-//! Cancun's table is the same without `CLZ`.
+//! The interpreter, code analysis, tracers and the fuzzer all use this one table. Its gas is always charged,
+//! and each instruction adds any cost that depends on its operands or the state (see [`crate::gas`]). The
+//! table follows appendix H of the Yellow Paper, as of Osaka. Cancun's table only lacks `CLZ`.
 
 /// The properties of an instruction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Opcode {
-    /// The name in the Yellow Paper.
+    /// The instruction's mnemonic, as in the Yellow Paper.
     pub name: &'static str,
-    /// Items taken from the stack.
+    /// The number of items that the instruction pops from the stack.
     pub inputs: u8,
-    /// Items left on the stack.
+    /// The number of items that the instruction pushes onto the stack.
     pub outputs: u8,
-    /// Gas charged before the instruction runs.
+    /// The base gas, which is charged before the instruction runs.
     pub gas: u16,
-    /// Bytes of code after the opcode that are data (`PUSH1` to `PUSH32`).
+    /// The number of immediate data bytes after the opcode, which is non-zero only for `PUSH1` to `PUSH32`.
     pub immediate: u8,
-    /// Whether it changes the state. A static frame refuses such an instruction (EIP-214).
+    /// True if the instruction changes the state, and is therefore forbidden in a static call (EIP-214).
     pub writes: bool,
 }
 
-/// Whether an instruction changes the state: the last column of the table.
+/// The value in the opcode table's last column for an instruction that does not change the state.
 const PLAIN: bool = false;
 const WRITES: bool = true;
 
@@ -33,7 +33,8 @@ macro_rules! opcodes {
             pub const $name: u8 = $byte;
         )*
 
-        /// Osaka's instructions by opcode byte. `None` is an undefined one, which halts the frame.
+        /// Osaka's instruction table, indexed by opcode byte. `None` marks an undefined opcode, which halts
+        /// the frame.
         pub const OSAKA: [Option<Opcode>; 256] = {
             let mut table = [None; 256];
             $(
@@ -215,18 +216,18 @@ opcodes! {
     0xff SELFDESTRUCT     1  0   5000  WRITES
 }
 
-/// Cancun's instructions by opcode byte.
+/// Cancun's instruction table, indexed by opcode byte.
 pub const TABLE: [Option<Opcode>; 256] = {
     let mut table = OSAKA;
     table[CLZ as usize] = None;
     table
 };
 
-/// The table's row for a defined opcode.
+/// Returns the properties of a defined opcode.
 ///
 /// # Panics
 ///
-/// For an undefined byte. The interpreter calls it with constants only.
+/// Panics if the opcode is undefined.
 pub(crate) const fn row(opcode: u8) -> Opcode {
     match OSAKA[opcode as usize] {
         Some(row) => row,
@@ -234,12 +235,12 @@ pub(crate) const fn row(opcode: u8) -> Opcode {
     }
 }
 
-/// The name of an opcode byte, for traces and reports.
+/// Returns the mnemonic of an opcode byte, for traces and reports.
 pub fn name(opcode: u8) -> &'static str {
     OSAKA[opcode as usize].map_or("undefined", |row| row.name)
 }
 
-/// The number of bytes of push data after an opcode byte.
+/// Returns the number of bytes of push data that follow an opcode.
 pub(crate) const fn immediate_length(opcode: u8) -> u8 {
     if opcode >= 0x60 && opcode <= 0x7f { opcode - 0x5f } else { 0 }
 }
@@ -248,7 +249,8 @@ pub(crate) const fn immediate_length(opcode: u8) -> u8 {
 mod tests {
     use super::*;
 
-    /// EVM-11, EVM-12: Cancun defines 149 instructions, and the families are regular.
+    /// Checks the number of instructions in each fork, and the regularity of instruction families such as
+    /// `PUSHn` (EVM-11, EVM-12).
     #[test]
     fn the_table_has_the_instructions_of_cancun() {
         assert_eq!(TABLE.iter().flatten().count(), 149);
@@ -264,7 +266,8 @@ mod tests {
         }
     }
 
-    /// EVM-7: the table marks every instruction that a static frame refuses (except `CALL` with value).
+    /// Checks that the table marks every instruction that is forbidden in a static call, apart from `CALL`
+    /// with value (EVM-7).
     #[test]
     fn evm_7_the_writers_are_marked() {
         let writers: Vec<_> = TABLE.iter().flatten().filter(|row| row.writes).map(|row| row.name).collect();

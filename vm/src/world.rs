@@ -1,4 +1,4 @@
-//! A whole state in memory: the simplest [`Host`], for tests, tools and examples.
+//! Provides a complete in-memory state, the simplest [`Host`], for tests, tools and examples.
 
 use crate::code::code_hash;
 use crate::diff::StateDiff;
@@ -6,14 +6,14 @@ use crate::host::{Account, Host};
 use alloy_primitives::{Address, B256, Bytes, U256, keccak256};
 use std::collections::BTreeMap;
 
-/// Accounts, their storage and all code.
+/// An in-memory state with all accounts, storage and code.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct World {
-    /// Every account.
+    /// All existing accounts, by address.
     pub accounts: BTreeMap<Address, Account>,
-    /// The filled slots of each account, without zeros and empty maps.
+    /// The non-zero storage slots of each account. Accounts without storage have no entry.
     pub storage: BTreeMap<Address, BTreeMap<U256, U256>>,
-    /// Code by hash.
+    /// The contract code, by code hash.
     pub code: BTreeMap<B256, Bytes>,
 }
 
@@ -37,7 +37,7 @@ impl World {
         }
     }
 
-    /// The code of an account; empty if it has none.
+    /// Returns an account's code, which is empty if the account has none.
     pub fn code_of(&self, address: &Address) -> Bytes {
         let account = self.accounts.get(address);
         account.and_then(|account| self.code.get(&account.code_hash)).cloned().unwrap_or_default()
@@ -47,7 +47,7 @@ impl World {
     ///
     /// # Panics
     ///
-    /// When `diff` does not fit this state: each change names the value that it replaces.
+    /// Panics if the old values in `diff` do not match this state.
     pub fn apply(&mut self, diff: &StateDiff) {
         self.code.extend(diff.code.iter().map(|(hash, code)| (*hash, code.clone())));
         for (address, change) in &diff.accounts {
@@ -69,8 +69,8 @@ impl World {
 
     /// Undoes the changes of one transaction.
     ///
-    /// The diff does not hold the storage of a removed account. Such an account was created by the same
-    /// transaction, or had no storage.
+    /// A removed account needs no storage restored, because it was either created by the same transaction or
+    /// had no storage.
     pub fn undo(&mut self, diff: &StateDiff) {
         for (address, change) in &diff.accounts {
             match change.before {
@@ -83,7 +83,7 @@ impl World {
         }
     }
 
-    /// The sum of all balances, in wei.
+    /// Returns the sum of all balances, in wei.
     pub fn total(&self) -> U256 {
         self.accounts.values().map(|account| account.balance).sum()
     }
@@ -118,7 +118,8 @@ impl Host for World {
         self.storage.contains_key(address)
     }
 
-    /// As in the official test runners: the hash of the number in decimal digits.
+    /// Returns a placeholder block hash as the official test runners do: the Keccak-256 of the number in
+    /// decimal.
     fn block_hash(&self, number: u64) -> B256 {
         keccak256(number.to_string())
     }

@@ -1,6 +1,8 @@
-//! Runs a victim in a process of its own, so that its memory can be measured. It is the test binary, started
-//! again for one ignored test. It prints its address, reads its orders from standard input, and checks its
-//! own memory at the end.
+//! Runs the target of a hostile-input test (the victim) in a separate process, so that its memory use can be
+//! measured.
+//!
+//! The victim is the test binary, restarted to run one ignored test. It prints its address, reads commands
+//! from standard input, and checks its own memory use before it exits.
 
 #![allow(clippy::unwrap_used, reason = "only tests run this")]
 
@@ -11,10 +13,10 @@ use std::time::Duration;
 
 const MARK: &str = "SYNOD_HOSTILE_VICTIM";
 const AT: &str = "victim at ";
-/// A victim starts in a hundredth of this time.
+/// The timeout for the victim process to start, about 100 times its usual startup time.
 const START: Duration = Duration::from_secs(60);
 
-/// The victim's process. It is killed when this is dropped, however the test ends.
+/// A handle to the victim process. Dropping the handle kills the process, even if the test panics.
 pub struct Apart {
     child: Child,
     orders: Option<ChildStdin>,
@@ -22,7 +24,8 @@ pub struct Apart {
 }
 
 impl Apart {
-    /// Starts the ignored test of this name, and returns what it printed.
+    /// Runs the ignored test `test` as the victim process. Returns the handle and the address that the victim
+    /// announced.
     pub fn start(test: &str) -> (Self, String) {
         Self::of(Command::new(std::env::current_exe().unwrap()).args([
             "--exact",
@@ -57,7 +60,8 @@ impl Apart {
         writeln!(self.orders.as_ref().unwrap(), "{what}").unwrap();
     }
 
-    /// Sends the last order. The victim then checks its own memory.
+    /// Sends the last command, and asserts that the victim process passes its memory check and exits
+    /// successfully.
     pub fn end(mut self, what: &str) {
         self.order(what);
         drop(self.orders.take());
@@ -77,7 +81,7 @@ impl Drop for Apart {
     }
 }
 
-/// The victim's address, from the line in which it prints it. `None` if it ends without that line.
+/// Reads the victim's output until it announces its address. Returns `None` if the output ends first.
 fn read_announcement(said: &mut impl BufRead) -> Option<String> {
     let mut line = String::new();
     while said.read_line(&mut line).ok()? > 0 {
@@ -89,12 +93,12 @@ fn read_announcement(said: &mut impl BufRead) -> Option<String> {
     None
 }
 
-/// Whether this process is a victim. It is not one if somebody runs all ignored tests.
+/// Returns true if this process was started as a victim, and not by an ordinary run of all ignored tests.
 pub fn is_victim() -> bool {
     std::env::var_os(MARK).is_some()
 }
 
-/// Tells the parent process that this one is ready, and its address.
+/// Tells the parent process that the victim is ready at the address `at`.
 pub fn announce(at: &str) {
     println!("{AT}{at}");
 }

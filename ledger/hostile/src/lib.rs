@@ -1,9 +1,10 @@
-//! Measures the hostile-input tests of all crates: the number of inputs, what a decoder must preserve, and the
-//! memory of the process.
+//! Shared support for the hostile-input tests of all crates. It sets the number of inputs, checks that
+//! decoders round-trip, and measures the memory use of the process.
 //!
-//! A decoder refuses an input, or decodes it and encodes the value again. Bytes are canonical, so an accepted
-//! input must be encoded to the same bytes (CRY-4). Texts may have several spellings, so the encoded text
-//! must decode to itself. No input may cause a panic, take long, or make the process grow.
+//! A decoder under test either rejects an input, or decodes it and re-encodes the value. Binary encodings are
+//! canonical, so an accepted input must re-encode to the same bytes (CRY-4). A text may have several
+//! spellings, so only the re-encoded text must round-trip unchanged. No input may cause a panic, or use
+//! excessive time or memory.
 
 #![allow(clippy::print_stdout, reason = "tests read the figures")]
 
@@ -14,9 +15,9 @@ use std::time::{Duration, Instant};
 
 use synod_types::hostile::Mutator;
 
-/// The most that hostile inputs may make a process grow at any time, in bytes.
+/// The maximum peak memory growth that hostile inputs may cause in a process, in bytes.
 pub const GROWTH: u64 = 64 * 1024 * 1024;
-/// The longest that a decoder may take for an input of a few kilobytes.
+/// The time limit for decoding one input of a few kilobytes.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The number of hostile inputs in a test: `SYNOD_HOSTILE_INPUTS`, or `default`.
@@ -29,11 +30,12 @@ pub fn seed() -> u64 {
     std::env::var("SYNOD_HOSTILE_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1)
 }
 
-/// Runs the body of a test in a process of its own, so that its memory can be measured. That is the test's
-/// binary, started again for this one test. `path` is `module_path!()` of the test's module.
+/// Runs the body of a test in a separate process, so that its memory use can be measured.
+///
+/// The test binary is restarted to run only this test. `path` is the `module_path!()` of the test's module.
 ///
 /// # Panics
-/// If the body panics.
+/// Panics if the body panics.
 pub fn alone(path: &str, test: &str, body: impl FnOnce()) {
     const MARK: &str = "SYNOD_HOSTILE_ALONE";
     let within = path.split_once("::").map_or("", |(_, module)| module);
@@ -54,7 +56,7 @@ pub fn alone(path: &str, test: &str, body: impl FnOnce()) {
     assert!(said.contains("1 passed"), "no test is called {name}");
 }
 
-/// Measures this process's memory from a moment on.
+/// Measures the memory growth of this process since the measurement was started.
 #[derive(Debug, Clone, Copy)]
 pub struct Memory {
     start: u64,
@@ -62,29 +64,29 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// Starts measuring.
+    /// Starts a measurement, with the current memory use as the baseline.
     pub fn start() -> Self {
-        // Writing 5 there resets the system's record of the highest use. Where that fails, the record covers
-        // the whole life of the process, so the test is stricter.
+        // Writing 5 to this file resets the kernel's peak RSS counter. If the write fails, the peak covers
+        // the whole life of the process, which only makes the test stricter.
         let _ = std::fs::write("/proc/self/clear_refs", "5");
         Self { start: status("VmRSS:"), data_at_start: status("RssAnon:") }
     }
 
-    /// How many bytes the process has grown at most. 0 where the system does not tell.
+    /// Returns the peak growth of resident memory in bytes, or 0 if the operating system does not report it.
     pub fn peak(&self) -> u64 {
         status("VmHWM:").saturating_sub(self.start)
     }
 
-    /// How many bytes the process's data has grown until now. Its code does not count: the system may map
-    /// megabytes of it at a function's first call.
+    /// Returns the current growth of anonymous memory in bytes. Code pages are excluded, because the first
+    /// call of a function may map megabytes of them.
     pub fn grown(&self) -> u64 {
         status("RssAnon:").saturating_sub(self.data_at_start)
     }
 
-    /// Prints the figures, and checks that the process grew by at most [`GROWTH`].
+    /// Prints the memory measurements, and checks that the process grew by at most [`GROWTH`].
     ///
     /// # Panics
-    /// If it grew by more.
+    /// Panics if the peak growth exceeds the limit.
     pub fn check(&self, what: &str) {
         let peak = self.peak();
         let grown = self.grown();
@@ -95,14 +97,14 @@ impl Memory {
     }
 }
 
-/// The value in a line of `/proc/self/status`, in bytes.
+/// Returns the field `name` of `/proc/self/status`, in bytes.
 fn status(name: &str) -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix(name));
     line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok()).unwrap_or(0) * 1024
 }
 
-/// Decodes an input and encodes the value again. `None` if the input is refused.
+/// A function that decodes an input and re-encodes the value, or returns `None` if it rejects the input.
 pub type Rewrite = Box<dyn Fn(&[u8]) -> Option<Vec<u8>>>;
 
 /// A decoder under test.
@@ -114,7 +116,7 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// A decoder of canonical bytes.
+    /// Creates a test subject for a canonical binary encoding.
     pub fn bytes(
         name: &'static str,
         samples: Vec<Vec<u8>>,
@@ -123,7 +125,7 @@ impl Decoder {
         Self { name, samples, is_text: false, rewrite: Box::new(rewrite) }
     }
 
-    /// A decoder of texts.
+    /// Creates a test subject for a text format.
     pub fn text(
         name: &'static str,
         samples: &[&str],
@@ -134,8 +136,8 @@ impl Decoder {
         Self { name, samples, is_text: true, rewrite: Box::new(rewrite) }
     }
 
-    /// The encoded result, and how long it took. A slow input is tried three times and the shortest time
-    /// counts, because a busy machine sometimes makes a process wait.
+    /// Decodes and re-encodes `input`, and returns the result with the elapsed time. A slow input is run
+    /// three times and the shortest time counts, because a busy machine may stall the process.
     fn timed(&self, input: &[u8]) -> (Option<Vec<u8>>, Duration) {
         let once = || {
             let begun = Instant::now();
@@ -148,7 +150,7 @@ impl Decoder {
         (written, taken.min(once().1).min(once().1))
     }
 
-    /// Tries this many inputs.
+    /// Tests the decoder with `inputs` mutations of its samples.
     fn run(&self, seed: u64, inputs: u64) {
         for sample in &self.samples {
             let written =
@@ -180,7 +182,7 @@ impl Decoder {
     }
 }
 
-/// Tries `total` inputs, spread over the decoders.
+/// Tests the decoders with `total` mutated inputs, divided evenly among them.
 pub fn try_decoders(decoders: &[Decoder], total: u64) {
     let share = total.div_ceil(decoders.len() as u64);
     let memory = Memory::start();

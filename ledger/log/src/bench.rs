@@ -1,7 +1,7 @@
-//! Measures how fast the log commits here, compared with a plain sync of the disk.
+//! Benchmarks commits to the block log on this machine, and compares them with plain disk syncs.
 //!
-//! One function measures and returns figures; the caller prints them. It reads the clock, which is why it has
-//! a file of its own.
+//! The benchmark returns its measurements for the caller to print. It is a separate module because it reads
+//! the clock.
 
 use std::time::{Duration, Instant};
 
@@ -11,51 +11,53 @@ use crate::blocks::BlockLog;
 use crate::disk::{Disk, DiskError, DiskFile};
 use synod_types::{B256, BlockHash, Height};
 
-/// A benchmark needs no unpredictable salt.
+/// A fixed checksum salt. A benchmark does not need an unpredictable salt.
 const SALT: Salt = Salt([0x5a; 16]);
 
-/// The amount of work to measure.
+/// The workload of a block log benchmark.
 #[derive(Debug, Clone, Copy)]
 pub struct LogLoad {
-    /// Bytes of a block.
+    /// The size of each block, in bytes.
     pub block_bytes: usize,
-    /// Commits to make, one block each.
+    /// The number of commits to make, with one block each.
     pub commits: u32,
-    /// How many plain syncs of the disk to compare with.
+    /// The number of plain disk syncs to measure as a baseline.
     pub raw_syncs: u32,
 }
 
-/// The results.
+/// The results of a block log benchmark.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct LogFigures {
-    /// Bytes of a block.
+    /// The size of each block, in bytes.
     pub block_bytes: usize,
-    /// Commits made.
+    /// The number of commits that were made.
     pub commits: u32,
     /// The time for all commits, including the preparation of segments.
     pub elapsed: Duration,
-    /// The time of one commit.
+    /// The latency distribution of a single commit.
     pub commit: Percentiles,
-    /// The time to open the log again, which reads and checks all of it.
+    /// The time to reopen the log, which reads and verifies all of its content.
     pub boot: Duration,
-    /// Writing as many bytes over existing zeros, then `fdatasync`: no commit can be faster.
+    /// The latency of writing one block's bytes over preallocated zeros and calling `fdatasync`. This is the
+    /// lower bound for a commit.
     pub raw_in_place: Percentiles,
-    /// Appending as many bytes to a growing file, then `fdatasync`: the cost that preallocation avoids.
+    /// The latency of appending one block's bytes to a growing file and calling `fdatasync`. This shows the
+    /// cost that preallocation avoids.
     pub raw_growing: Percentiles,
 }
 
 impl LogFigures {
-    /// Commits per second.
+    /// Returns the number of commits per second.
     pub fn commits_per_second(&self) -> f64 {
         f64::from(self.commits) / self.elapsed.as_secs_f64()
     }
 
-    /// Megabytes of payload read and checked per second at boot.
+    /// Returns the rate at which opening the log reads and verifies block data, in megabytes per second.
     pub fn boot_megabytes_per_second(&self) -> f64 {
         f64::from(self.commits) * self.block_bytes as f64 / 1e6 / self.boot.as_secs_f64()
     }
 
-    /// Megabytes of payload committed per second.
+    /// Returns the commit throughput, in megabytes of block data per second.
     pub fn megabytes_per_second(&self) -> f64 {
         self.commits_per_second() * self.block_bytes as f64 / 1e6
     }
@@ -64,22 +66,22 @@ impl LogFigures {
 /// Percentiles of measured durations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Percentiles {
-    /// The median.
+    /// The median duration.
     pub p50: Duration,
-    /// 90 % are shorter.
+    /// The 90th percentile.
     pub p90: Duration,
-    /// 95 % are shorter.
+    /// The 95th percentile.
     pub p95: Duration,
-    /// 99 % are shorter.
+    /// The 99th percentile.
     pub p99: Duration,
-    /// The longest.
+    /// The longest duration.
     pub max: Duration,
 }
 
-/// Measures a block log in a fresh folder of its own, and the plain disk in another one.
+/// Benchmarks a new block log in the directory `log_disk`, and plain writes in the directory `raw_disk`.
 ///
 /// # Errors
-/// Errors of the log or the disk; [`super::LogError::Exists`] when the folder holds a log.
+/// Fails on a log or disk error, or with [`super::LogError::Exists`] if `log_disk` already contains a log.
 pub fn measure<D: Disk>(log_disk: D, raw_disk: &D, load: LogLoad) -> Result<LogFigures, BlockLogError> {
     let block = vec![0xa5; load.block_bytes];
     let (log, elapsed, commits) = measure_log(log_disk, &block, load.commits)?;
@@ -116,7 +118,7 @@ fn measure_log<D: Disk>(
         log.commit()?;
         times.push(begun.elapsed());
         parent = hash;
-        // Between two commits, do one step, as an idle node does.
+        // Preallocate part of the next segment between commits, as an idle node does.
         log.prepare_ahead()?;
     }
     Ok((log, start.elapsed(), times))
@@ -148,7 +150,7 @@ fn measure_raw<D: Disk>(
 }
 
 impl Percentiles {
-    /// Computes them from these durations.
+    /// Computes the percentiles of `times`.
     pub fn of(mut times: Vec<Duration>) -> Self {
         times.sort_unstable();
         let at = |percent: usize| times.get((times.len() * percent / 100).min(times.len().saturating_sub(1)));

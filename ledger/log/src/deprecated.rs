@@ -1,4 +1,4 @@
-//! Names of 0.3.0.
+//! Deprecated aliases that keep code written for version 0.3.0 compiling.
 
 #![allow(missing_docs, reason = "each note names the replacement, which has the documentation")]
 

@@ -1,9 +1,9 @@
-//! Finds out which records stood in which of the damaged frames.
+//! Determines how recovered records were divided among a range of damaged frames.
 //!
-//! Peers can supply the blocks that a damaged run held, but they do not know how group commits cut them into
-//! frames. Two things help: a frame whose header survived names the length and the hash of its payload, and
-//! the chain of hashes accepts only one division. So the search tries divisions, guided by the surviving
-//! headers, and the number of tries is bounded.
+//! Peers can supply the lost blocks, but do not know how this node's group commits divided them into frames.
+//! Only the original division matches the hash chain, and any surviving frame header gives the length and
+//! hash of its payload. A bounded backtracking search therefore tries divisions, using the surviving headers
+//! to rule out candidates.
 
 use std::collections::BTreeMap;
 
@@ -16,17 +16,18 @@ use super::segment::open_segment;
 use super::{FrameNumber, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile};
 
-/// The largest number of hashes computed for one run.
+/// The maximum number of frame hashes that the search computes for one damaged range.
 const TRIES: u32 = 10_000;
-/// The longest run, in frames, that is searched, unless each frame held one record.
+/// The maximum length, in frames, of a damaged range that is searched. Ranges with one record per frame need
+/// no search and are exempt.
 const FRAMES: u64 = 512;
 
 impl<D: Disk> DamagedLog<D> {
-    /// Divides `records` among the frames of the damaged run that starts at `first`. Returns `None` when
-    /// these are not the run's records, or no division was found.
+    /// Divides `records` among the damaged frames that start at `first`, and returns the payload of each
+    /// frame. Returns `None` if no division that matches the hash chain is found.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn divide(&self, first: FrameNumber, records: &[Vec<u8>]) -> Result<Option<Vec<Vec<u8>>>, LogError> {
         let Some(damage) = self.damage().iter().find(|damage| damage.first == first) else {
             return Ok(None);
@@ -52,13 +53,14 @@ struct Division<'a> {
     damage: &'a Damage,
     records: &'a [Vec<u8>],
     headers: BTreeMap<FrameNumber, FrameHeader>,
-    /// One past the last record of each frame that is decided.
+    /// The exclusive end index in `records` of each frame that has been assigned so far.
     cuts: Vec<usize>,
     tries: u32,
 }
 
 impl Division<'_> {
-    /// Divides the records from `start` on among the frames from `number` on.
+    /// Recursively assigns `records[start..]` to the frames starting at `number`. Returns true if an
+    /// assignment matches the hash chain.
     fn search(&mut self, start: usize, number: FrameNumber, previous: B256) -> bool {
         let frames_left = (self.damage.first.0 + self.damage.frames - number.0) as usize;
         if frames_left == 0 {
@@ -83,8 +85,8 @@ impl Division<'_> {
         false
     }
 
-    /// Returns the frame's hash with this payload. Returns `None` when the surviving header contradicts it,
-    /// or no tries are left.
+    /// Returns the hash that frame `number` would have with `payload`. Returns `None` if the frame's
+    /// surviving header does not match, or if the search budget is exhausted.
     fn link(
         &mut self,
         header: Option<FrameHeader>,
@@ -101,7 +103,7 @@ impl Division<'_> {
     }
 }
 
-/// The headers of damaged frames that are still valid.
+/// Scans a damaged range for frame headers that are still valid.
 fn surviving_headers<D: Disk>(
     disk: &D,
     options: &LogOptions,

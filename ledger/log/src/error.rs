@@ -1,97 +1,97 @@
-//! Errors of a log.
+//! The error type of the frame log.
 
 use super::{FrameNumber, LogKind};
 use crate::disk::DiskError;
 
-/// Why a log failed.
+/// An error from a frame log.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
-    /// The disk failed. Unless it was full, the log has stopped.
+    /// A disk operation failed. Unless the disk was merely full, the log has stopped permanently.
     #[error(transparent)]
     Disk(#[from] DiskError),
     /// An earlier write or sync failed, so the content of the disk is unknown (GEN-4).
     #[error("the log stopped after a failed write or sync: check the disk, then restart the node")]
     Stopped,
-    /// The folder holds no marker, so no log was ever created here.
-    #[error("this folder has no {kind}, or its marker file is lost: create one, or restore the folder")]
+    /// The directory has no marker file. Either no log was created there, or the marker was lost.
+    #[error("this directory has no {kind}, or its marker file is lost: create one, or restore the directory")]
     Missing {
-        /// The log that was looked for.
+        /// The kind of log that was expected.
         kind: LogKind,
     },
-    /// A log already exists where one was to be created.
-    #[error("this folder already has a {kind}: open it")]
+    /// A log cannot be created because the directory already contains a log.
+    #[error("this directory already has a {kind}: open it")]
     Exists {
         /// The kind of the new log.
         kind: LogKind,
     },
     /// The files were written by another version of the program.
     #[error(
-        "{file} has format version {found}, but this program reads version {known}: use the version that \
-         wrote it, or move the folder away and sync again"
+        "{file} has format version {found}, but this program reads version {known}: use the version \
+         that wrote it, or move the directory away and sync again"
     )]
     Version {
-        /// The file.
+        /// The name of the incompatible file.
         file: String,
-        /// Its version.
+        /// The format version of the file.
         found: u32,
-        /// The version of this program.
+        /// The format version that this program reads.
         known: u32,
     },
     /// The file belongs to another kind of log.
-    #[error("{file} is not part of a {kind}: check the folder in the configuration")]
+    #[error("{file} is not part of a {kind}: check the directory in the configuration")]
     Kind {
-        /// The file.
+        /// The name of the unexpected file.
         file: String,
-        /// The log that was expected.
+        /// The kind of log that was expected.
         kind: LogKind,
     },
-    /// A file is damaged that must be whole.
-    #[error("{file} is damaged ({what}): restore it, or move the folder away and sync again")]
+    /// A file that the log requires is damaged.
+    #[error("{file} is damaged ({what}): restore it, or move the directory away and sync again")]
     Unreadable {
-        /// The file.
+        /// The name of the damaged file.
         file: String,
-        /// The problem.
+        /// A description of the damage.
         what: &'static str,
     },
-    /// A frame was good when the log was opened, but its checksum is wrong now. It is not served.
+    /// A frame failed its checksum when it was read, so its content is not returned.
     #[error("frame {frame} at byte {offset} of segment {segment} is damaged: restore it from a peer")]
     Damaged {
-        /// The segment.
+        /// The number of the segment that contains the frame.
         segment: u32,
-        /// The frame.
+        /// The number of the damaged frame.
         frame: FrameNumber,
-        /// Where it starts in the segment.
+        /// The byte offset of the frame in its segment.
         offset: u64,
     },
-    /// The frame was trimmed with everything below `floor` (GEN-13).
+    /// The requested frame has been pruned, like all frames below `floor` (GEN-13).
     #[error("frames below {floor} were trimmed: fetch a snapshot")]
     Trimmed {
-        /// The first frame that is kept.
+        /// The number of the oldest retained frame.
         floor: FrameNumber,
     },
     /// The frame does not exist, or is not yet durable.
     #[error("frame {frame} is not in the log: the log ends at frame {last}")]
     Unknown {
-        /// The frame.
+        /// The number of the requested frame.
         frame: FrameNumber,
         /// The last durable frame.
         last: FrameNumber,
     },
-    /// A frame was appended before the last one was synced (STO-1).
+    /// The caller tried to append a frame before the previous frame was committed (STO-1).
     #[error("the last frame is not committed: commit it first")]
     Uncommitted,
     /// The payload does not fit into a frame.
     #[error("{length} bytes do not fit into a frame of at most {limit}: split the group")]
     TooLarge {
-        /// Bytes of the payload.
+        /// The size of the payload, in bytes.
         length: usize,
-        /// The limit, in bytes.
+        /// The maximum payload size, in bytes.
         limit: usize,
     },
-    /// The payloads offered for a repair do not match the chain of hashes.
+    /// The payloads supplied for a repair do not match the hash chain.
     #[error("these payloads do not match the damaged frames ({why}): ask another peer")]
     WrongRepair {
-        /// The reason.
+        /// The reason why the payloads were rejected.
         why: &'static str,
     },
 }

@@ -1,7 +1,7 @@
-//! The frame log: append, commit, read, prepare, trim.
+//! The frame log is an append-only sequence of hash-chained frames, stored in preallocated segment files.
 //!
-//! The hot path is two operations: [`FrameLog::append`] writes one frame into a zeroed place, and
-//! [`FrameLog::commit`] syncs it. Nothing else in the log changes in between, and a second append is refused
+//! The hot path has two operations: [`FrameLog::append`] writes one frame into preallocated space, and
+//! [`FrameLog::commit`] syncs it. Nothing else in the log changes in between, and a second append is rejected
 //! until the commit (STO-1).
 
 use std::collections::VecDeque;
@@ -18,7 +18,7 @@ use super::segment::{Preparation, Segment, open_segment, segment_name, whole_byt
 use super::{Durable, FrameNumber, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile, PendingSync};
 
-/// An open, whole log. Made by [`super::open()`] or [`super::create()`].
+/// An open, undamaged log of hash-chained frames, obtained from [`super::open()`] or [`super::create()`].
 #[derive(Debug)]
 pub struct FrameLog<D: Disk> {
     pub(super) disk: D,
@@ -26,18 +26,19 @@ pub struct FrameLog<D: Disk> {
     pub(super) marker: Marker,
     pub(super) index: FrameIndex,
     pub(super) current: Segment<D::File>,
-    /// Where the next frame goes in the current segment, if it fits.
+    /// The byte offset in the current segment at which the next frame is written, if it fits.
     pub(super) offset: usize,
     pub(super) previous: B256,
     pub(super) spare: Spare<D::File>,
-    /// Segments right below the floor, ascending, that will be reused as new ones.
+    /// The numbers of the most recently pruned segments, in ascending order. Their files will be recycled as
+    /// new segments.
     trimmed: VecDeque<u32>,
     pending: Option<Pending>,
     stopped: bool,
     buffer: Vec<u8>,
 }
 
-/// The segment after the current one.
+/// The preallocation state of the segment that will follow the current segment.
 #[derive(Debug)]
 pub(super) enum Spare<F> {
     None,
@@ -77,11 +78,12 @@ impl<D: Disk> FrameLog<D> {
         }
     }
 
-    /// Writes `payload` as the next frame and returns its number. It is durable after [`FrameLog::commit`].
+    /// Writes `payload` as the next frame, and returns the frame's number. The frame is durable after
+    /// [`FrameLog::commit`].
     ///
     /// # Errors
-    /// [`LogError::Uncommitted`] and [`LogError::TooLarge`] change nothing. A full disk leaves the log as it
-    /// was: it can still be read, and appended to once there is space. Any other error stops the log.
+    /// After [`LogError::Uncommitted`], [`LogError::TooLarge`] or a full disk, the log is unchanged and
+    /// remains usable. Any other error stops the log permanently.
     pub fn append(&mut self, payload: &[u8]) -> Result<FrameNumber, LogError> {
         self.check_running()?;
         if self.pending.is_some() {
@@ -103,17 +105,17 @@ impl<D: Disk> FrameLog<D> {
         Ok(header.number)
     }
 
-    /// Syncs the last frame and returns the proof that everything appended is durable.
+    /// Syncs the last frame, and returns a token that proves that all appended frames are durable.
     ///
     /// # Errors
-    /// Any error stops the log for good: a failed sync is never retried (GEN-4).
+    /// Any error stops the log permanently, because a failed sync is never retried (GEN-4).
     pub fn commit(&mut self) -> Result<Durable, LogError> {
         let synced = self.pending_sync().map_or(Ok(()), |sync| sync());
         self.finish_commit(synced)
     }
 
-    /// The sync that the last frame still needs. It can run on another thread; pass its result to
-    /// [`FrameLog::finish_commit`].
+    /// Returns the sync that would make the last frame durable, if it is not yet. The sync does not borrow
+    /// the log; pass its result to [`FrameLog::finish_commit`].
     pub fn pending_sync(&self) -> Option<PendingSync> {
         let is_needed = self.pending.is_some() && !self.stopped;
         if !is_needed || synod_types::mutant!("sto-1-ack-before-sync") {
@@ -123,10 +125,10 @@ impl<D: Disk> FrameLog<D> {
         Some(Box::new(move || file.sync_data()))
     }
 
-    /// Ends a commit with the result of its sync.
+    /// Completes a commit, given the result of its sync.
     ///
     /// # Errors
-    /// Any error stops the log for good: a failed sync is never retried (GEN-4).
+    /// Any error stops the log permanently, because a failed sync is never retried (GEN-4).
     pub fn finish_commit(&mut self, synced: Result<(), DiskError>) -> Result<Durable, LogError> {
         self.check_running()?;
         let Some(pending) = self.pending.take() else { return Ok(self.durable()) };
@@ -142,42 +144,44 @@ impl<D: Disk> FrameLog<D> {
         self.pending.is_some()
     }
 
-    /// The proof for everything that was committed, or was found and synced when the log was opened.
+    /// Returns a durability token for all committed frames, including those found and synced when the log was
+    /// opened.
     pub fn durable(&self) -> Durable {
         Durable { through: FrameNumber(self.next_frame().0 - 1) }
     }
 
-    /// The number that the next frame gets.
+    /// Returns the number of the next frame to be appended.
     pub fn next_frame(&self) -> FrameNumber {
         self.index.next()
     }
 
-    /// The first frame that is not trimmed.
+    /// Returns the number of the oldest frame that has not been pruned.
     pub fn floor(&self) -> FrameNumber {
         self.index.floor()
     }
 
-    /// Returns whether [`FrameLog::trim_below`] the next frame would remove any whole segment.
+    /// Returns true if the log has a full segment that [`FrameLog::trim_below`] could remove.
     pub fn has_full_segments(&self) -> bool {
         self.index.segment_of(self.next_frame()).is_some_and(|(_, first)| first > self.floor())
     }
 
-    /// The number that the owner gave this log at its creation.
+    /// Returns the incarnation (generation number) that was passed when the log was created.
     pub fn incarnation(&self) -> u64 {
         self.marker.incarnation
     }
 
-    /// The largest payload, in bytes, that fits into a frame of this segment and the next.
+    /// Returns the maximum payload size, in bytes, for a frame that fits both the current and the next
+    /// segment.
     pub fn largest_payload(&self) -> usize {
         let segment = self.current.bytes().min(whole_bytes(&self.options) as usize);
         segment - FRAMES_START - FRAME_HEADER
     }
 
-    /// Reads a durable frame's payload and checks it against its hash.
+    /// Reads the payload of a durable frame, and verifies its hash.
     ///
     /// # Errors
-    /// [`LogError::Trimmed`] below the floor, [`LogError::Unknown`] past the last durable frame, and
-    /// [`LogError::Damaged`] when the disk no longer holds the written bytes.
+    /// Fails with [`LogError::Trimmed`] if the frame was pruned, [`LogError::Unknown`] if it is not yet
+    /// durable, and [`LogError::Damaged`] if it is corrupt on disk.
     pub fn read(&self, number: FrameNumber) -> Result<Vec<u8>, LogError> {
         self.check_running()?;
         let place = find(&self.index, number, self.durable())?;
@@ -188,10 +192,10 @@ impl<D: Disk> FrameLog<D> {
         }
     }
 
-    /// Restores a frame that was damaged after the boot. The chain of hashes must confirm `payload`.
+    /// Repairs a frame that was damaged after the log was opened, by rewriting it with `payload`.
     ///
     /// # Errors
-    /// [`LogError::WrongRepair`] for any other payload; nothing is written then.
+    /// Fails with [`LogError::WrongRepair`], and writes nothing, if `payload` does not match the hash chain.
     pub fn mend(&mut self, number: FrameNumber, payload: &[u8]) -> Result<(), LogError> {
         self.check_running()?;
         let place = find(&self.index, number, self.durable())?;
@@ -214,24 +218,26 @@ impl<D: Disk> FrameLog<D> {
         self.fatal(written.and_then(|()| segment.file.sync_data()))
     }
 
-    /// Does one step of preparing the next segment. Returns true while there is more to do. Call it while the
-    /// node is idle, so that appends need not do it.
+    /// Performs one step of preallocating the next segment, and returns true if more steps remain. Call this
+    /// method while the node is idle, to take the work off the append path.
     pub fn prepare_ahead(&mut self) -> Result<bool, LogError> {
         self.check_running()?;
         let stepped = self.prepare_step();
         self.fatal_unless_full(stepped)
     }
 
-    /// Removes the segments whose frames are all below `number`, except those kept for reuse, and returns the
-    /// new floor.
+    /// Prunes the segments whose frames are all below `number`, and returns the oldest remaining frame. Some
+    /// of the files may be kept for reuse.
     ///
-    /// The caller must hold a durable snapshot of everything below (GEN-13).
+    /// The caller must have a durable snapshot that covers the pruned frames (GEN-13).
     pub fn trim_below(&mut self, number: FrameNumber) -> Result<FrameNumber, LogError> {
         self.check_running()?;
         let Some((segment, floor)) = self.index.segment_of(number) else { return Ok(self.floor()) };
         if floor <= self.floor() {
             return Ok(self.floor());
         }
+        // Update the marker before deleting any file, so that the missing segments are not mistaken for
+        // damage after a crash.
         let floor_previous = self.header_of(floor)?.previous;
         self.marker = Marker {
             floor_segment: segment,
@@ -243,7 +249,8 @@ impl<D: Disk> FrameLog<D> {
         let marked = self.marker.write(&self.disk, self.options.kind);
         self.fatal(marked)?;
         self.trimmed.extend(self.index.drop_below(segment));
-        // Remove the lowest: the kept segments must reach up to the floor.
+        // Delete the oldest files first, because the segments kept for reuse must be contiguous with the live
+        // segments.
         let surplus = self.trimmed.len().saturating_sub(self.options.keeps);
         let gone: Vec<u32> = self.trimmed.drain(..surplus).collect();
         let removed = remove_segments(&self.disk, &gone);
@@ -251,15 +258,16 @@ impl<D: Disk> FrameLog<D> {
         Ok(floor)
     }
 
-    /// Forgets the places of the frames below a segment, because they are sealed.
+    /// Drops the frames of all segments before `segment` from the in-memory index, once those segments are
+    /// sealed.
     pub fn forget_below(&mut self, segment: u32) {
         self.index.drop_below(segment);
     }
 
-    /// Removes the sealed segments below `floor`. A full disk changes nothing.
+    /// Deletes the sealed segments before `floor`.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error. If the disk is full, the log is unchanged.
     pub fn remove_below(&mut self, floor: Boundary, sealed: &SealedSegments<D>) -> Result<(), LogError> {
         self.check_running()?;
         if floor.segment <= self.marker.floor_segment {
@@ -272,7 +280,8 @@ impl<D: Disk> FrameLog<D> {
         sealed.remove_below(floor)
     }
 
-    /// Records in the marker how far the log goes, so that a later boot notices if the log ends earlier.
+    /// Records the last durable frame in the marker file, so that a later startup can detect that the log was
+    /// rolled back.
     pub fn note_end(&mut self) -> Result<(), LogError> {
         self.check_running()?;
         self.marker.at_least = self.durable().through;
@@ -280,7 +289,7 @@ impl<D: Disk> FrameLog<D> {
         self.fatal(marked)
     }
 
-    /// The disk that the log writes to.
+    /// Returns the disk that the log writes to.
     pub fn disk(&self) -> &D {
         &self.disk
     }
@@ -295,8 +304,8 @@ impl<D: Disk> FrameLog<D> {
         read_header(&file, number, place)
     }
 
-    /// Keeps the preparation of the next segment ahead of the use of the current one, so that no append has
-    /// to prepare a whole segment.
+    /// Preallocates the next segment at least as fast as the current segment fills, so that no single append
+    /// has to preallocate a whole segment.
     fn keep_pace(&mut self) -> Result<(), LogError> {
         loop {
             let written = match &self.spare {
@@ -310,7 +319,7 @@ impl<D: Disk> FrameLog<D> {
             }
             let stepped = self.prepare_step();
             match self.fatal_unless_full(stepped) {
-                // The current segment may still have room for a long time.
+                // A full disk is not an error yet, because the current segment may have plenty of free space.
                 Err(LogError::Disk(error)) if error.is_no_space() => return Ok(()),
                 done => done.map(drop)?,
             }
@@ -347,8 +356,9 @@ impl<D: Disk> FrameLog<D> {
             self.fatal_unless_full(stepped)?;
         }
         if let Spare::Ready(next) = std::mem::replace(&mut self.spare, Spare::None) {
-            // A log that only grows would take fresh pages for ever, which costs more than writing them. A log
-            // that reuses its segments writes to the same pages again.
+            // A log that only grows would keep allocating new page cache, which costs more than the writes
+            // themselves. A log that recycles its segments writes to the same pages again, so those stay
+            // cached.
             if self.options.keeps == 0 {
                 self.current.file.release_memory();
             }
@@ -362,13 +372,14 @@ impl<D: Disk> FrameLog<D> {
         if self.stopped { Err(LogError::Stopped) } else { Ok(()) }
     }
 
-    /// Stops the log on any error.
+    /// Returns `result`, and stops the log permanently if it is an error.
     fn fatal<T>(&mut self, result: Result<T, DiskError>) -> Result<T, LogError> {
         self.stopped |= result.is_err() && !synod_types::mutant!("gen-4-continue-after-eio");
         Ok(result?)
     }
 
-    /// Stops the log on any error except a full disk, which loses nothing acknowledged.
+    /// Returns `result`, and stops the log permanently on any error except a full disk, which loses no
+    /// acknowledged data.
     fn fatal_unless_full<T>(&mut self, result: Result<T, DiskError>) -> Result<T, LogError> {
         match result {
             Err(error) if error.is_no_space() => Err(error.into()),
@@ -377,7 +388,7 @@ impl<D: Disk> FrameLog<D> {
     }
 }
 
-/// Removes segments, durably.
+/// Deletes the given segment files and syncs the directory.
 pub(super) fn remove_segments<D: Disk>(disk: &D, segments: &[u32]) -> Result<(), DiskError> {
     for segment in segments {
         disk.remove(&segment_name(*segment))?;
@@ -393,7 +404,7 @@ pub(super) fn fill_frame(buffer: &mut Vec<u8>, header: &FrameHeader, payload: &[
     buffer.resize(frame_space(payload.len()), 0);
 }
 
-/// Finds a frame's place, or returns the error that says why it has none.
+/// Returns the location of a frame, or an error if the frame is damaged, pruned or not yet written.
 pub(super) fn find(index: &FrameIndex, number: FrameNumber, durable: Durable) -> Result<Place, LogError> {
     match index.find(number) {
         Found::Here(place) => Ok(place),
@@ -403,7 +414,7 @@ pub(super) fn find(index: &FrameIndex, number: FrameNumber, durable: Durable) ->
     }
 }
 
-/// Reads a frame and checks it.
+/// Reads a frame's payload and verifies its hash.
 pub(super) fn read_frame<F: DiskFile>(
     file: &F,
     number: FrameNumber,
@@ -411,7 +422,7 @@ pub(super) fn read_frame<F: DiskFile>(
 ) -> Result<Vec<u8>, LogError> {
     let header = read_header(file, number, place)?;
     let start = (place.offset + FRAME_HEADER) as u64;
-    // Check the length against the file's before anything is allocated for it.
+    // Check the claimed length against the file size before allocating the buffer.
     if start + u64::from(header.length) > file.length()? {
         return Err(damaged(number, place));
     }

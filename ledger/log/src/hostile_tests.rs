@@ -1,4 +1,5 @@
-//! Hostile bytes in the log's own files (STO-9), with wrong and with right checksums.
+//! Tests the decoding of the log's files against hostile input (STO-9), with both valid and invalid
+//! checksums.
 
 use synod_types::{B256, Epoch, Position, Slot};
 

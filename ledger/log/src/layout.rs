@@ -1,7 +1,7 @@
-//! The encoding of a segment: its header (twice), then frames at sector boundaries.
+//! Defines the on-disk format of a log segment: two copies of a header, followed by sector-aligned frames.
 //!
-//! All numbers are big-endian. A segment starts with two equal headers, 4 KiB apart, so that one bad page does
-//! not hide the salt:
+//! All integers are big-endian. The two copies of the header are 4 KiB apart, so that the salt survives the
+//! loss of one page:
 //!
 //! ```text
 //! 0  "SYNODSEG"   8 version u32   12 kind u32   16 segment u32   20 bytes of the segment u32
@@ -19,7 +19,7 @@
 //! ```
 //!
 //! The frame's hash is its checksum, and the next frame repeats it as the link of the chain. It covers
-//! neither the salt nor the place, so that the chain alone can check a repair. The header has its own check,
+//! neither the salt nor the offset, so the chain alone can verify a repair. The header has its own checksum,
 //! so it can be valid when its payload is damaged: a valid header with a later number proves that the earlier
 //! frames had been synced. Frames start at sector boundaries, so that writing one never touches a sector that
 //! holds a durable one.
@@ -29,19 +29,19 @@ use synod_types::hash::sha256;
 
 use super::{FrameNumber, LogKind, Salt};
 
-/// The format that this program writes and reads.
+/// The version of the on-disk format that this program writes and reads.
 pub(super) const VERSION: u32 = 1;
 /// Frames start at multiples of this many bytes.
 pub(super) const SECTOR: usize = 512;
 pub(super) const FRAMES_START: usize = 8192;
-/// Where the two copies of the segment's header start.
+/// The byte offsets of the two copies of the segment header.
 pub(super) const SEGMENT_HEADERS: [usize; 2] = [0, 4096];
 pub(super) const SEGMENT_HEADER: usize = 48;
 pub(super) const FRAME_HEADER: usize = 104;
 /// The smallest and the largest size of a segment, in bytes.
 pub(super) const SEGMENT_BYTES: std::ops::RangeInclusive<u32> = (16 << 10)..=(1 << 30);
 
-/// A flag in the field of the kind: see the top of this file.
+/// The bit in the segment header's `kind` field that marks a recycled segment file.
 const REUSED: u32 = 1 << 31;
 const SEGMENT_MAGIC: &[u8; 8] = b"SYNODSEG";
 const FRAME_MAGIC: &[u8; 4] = b"SYNF";
@@ -54,7 +54,8 @@ pub(super) struct SegmentHeader {
     pub(super) segment: u32,
     pub(super) bytes: u32,
     pub(super) salt: Salt,
-    /// The segment was reused: beyond its frames are bytes of the old segment, which has another salt.
+    /// True if the file was recycled. Stale data from the previous segment, with a different salt, may then
+    /// follow the last frame.
     pub(super) is_reused: bool,
 }
 
@@ -77,8 +78,8 @@ impl SegmentHeader {
         bytes
     }
 
-    /// Decodes the header; `None` if the magic bytes or the check are wrong. The caller checks version and
-    /// kind.
+    /// Decodes a segment header, or returns `None` if its magic bytes or checksum are wrong. The caller must
+    /// validate the version and kind.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let bytes: &[u8; SEGMENT_HEADER] = bytes.get(..SEGMENT_HEADER)?.try_into().ok()?;
         let whole =
@@ -123,8 +124,8 @@ impl FrameHeader {
         bytes
     }
 
-    /// Decodes the header; `None` if the magic bytes or the check are wrong. The caller checks salt, number
-    /// and chain.
+    /// Decodes a frame header, or returns `None` if its magic bytes or checksum are wrong. The caller must
+    /// validate the salt, the frame number and the hash chain.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         if !bytes.starts_with(FRAME_MAGIC) {
             return None;
@@ -139,7 +140,7 @@ impl FrameHeader {
         })
     }
 
-    /// Returns whether this header was written for `payload`.
+    /// Returns true if `payload` matches the length and hash in this header.
     pub(super) fn vouches_for(&self, payload: &[u8]) -> bool {
         if synod_types::mutant!("sto-1-ignore-checksum") {
             return payload.len() == self.length as usize;
@@ -148,28 +149,31 @@ impl FrameHeader {
     }
 }
 
-/// The link of the chain: the next frame repeats it as its previous hash.
+/// Computes a frame's hash. The next frame stores this hash as `previous`, which links the frames into a
+/// chain.
 pub(super) fn frame_hash(number: FrameNumber, previous: B256, payload: &[u8]) -> B256 {
     let length = (payload.len() as u64).to_be_bytes();
     sha256(&[b"synod/log/frame/v1", &number.0.to_be_bytes(), previous.as_slice(), &length, payload])
 }
 
-/// The size of a frame in its segment, padded to whole sectors.
+/// Returns the on-disk size of a frame with `payload` bytes, including the header and the padding to whole
+/// sectors.
 pub(super) fn frame_space(payload: usize) -> usize {
     (FRAME_HEADER + payload).next_multiple_of(SECTOR)
 }
 
-/// The salt of one segment, derived from the caller's, so that each segment made in one run has its own.
+/// Derives a distinct salt for each segment from the salt in the log's options.
 pub(super) fn segment_salt(salt: Salt, segment: u32) -> Salt {
     Salt(array(sha256(&[b"synod/log/salt/v1", &salt.0, &segment.to_be_bytes()]).as_slice()))
 }
 
-/// 8 bytes of a tagged SHA-256. They guard against accidents only, which is enough for a header.
+/// Returns an 8-byte checksum: a truncated, tagged SHA-256. It only needs to detect accidental corruption of
+/// headers.
 pub(super) fn short_check(tag: &[u8], bytes: &[u8]) -> [u8; 8] {
     array(sha256(&[tag, bytes]).as_slice())
 }
 
-/// The first `N` bytes; every caller has at least that many.
+/// Copies the first `N` bytes of `bytes` into an array. Panics if `bytes` is shorter.
 pub(super) fn array<const N: usize>(bytes: &[u8]) -> [u8; N] {
     let mut array = [0; N];
     array.copy_from_slice(&bytes[..N]);

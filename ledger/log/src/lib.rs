@@ -1,23 +1,25 @@
-//! The logs: a node's votes and its delivered blocks, on the disk before it tells anyone about them.
+//! Durable logs for a node's votes and blocks. A node writes both to disk before it announces them.
 //!
-//! - [`FrameLog`]: a chain of checksummed frames in preallocated segments. One group commit is one frame, at
-//!   most one frame is unsynced at any time, and a commit is one write and one `fdatasync` in place (STO-1).
-//! - [`blocks::BlockLog`]: the deliveries (blocks appended, rewinds) over a frame log. The ledger's state is
+//! - [`FrameLog`] is a chain of checksummed frames in preallocated segment files. Each group commit is one
+//!   frame, stored with one in-place write and one `fdatasync`. At most one frame is unsynced at any time
+//!   (STO-1).
+//! - [`blocks::BlockLog`] stores appended blocks and chain rewinds in a frame log. The ledger's state is
 //!   derived from it.
-//! - [`journal::Journal`]: the votes and promises over a frame log. It is never treated as empty when it is
-//!   missing, rolled back or damaged (GEN-3).
-//! - [`sealed`]: the old segments of a log that only grows. A start does not read them.
-//! - [`disk`]: the real and the simulated disk below a log.
+//! - [`journal::Journal`] stores a member's voting state in a frame log. A missing, rolled-back or damaged
+//!   journal is never treated as empty (GEN-3).
+//! - [`sealed`] indexes the full segments of a growing log, so that startup does not have to read them.
+//! - [`disk`] provides the real and the simulated disk on which the logs run.
 //!
-//! **Durable means [`Durable`]**: only a log makes one, after its sync has returned. A step's messages are
-//! sent only with such a proof (GEN-1). A failed write or sync stops the log for good: every later call
-//! returns [`LogError::Stopped`]. Only a restart, which reads what is really on the disk, can continue
-//! (GEN-4).
+//! **A [`Durable`] token proves durability.** Only a log can create the token, and only after its sync has
+//! returned. The messages of a protocol step are released only with such a token (GEN-1). A failed write or
+//! sync stops the log permanently, and every later call returns [`LogError::Stopped`]. Recovery requires a
+//! restart, which reads what actually reached the disk (GEN-4).
 //!
-//! **At boot** every frame that is not sealed is read and checked. If a later good frame chains past a bad one, the bad one is
-//! damage, since it was synced before the later one was written. Then the log is [`Opened::Damaged`]: it says
-//! where, serves the rest, and accepts the lost payload from elsewhere if the chain of hashes confirms it.
-//! Any other bad frame is a torn tail that was never acknowledged: it is zeroed, synced and reported.
+//! **At startup** every unsealed frame is read and verified. An invalid frame that is followed by a valid
+//! frame must have been corrupted, because it was synced before the later frame was written. The log then
+//! opens as [`Opened::Damaged`]: it reports the location, serves the intact frames, and accepts replacement
+//! payloads that match the hash chain. Any other invalid frame is a torn write that was never acknowledged.
+//! It is zeroed, synced and reported.
 
 pub mod bench;
 pub mod blocks;
@@ -51,12 +53,12 @@ pub use scan::{Report, TornTail};
 
 use std::fmt;
 
-/// The number of a frame in its log, from 1. 0 means "before the first frame".
+/// The sequence number of a frame in its log, starting at 1. The value 0 means "before the first frame".
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct FrameNumber(pub u64);
 
 impl FrameNumber {
-    /// The number after this one. No log is ever long enough to reach the end of the range.
+    /// Returns the following frame number. The addition saturates, but no real log reaches that limit.
     fn next(self) -> Self {
         FrameNumber(self.0.saturating_add(1))
     }
@@ -68,35 +70,36 @@ impl fmt::Display for FrameNumber {
     }
 }
 
-/// Proof that a frame, and all before it, survive a power cut. Only a log makes one.
+/// A token that proves that a frame and all earlier frames will survive a power failure. Only a log can
+/// create this token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Durable {
     through: FrameNumber,
 }
 
 impl Durable {
-    /// The last durable frame.
+    /// Returns the number of the last durable frame.
     pub fn through(self) -> FrameNumber {
         self.through
     }
 
-    /// Returns whether this proof covers `frame`.
+    /// Returns true if this token proves that `frame` is durable.
     pub fn covers(self, frame: FrameNumber) -> bool {
         frame <= self.through
     }
 }
 
-/// 16 unpredictable bytes from the caller. Without them an attacker could put bytes into a payload that read
-/// as a frame of this log.
+/// 16 unpredictable bytes that identify a log's frames. Without a salt, an attacker could craft a payload
+/// that recovery would mistake for a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Salt(pub [u8; 16]);
 
-/// The kind of a log. A log refuses files of another kind.
+/// The kind of data that a log stores. A log rejects files of another kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogKind {
-    /// Deliveries.
+    /// The block log.
     Blocks,
-    /// Votes and promises.
+    /// The vote journal.
     Votes,
 }
 
@@ -113,36 +116,36 @@ impl fmt::Display for LogKind {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
             LogKind::Blocks => "block log",
-            LogKind::Votes => "votes log",
+            LogKind::Votes => "vote journal",
         })
     }
 }
 
-/// The layout of a log, and how it is written.
+/// The settings with which a log is created or opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogOptions {
-    /// Which log it is.
+    /// The kind of data that the log stores.
     pub kind: LogKind,
-    /// The size of a new segment in bytes, rounded up to whole sectors and limited to between 16 KiB and 1
-    /// GiB. A frame fits into one segment, so this limits a group commit too.
+    /// The size of a new segment in bytes, rounded up to whole sectors and clamped to between 16 KiB and 1
+    /// GiB. A frame must fit into one segment, so this also limits the size of a commit.
     pub segment_bytes: u32,
-    /// How many bytes of zeros one step of preparing the next segment writes and syncs.
+    /// The number of zero bytes that are written and synced in each step of preallocating a segment.
     pub step_bytes: u32,
-    /// How many trimmed segments are kept for reuse, since their space is already written. 0 for a log that
-    /// is never trimmed.
+    /// The number of pruned segment files to keep for reuse, which saves preallocating new files. Use 0 for a
+    /// log that is not pruned regularly.
     pub keeps: usize,
-    /// Fresh random bytes for the segments made in this run.
+    /// Fresh random bytes from which the salts of new segments are derived.
     pub salt: Salt,
 }
 
 impl LogOptions {
-    /// The node's block log: segments of 16 MiB, prepared in steps of 1 MiB.
+    /// Returns the options for a node's block log: 16 MiB segments, preallocated in steps of 1 MiB.
     pub fn blocks(salt: Salt) -> Self {
         LogOptions { kind: LogKind::Blocks, segment_bytes: 16 << 20, step_bytes: 1 << 20, keeps: 0, salt }
     }
 
-    /// The node's votes log. Its segments are as large, since it holds the payloads that were voted for. It
-    /// is trimmed constantly, so it reuses segments.
+    /// Returns the options for a node's vote journal. Its segments are as large as the block log's, because
+    /// it stores the payloads that were voted for. The journal is pruned constantly, so it recycles segments.
     pub fn votes(salt: Salt) -> Self {
         LogOptions { kind: LogKind::Votes, keeps: 4, ..Self::blocks(salt) }
     }

@@ -1,9 +1,10 @@
-//! The marker: a small file that records that a log exists, where it starts, and how far it once reached.
+//! The marker is a small file that records that a log exists, where it starts, and how far it is known to
+//! extend.
 //!
-//! It tells apart a new log and one whose segments vanished (GEN-3), a trimmed log and a damaged one
-//! (GEN-13). It also shows when a log was rolled back, because it then ends earlier than at a previous boot.
-//! The marker is always replaced as a whole: written under another name, synced, renamed, then the folder is
-//! synced (GEN-12).
+//! The marker distinguishes a new log from a log whose segments have vanished (GEN-3), and a pruned log from
+//! a damaged log (GEN-13). It also reveals a rollback, because the log then ends earlier than recorded. The
+//! marker is replaced atomically: the new file is written under a temporary name, synced and renamed, and
+//! then the directory is synced (GEN-12).
 
 use synod_types::B256;
 
@@ -18,23 +19,24 @@ const NEW_MARKER: &str = "marker.new";
 const MAGIC: &[u8; 8] = b"SYNODLOG";
 const LENGTH: usize = 84;
 
-/// The content of the marker.
+/// The content of a log's marker file, which records where the log starts and its minimum length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Marker {
-    /// The owner's number for this log: an identity's incarnation for the votes, 0 for blocks.
+    /// The member's incarnation (rejoin counter) for a vote journal, or 0 for a block log.
     pub(super) incarnation: u64,
-    /// The first segment that is kept.
+    /// The number of the oldest retained segment.
     pub(super) floor_segment: u32,
-    /// The first frame that is kept: the first one in `floor_segment`.
+    /// The oldest retained frame, which is the first frame in `floor_segment`.
     pub(super) floor: FrameNumber,
-    /// The hash of the frame before it.
+    /// The hash of the frame that precedes frame `floor`.
     pub(super) floor_previous: B256,
-    /// The last frame at an earlier boot, or after a later trim.
+    /// The last durable frame when the marker was written. A log that ends before this frame has been rolled
+    /// back.
     pub(super) at_least: FrameNumber,
 }
 
 impl Marker {
-    /// The marker of a new log.
+    /// Returns the marker for a new, empty log.
     pub(super) fn new(incarnation: u64) -> Self {
         Marker {
             incarnation,
@@ -45,7 +47,7 @@ impl Marker {
         }
     }
 
-    /// The same marker for a log that begins at `boundary`.
+    /// Returns a copy of this marker with the start of the log moved to `boundary`.
     pub(super) fn at(self, boundary: Boundary) -> Self {
         Marker {
             floor_segment: boundary.segment,
@@ -55,7 +57,7 @@ impl Marker {
         }
     }
 
-    /// Reads the marker; `None` when there is none.
+    /// Reads the marker file, or returns `None` if it does not exist.
     pub(super) fn read<D: Disk>(disk: &D, kind: LogKind) -> Result<Option<Self>, LogError> {
         let file = match disk.open(MARKER) {
             Ok(file) => file,
@@ -70,7 +72,7 @@ impl Marker {
         Self::decode(&bytes, kind).map(Some)
     }
 
-    /// Replaces the marker, durably.
+    /// Replaces the marker file atomically and durably.
     pub(super) fn write<D: Disk>(&self, disk: &D, kind: LogKind) -> Result<(), DiskError> {
         match disk.remove(NEW_MARKER) {
             Err(DiskError::NotFound { .. }) => {}

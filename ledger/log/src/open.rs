@@ -1,10 +1,13 @@
-//! Creating and opening a log: scans it, clears what was never acknowledged, and makes the rest durable.
+//! Creates and opens frame logs. Opening scans the log, clears unacknowledged data, and makes the rest
+//! durable.
 //!
-//! Frames that are visible at boot need not be durable: the process may have died between write and sync, or
-//! the sync may have failed and left the page clean in memory only (S-D3). Another sync proves nothing then.
-//! So opening **writes the last frame again** and syncs it (earlier frames had been synced before it was
-//! written), **writes the marker again**, and **removes a prepared segment** without frames, since its name
-//! may not be durable. Only then does anyone get a [`super::Durable`].
+//! A frame that is visible at startup is not necessarily durable. The process may have died between the write
+//! and the sync, or a failed sync may have marked the page clean without writing it (S-D3), in which case
+//! another sync proves nothing. Opening therefore takes three steps before it issues a [`super::Durable`]:
+//!
+//! - It rewrites and syncs the last frame. All earlier frames were synced before that frame was written.
+//! - It rewrites the marker file.
+//! - It removes any preallocated segment without frames, because the file's name may not be durable.
 
 use super::error::LogError;
 use super::frames::{FrameLog, fill_frame, read_frame, remove_segments};
@@ -18,20 +21,23 @@ use super::segment::{Listing, make_segment, open_segment, segment_name, write_he
 use super::{FrameNumber, LogKind, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile};
 
-/// An opened log.
+/// The result of opening a frame log, which is either intact or damaged.
 #[derive(Debug)]
 pub enum Opened<D: Disk> {
-    /// Every frame is good.
+    /// Every frame of the log is intact.
     Whole(FrameLog<D>, Report),
-    /// Some frames in the middle are damaged: the log serves the others and waits for repair.
+    /// Frames in the middle of the log are damaged. The intact frames can be read, but appending requires a
+    /// repair.
     Damaged(DamagedLog<D>),
 }
 
-/// Creates an empty log. The marker keeps `incarnation`, the owner's number for the log.
+/// Creates an empty log, and stores the caller's `incarnation` number in the marker file.
+///
+/// Leftovers of an interrupted creation are removed. The creation of a vote journal is complete only after
+/// its first [`FrameLog::note_end`].
 ///
 /// # Errors
-/// [`LogError::Exists`] when the folder holds a marker or any frame. Leftovers of an interrupted creation are
-/// removed. A votes log counts as created after its first [`FrameLog::note_end`].
+/// Fails with [`LogError::Exists`] if the directory contains a marker or any frame.
 pub fn create<D: Disk>(disk: D, options: LogOptions, incarnation: u64) -> Result<FrameLog<D>, LogError> {
     let listing = Listing::read(&disk)?;
     let leftover_frames = match Marker::read(&disk, options.kind) {
@@ -51,7 +57,7 @@ pub fn create<D: Disk>(disk: D, options: LogOptions, incarnation: u64) -> Result
     Ok(FrameLog::assemble(disk, options, marker, index, (first, FRAMES_START), marker.floor_previous))
 }
 
-/// Returns whether no block log was ever created here, or its creation was interrupted.
+/// Returns true if no block log was ever created in the directory, or if its creation was interrupted.
 pub(super) fn is_missing<D: Disk>(disk: &D, options: &LogOptions) -> Result<bool, LogError> {
     match Marker::read(disk, options.kind) {
         Ok(None) | Err(LogError::Unreadable { .. }) => {
@@ -61,17 +67,18 @@ pub(super) fn is_missing<D: Disk>(disk: &D, options: &LogOptions) -> Result<bool
     }
 }
 
-/// Opens a log and reads all of it.
+/// Opens a log, and reads and verifies all of its frames. A block log's lost marker file is rebuilt from the
+/// segments.
 ///
 /// # Errors
-/// [`LogError::Missing`] when no log was ever created here. A votes log without its marker gets that error
-/// too, even when it has frames (GEN-3); a block log's marker is rebuilt from its segments.
+/// Fails with [`LogError::Missing`] if the directory has no log. A vote journal without a marker also counts
+/// as missing, even if it has frames (GEN-3).
 pub fn open<D: Disk>(disk: D, options: LogOptions) -> Result<Opened<D>, LogError> {
     open_with(disk, options, &mut |_, _| {})
 }
 
-/// Opens a log and calls `visit` for every good frame, in order, while reading it. If the log turns out to be
-/// damaged, `visit` has not seen all frames.
+/// Opens a log, and calls `visit` for every intact frame, in order. If the log is damaged, `visit` does not
+/// see all frames.
 pub fn open_with<D: Disk>(
     disk: D,
     options: LogOptions,
@@ -80,7 +87,8 @@ pub fn open_with<D: Disk>(
     open_from(disk, options, None, visit)
 }
 
-/// As [`open_with`]. With the boundary of the sealed segments, it reads and knows only the frames from there on.
+/// Opens a log like [`open_with`]. If `boundary` gives the end of the sealed segments, only the frames after
+/// it are read and indexed.
 pub fn open_from<D: Disk>(
     disk: D,
     options: LogOptions,
@@ -104,7 +112,8 @@ pub fn open_from<D: Disk>(
         listing.segments.iter().copied().filter(|segment| *segment >= start.floor_segment).collect();
     let scan = scan(&disk, &options, &start, &kept, visit)?;
     if options.kind == LogKind::Votes && scan.is_cut_short() {
-        // Once the file is filled up, only the marker tells of the loss (GEN-3).
+        // Record the possible loss in the marker now, because padding the truncated file destroys the only
+        // other evidence (GEN-3).
         marker.at_least = marker.at_least.max(scan.index.next());
         marker.write(&disk, options.kind)?;
     }
@@ -132,8 +141,8 @@ fn finish<D: Disk>(
 ) -> Result<FrameLog<D>, LogError> {
     apply_mends(&disk, &options, &scan.mends)?;
     if listing.segments.iter().any(|segment| *segment < marker.floor_segment) {
-        // A trim was interrupted. Its marker may be visible but not durable: sync it before segments are
-        // removed.
+        // Pruning was interrupted. Its marker may be visible but not durable, so rewrite the marker before
+        // deleting segments.
         marker.write(&disk, options.kind)?;
     }
     clear_folder(&disk, &marker, &scan, listing)?;
@@ -144,7 +153,7 @@ fn finish<D: Disk>(
     if let Some(place) = scan.index.last() {
         write_again(&disk, FrameNumber(scan.index.next().0 - 1), place)?;
     }
-    // A votes log that ends too early keeps its old number, so that every boot refuses it.
+    // A rolled-back vote journal keeps its old minimum length, so that every later startup also rejects it.
     if options.kind == LogKind::Blocks || report.rolled_back_from.is_none() {
         marker.at_least = FrameNumber(scan.index.next().0 - 1);
     }
@@ -153,7 +162,7 @@ fn finish<D: Disk>(
     Ok(FrameLog::assemble(disk, options, marker, scan.index, end, scan.previous))
 }
 
-/// Removes files that do not belong to the log, prepared segments included.
+/// Deletes the segment files outside the log's range, including preallocated and unfinished segments.
 fn clear_folder<D: Disk>(disk: &D, marker: &Marker, scan: &Scan, listing: &Listing) -> Result<(), LogError> {
     for name in &listing.unfinished {
         disk.remove(name)?;
@@ -165,7 +174,8 @@ fn clear_folder<D: Disk>(disk: &D, marker: &Marker, scan: &Scan, listing: &Listi
     Ok(())
 }
 
-/// Writes the zeros first, then the headers that the zeros may have covered, then syncs each file once.
+/// Applies the fixes found by the startup scan, and syncs each file once. Headers are written last, because
+/// zero-filling may overwrite them.
 fn apply_mends<D: Disk>(disk: &D, options: &LogOptions, mends: &[Mend]) -> Result<(), LogError> {
     let mut segments: Vec<u32> = mends.iter().map(mended_segment).collect();
     segments.sort_unstable();
@@ -199,7 +209,8 @@ pub(super) fn write_zeros<F: DiskFile>(
     (from..to).step_by(step).try_for_each(|start| file.write_at(start as u64, &vec![0; step.min(to - start)]))
 }
 
-/// Writes a good frame over itself and syncs it. The bytes are equal, so a torn write cannot harm them.
+/// Rewrites an intact frame in place and syncs it, to guarantee that it is durable. The bytes are identical,
+/// so a torn write is harmless.
 fn write_again<D: Disk>(disk: &D, number: FrameNumber, place: Place) -> Result<(), LogError> {
     let segment = open_segment(disk, place.segment)?;
     let payload = read_frame(&*segment.file, number, place)?;
@@ -225,7 +236,8 @@ fn mended_segment(mend: &Mend) -> u32 {
     }
 }
 
-/// The segments that were mended for any reason other than a torn tail.
+/// Returns the numbers of the segments that need a fix for any reason other than a torn write at the end of
+/// the log.
 fn mended(scan: &Scan) -> Vec<u32> {
     let tail = |mend: &&Mend| {
         scan.torn && matches!(mend, Mend::Blank { segment, .. } if *segment >= scan.end.segment)
@@ -236,7 +248,8 @@ fn mended(scan: &Scan) -> Vec<u32> {
     segments
 }
 
-/// A votes log exists only after its first [`FrameLog::note_end`]: until then its owner never had it whole.
+/// Returns true if the marker belongs to a vote journal whose creation was interrupted before its first
+/// [`FrameLog::note_end`].
 fn is_unfinished(marker: &Marker, kind: LogKind) -> bool {
     kind == LogKind::Votes && marker.at_least == FrameNumber(0)
 }
@@ -253,7 +266,8 @@ fn count_frames<D: Disk>(disk: &D, options: &LogOptions, listing: &Listing) -> R
     }
 }
 
-/// Makes a lost or damaged marker again from the segments. It is only for a log whose content can be had again.
+/// Rebuilds a lost or damaged marker file from the segments. This can hide a rollback, so use it only for a
+/// log whose content can be recovered elsewhere.
 #[doc(hidden)]
 pub fn restore_marker<D: Disk>(disk: &D, options: &LogOptions) -> Result<(), LogError> {
     match Marker::read(disk, options.kind) {

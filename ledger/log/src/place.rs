@@ -1,18 +1,18 @@
-//! The place of each frame, in four bytes of memory per frame.
+//! An in-memory index of frame locations, which uses four bytes per frame.
 
 use std::collections::VecDeque;
 
 use super::FrameNumber;
 use super::layout::SECTOR;
 
-/// A frame's place on the disk.
+/// The location of a frame on disk: its segment number and byte offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Place {
     pub(super) segment: u32,
     pub(super) offset: usize,
 }
 
-/// The answer of the index for a frame number.
+/// The result of looking up a frame number in the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Found {
     Here(Place),
@@ -21,7 +21,8 @@ pub(super) enum Found {
     Unknown,
 }
 
-/// The places of all frames from the floor to the last durable one. The numbers have no gaps.
+/// The locations of all frames from the oldest retained frame to the last durable frame. Frame numbers have
+/// no gaps.
 #[derive(Debug)]
 pub(super) struct FrameIndex {
     segments: VecDeque<SegmentFrames>,
@@ -32,12 +33,12 @@ pub(super) struct FrameIndex {
 struct SegmentFrames {
     segment: u32,
     first: FrameNumber,
-    /// In sectors. 0, where no frame can start, marks a damaged frame.
+    /// The offset of each frame, in sectors. No frame can start at offset 0, so 0 marks a damaged frame.
     sectors: Vec<u32>,
 }
 
 impl FrameIndex {
-    /// An empty index whose first frame will be `floor`.
+    /// Creates an empty index whose first frame will have the number `floor`.
     pub(super) fn new(floor: FrameNumber) -> Self {
         FrameIndex { segments: VecDeque::new(), next: floor }
     }
@@ -50,17 +51,17 @@ impl FrameIndex {
         self.push_sector(segment, 0);
     }
 
-    /// The first frame that is kept.
+    /// Returns the number of the oldest indexed frame.
     pub(super) fn floor(&self) -> FrameNumber {
         self.segments.front().map_or(self.next, |segment| segment.first)
     }
 
-    /// The number that the next frame gets.
+    /// Returns the number of the next frame to be added.
     pub(super) fn next(&self) -> FrameNumber {
         self.next
     }
 
-    /// The last frame's place.
+    /// Returns the location of the last frame, unless that frame is damaged or the index is empty.
     pub(super) fn last(&self) -> Option<Place> {
         match self.find(FrameNumber(self.next.0.checked_sub(1)?)) {
             Found::Here(place) => Some(place),
@@ -84,14 +85,14 @@ impl FrameIndex {
         }
     }
 
-    /// The segment that holds `number`, with its first frame. All earlier segments can go.
+    /// Returns the segment that contains frame `number`, together with that segment's first frame.
     pub(super) fn segment_of(&self, number: FrameNumber) -> Option<(u32, FrameNumber)> {
         let after = self.segments.partition_point(|segment| segment.first <= number);
         let kept = self.segments.get(after.saturating_sub(1))?;
         Some((kept.segment, kept.first))
     }
 
-    /// Forgets every segment below this one, and returns those that had frames.
+    /// Removes all segments before `segment` from the index, and returns their numbers.
     pub(super) fn drop_below(&mut self, segment: u32) -> Vec<u32> {
         let kept = self.segments.partition_point(|frames| frames.segment < segment);
         self.segments.drain(..kept).map(|frames| frames.segment).collect()

@@ -1,7 +1,7 @@
-//! Reads a log without changing it, while its owner writes it or after it was damaged.
+//! Provides read-only access to a log, which may be damaged or in use by a running node.
 //!
-//! Only whole frames count. A frame that is being written looks like a torn tail, and damaged frames are left
-//! out.
+//! Only complete, valid frames are visible. A frame that is still being written is treated as a torn write,
+//! and damaged frames are skipped.
 
 use super::error::LogError;
 use super::frames::{find, read_frame};
@@ -14,7 +14,7 @@ use super::segment::{Listing, segment_name};
 use super::{Durable, FrameNumber, LogOptions};
 use crate::disk::Disk;
 
-/// The good frames of a log, as they were when it was opened.
+/// A read-only view of the frames that were intact when the log was opened.
 #[derive(Debug)]
 pub struct ReadOnlyLog<D: Disk> {
     disk: D,
@@ -24,10 +24,10 @@ pub struct ReadOnlyLog<D: Disk> {
 }
 
 impl<D: Disk> ReadOnlyLog<D> {
-    /// Reads a log, and calls `visit` for every good frame, in order.
+    /// Opens a log read-only, and calls `visit` for every intact frame, in order.
     ///
     /// # Errors
-    /// [`LogError::Missing`] when there is no log.
+    /// Fails with [`LogError::Missing`] if the directory has no log.
     pub fn open(
         disk: D,
         options: LogOptions,
@@ -36,10 +36,11 @@ impl<D: Disk> ReadOnlyLog<D> {
         Self::open_from(disk, options, None, visit)
     }
 
-    /// As [`ReadOnlyLog::open`]. With the boundary of the sealed segments, it reads and knows only the frames from there on.
+    /// Opens a log like [`ReadOnlyLog::open`]. If `boundary` gives the end of the sealed segments, only the
+    /// frames after it are read and indexed.
     ///
     /// # Errors
-    /// [`LogError::Missing`] when there is no log.
+    /// Fails with [`LogError::Missing`] if the directory has no log.
     pub fn open_from(
         disk: D,
         options: LogOptions,
@@ -64,20 +65,22 @@ impl<D: Disk> ReadOnlyLog<D> {
         Ok(Self { disk, index: found.index, damaged, ends_early })
     }
 
-    /// Whether the log was longer when its owner last opened or trimmed it. For votes it is enough that nobody can tell.
+    /// Returns true if the log is shorter than its marker file records. For a vote journal, also returns true
+    /// if a missing marker or a truncated file makes a loss impossible to rule out.
     pub fn ends_early(&self) -> bool {
         self.ends_early
     }
 
-    /// How many damaged frames were left out.
+    /// Returns the number of damaged frames that were skipped.
     pub fn damaged(&self) -> u64 {
         self.damaged
     }
 
-    /// A good frame's payload.
+    /// Reads and verifies the payload of a frame.
     ///
     /// # Errors
-    /// [`LogError::Damaged`], also if the owner has replaced the frame since.
+    /// Fails with [`LogError::Damaged`] if the frame is corrupt, or has been overwritten since the log was
+    /// opened.
     pub fn read(&self, number: FrameNumber) -> Result<Vec<u8>, LogError> {
         let last = FrameNumber(self.index.next().0.saturating_sub(1));
         let place = find(&self.index, number, Durable { through: last })?;
@@ -132,7 +135,7 @@ mod tests {
         let before = bytes(folder);
         assert_eq!(frames(folder), payloads);
 
-        // A byte of the second frame's payload.
+        // Corrupt one byte of the second frame's payload.
         let segment = before.iter().find(|(path, _)| path.extension().is_some_and(|it| it == "seg")).unwrap();
         let at = segment.1.windows(8).position(|window| window == [2; 8]).unwrap();
         let file = std::fs::OpenOptions::new().write(true).open(&segment.0).unwrap();

@@ -1,8 +1,9 @@
-//! A log with damage in its middle: it serves the good frames and accepts the lost payloads from elsewhere.
+//! Repairs a log that has damaged frames in the middle. Such a log serves its intact frames and accepts
+//! replacement payloads, but cannot be appended to.
 //!
-//! The frame after the damage names the hash of the damaged one, and that hash covers the number, the payload
-//! and the frame before. So the source of a payload need not be trusted: the chain accepts exactly the bytes
-//! that were written. Nothing is appended to a damaged log.
+//! The frame after the damage contains the hash of the last damaged frame. Each hash covers the frame's
+//! number, its payload and the previous hash. Only the original bytes can match, so the source of a
+//! replacement need not be trusted.
 
 use super::error::LogError;
 use super::frames::{fill_frame, find, read_frame};
@@ -16,23 +17,23 @@ use super::{Durable, FrameNumber, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile};
 use synod_types::B256;
 
-/// A run of damaged frames.
+/// A range of consecutive damaged frames in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Damage {
     /// The segment in which the first damaged frame starts.
     pub segment: u32,
-    /// The byte in that segment at which the damage starts.
+    /// The byte offset in the segment at which the damage starts.
     pub offset: u64,
     /// The first damaged frame.
     pub first: FrameNumber,
-    /// How many frames are damaged.
+    /// The number of consecutive damaged frames.
     pub frames: u64,
     pub(super) previous: B256,
     pub(super) successor: FrameHeader,
     pub(super) successor_place: Place,
 }
 
-/// A log that waits for repair.
+/// A frame log with damaged frames, which must be repaired before it can be appended to.
 #[derive(Debug)]
 pub struct DamagedLog<D: Disk> {
     disk: D,
@@ -47,22 +48,22 @@ impl<D: Disk> DamagedLog<D> {
         DamagedLog { disk, options, marker, scan, report }
     }
 
-    /// The runs that are still damaged, ascending.
+    /// Returns the damaged ranges that have not been repaired yet, in log order.
     pub fn damage(&self) -> &[Damage] {
         &self.scan.damage
     }
 
-    /// The other findings from opening the log.
+    /// Returns the report of what was found while opening the log.
     pub fn report(&self) -> &Report {
         &self.report
     }
 
-    /// The frames that the log spans, damaged ones included: from the first to one past the last.
+    /// Returns the range of frame numbers in the log, including damaged frames.
     pub fn span(&self) -> std::ops::Range<FrameNumber> {
         self.scan.index.floor()..self.scan.index.next()
     }
 
-    /// A good frame's payload; [`LogError::Damaged`] for the others.
+    /// Reads the payload of a frame. Fails with [`LogError::Damaged`] if the frame is in a damaged range.
     pub fn read(&self, number: FrameNumber) -> Result<Vec<u8>, LogError> {
         if let Some(damage) = self.scan.damage.iter().find(|damage| damage.holds(number)) {
             return Err(LogError::Damaged { segment: damage.segment, frame: number, offset: damage.offset });
@@ -72,11 +73,11 @@ impl<D: Disk> DamagedLog<D> {
         read_frame(&self.disk.open(&segment_name(place.segment))?, number, place)
     }
 
-    /// Writes the payloads of the damaged run that starts at `first` back into place, durably.
+    /// Durably rewrites the damaged range that starts at frame `first`, with one payload per frame.
     ///
     /// # Errors
-    /// [`LogError::WrongRepair`] when the chain of hashes does not lead to the good frame after the run;
-    /// nothing is written then.
+    /// Fails with [`LogError::WrongRepair`], and writes nothing, if the payloads' hash chain does not connect
+    /// to the next intact frame.
     pub fn repair(&mut self, first: FrameNumber, payloads: &[&[u8]]) -> Result<(), LogError> {
         let at = self.scan.damage.iter().position(|damage| damage.first == first);
         let at = at.ok_or(LogError::WrongRepair { why: "no damaged run starts at this frame" })?;
@@ -86,6 +87,8 @@ impl<D: Disk> DamagedLog<D> {
         }
         let hashes = chain(&damage, payloads)?;
         let mut layout = Layout::start(&self.disk, &self.options, &damage)?;
+        // Lay out all frames before writing any. They must fill the gap exactly, or they could overwrite
+        // intact frames.
         let mut places = Vec::with_capacity(payloads.len());
         for payload in payloads {
             places.push(layout.place(frame_space(payload.len()))?);
@@ -101,7 +104,7 @@ impl<D: Disk> DamagedLog<D> {
         Ok(())
     }
 
-    /// Reads the log from the disk again. It is whole if every run was repaired.
+    /// Reopens the log, which is intact if all damage has been repaired.
     pub fn reopen(self) -> Result<Opened<D>, LogError> {
         open(self.disk, self.options)
     }
@@ -118,15 +121,17 @@ impl<D: Disk> DamagedLog<D> {
         &self.options
     }
 
-    /// Removes the first damaged frame and everything after it. For a block log whose frames no peer can
-    /// rebuild: the blocks come back by sync. A votes log must never forget anything, so it has no such way
-    /// out.
+    /// Removes the first damaged frame and everything after it, and reopens the log.
+    ///
+    /// This is the last resort for a block log, whose blocks can be synced again. A vote journal must never
+    /// lose records, so it does not offer this operation.
     pub(super) fn discard_from_damage(self) -> Result<Opened<D>, LogError> {
         self.cut()?;
         self.reopen()
     }
 
-    /// The same, without reading the log again. It is only for a log whose content can be had again.
+    /// Removes the first damaged frame and everything after it, without reopening the log. Use it only for a
+    /// log whose content can be recovered elsewhere.
     #[doc(hidden)]
     pub fn cut(&self) -> Result<(), LogError> {
         let Some(damage) = self.scan.damage.first().copied() else { return Ok(()) };
@@ -150,13 +155,14 @@ impl<D: Disk> DamagedLog<D> {
 }
 
 impl Damage {
-    /// Whether this frame is one of the damaged ones.
+    /// Returns true if frame `number` is in this damaged range.
     pub fn holds(&self, number: FrameNumber) -> bool {
         number >= self.first && number.0 - self.first.0 < self.frames
     }
 }
 
-/// Builds the headers of the offered frames, if their chain of hashes ends at the good frame after the run.
+/// Builds the frame headers for replacement payloads. Fails unless their hash chain connects to the intact
+/// frame after the damage.
 fn chain(damage: &Damage, payloads: &[&[u8]]) -> Result<Vec<FrameHeader>, LogError> {
     let mut number = damage.first;
     let mut previous = damage.previous;
@@ -173,7 +179,7 @@ fn chain(damage: &Damage, payloads: &[&[u8]]) -> Result<Vec<FrameHeader>, LogErr
     Ok(headers)
 }
 
-/// Places frames exactly as appending them did.
+/// Lays out repaired frames at the same disk locations that the original appends used.
 struct Layout<'a, D: Disk> {
     disk: &'a D,
     options: &'a LogOptions,

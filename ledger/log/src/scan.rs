@@ -1,11 +1,13 @@
-//! Reading a log at boot: which frames are good, where frames are damaged, and where the log ends.
+//! Scans a log at startup to find its intact frames, its damaged ranges and its end.
 //!
-//! The scan follows the chain. Where the next frame is not good, it looks beyond for a valid header with the
-//! *lowest later number*. If there is one, the frames between were synced before it was written, so they are
-//! damaged; the scan continues from it. If there is none, the log ends here, and the bytes beyond were never
-//! acknowledged. "Lowest" rather than "first", so that a misdirected sector is not mistaken for the
-//! successor. An empty place is treated like a bad frame: a zeroed sector must not look like the end of the
-//! log.
+//! The scan follows the hash chain. When the expected frame is invalid, the scan searches ahead for the valid
+//! header with the *lowest later number*. If such a header exists, the frames in between had been synced
+//! before it was written, so they are damaged, and the scan resumes at that header. Otherwise the log ends
+//! here, and any further bytes were never acknowledged.
+//!
+//! The search takes the lowest number instead of the first header, so that a misdirected sector is not
+//! mistaken for the successor. Empty space is treated like an invalid frame, so that a zeroed sector is not
+//! mistaken for the end of the log.
 
 use synod_types::B256;
 
@@ -21,36 +23,37 @@ use super::segment::segment_name;
 use super::{FrameNumber, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile};
 
-/// The findings from opening a log, and the mends that it made.
+/// A report of the problems that were found and fixed while opening a log.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Report {
-    /// How many frames were read and checked.
+    /// The number of frames that were read and verified.
     pub frames: u64,
-    /// The torn tail that was zeroed, if there was one.
+    /// The location of the incomplete write that was erased from the end of the log, if any.
     pub torn: Option<TornTail>,
-    /// The last frame at an earlier boot, if the log now ends before it: it was cut or rolled back.
+    /// The last frame that the log had at an earlier startup, if the log has since been truncated or rolled
+    /// back.
     pub rolled_back_from: Option<FrameNumber>,
-    /// Segments in which a header, the length or an unused part was mended.
+    /// The segments whose header, file length or unused space was repaired.
     pub mended: Vec<u32>,
-    /// The marker was missing or unreadable, and was rebuilt from the segments.
+    /// True if the marker file was missing or unreadable, and was rebuilt from the segments.
     pub marker_rebuilt: bool,
 }
 
-/// Bytes after the last good frame that were never acknowledged.
+/// The location of an incomplete, unacknowledged write after the log's last intact frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TornTail {
-    /// The segment in which they start.
+    /// The number of the segment in which the incomplete write starts.
     pub segment: u32,
-    /// The byte in that segment at which they start.
+    /// The byte offset in the segment at which the incomplete write starts.
     pub offset: u64,
 }
 
-/// The result of the scan.
+/// The result of scanning a log at startup.
 #[derive(Debug)]
 pub(super) struct Scan {
     pub(super) index: FrameIndex,
     pub(super) damage: Vec<Damage>,
-    /// Where the next frame goes, if it fits there.
+    /// The position after the last frame, where the next frame is written if it fits.
     pub(super) end: Place,
     /// The hash of the last frame.
     pub(super) previous: B256,
@@ -60,7 +63,8 @@ pub(super) struct Scan {
 }
 
 impl Scan {
-    /// Whether the file in which the log ends was cut short. No crash does that, so frames may be lost.
+    /// Returns true if the log's last segment file was truncated. A crash cannot cause this, so acknowledged
+    /// frames may have been lost.
     pub(super) fn is_cut_short(&self) -> bool {
         self.mends
             .iter()
@@ -68,21 +72,21 @@ impl Scan {
     }
 }
 
-/// Something to mend in a segment once the log is known to be whole.
+/// A fix to a segment file, which is applied only if the scan finds no damaged frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mend {
     /// Write zeros over bytes that were never acknowledged.
     Blank { segment: u32, from: usize, to: usize },
-    /// Write zeros where the file was cut short.
+    /// Pad a truncated file with zeros to its full size.
     Lengthen { segment: u32, from: usize, to: usize },
-    /// Write both headers again.
+    /// Rewrite both copies of the segment header.
     Headers(SegmentHeader),
 }
 
-/// Called for each good frame once, in order, so that the owner need not read the log again.
+/// A callback that receives each intact frame in order, which saves the caller a second pass over the log.
 pub(super) type Visit<'a> = &'a mut dyn FnMut(FrameNumber, &[u8]);
 
-/// Reads the whole log from the marker's floor.
+/// Scans the log from the first frame named in `marker` to its end.
 pub(super) fn scan<D: Disk>(
     disk: &D,
     options: &LogOptions,
@@ -120,11 +124,11 @@ struct Walk<'a, D> {
     scan: Scan,
 }
 
-/// Where the scan continues after a place without a good frame.
+/// The point at which the scan resumes after it fails to find the expected frame.
 enum Next {
-    /// The expected frame is the first one of this segment.
+    /// The expected frame is at the start of the given later segment, so nothing is missing.
     Boundary(SegmentImage),
-    /// A later frame starts here.
+    /// The expected frame is damaged, and a later frame starts at the given offset of the given segment.
     Later(SegmentImage, usize, FrameHeader),
     End,
 }
@@ -255,8 +259,8 @@ impl<D: Disk> Walk<'_, D> {
         Ok(Some(header))
     }
 
-    /// Both copies of the header are lost. If the first frame is the expected one, the chain confirms its
-    /// salt; a segment without frames may take a new salt.
+    /// Reconstructs a segment header when both copies are lost. The salt is taken from the first frame if
+    /// that frame continues the hash chain. An empty segment gets a new salt.
     fn lost_header(&self, segment: u32, bytes: &[u8]) -> Result<SegmentHeader, LogError> {
         let frames = bytes.get(FRAMES_START..).unwrap_or_default();
         let first = FrameHeader::decode(frames)
@@ -275,7 +279,7 @@ impl<D: Disk> Walk<'_, D> {
     }
 }
 
-/// A segment in memory.
+/// The content of a segment file, loaded into memory.
 struct SegmentImage {
     segment: u32,
     header: SegmentHeader,
@@ -284,7 +288,8 @@ struct SegmentImage {
 }
 
 impl SegmentImage {
-    /// Returns the header of the frame at `offset`, if the frame is the expected one and whole.
+    /// Returns the header of the frame at `offset`, if the frame is intact and has the expected number and
+    /// previous hash.
     fn good_frame(&self, offset: usize, number: FrameNumber, previous: B256) -> Option<FrameHeader> {
         let header = self.believable(offset)?;
         let payload = self.payload(offset, &header)?;
@@ -292,8 +297,8 @@ impl SegmentImage {
         (expected && header.vouches_for(payload)).then_some(header)
     }
 
-    /// Finds the valid header with the lowest number of at least `number`, from `start` on. Among equal ones,
-    /// the first with a whole payload wins; the others are misdirected copies.
+    /// Searches from offset `start` for the valid header with the lowest frame number that is at least
+    /// `number`. Among duplicates, which misdirected writes can leave, the first with an intact payload wins.
     fn lowest_from(&self, start: usize, number: FrameNumber) -> Option<(usize, FrameHeader)> {
         if synod_types::mutant!("sto-1-ignore-middle") {
             return None;
@@ -318,8 +323,8 @@ impl SegmentImage {
         FrameHeader::decode(self.bytes.get(offset..)?).filter(|header| header.salt == self.header.salt)
     }
 
-    /// The writes that make the segment blank from `start` on, and restore its length. In a reused segment
-    /// the old bytes stay; only a frame of its own that was begun and is not whole is blanked.
+    /// Returns the fixes that zero the segment from offset `start` and restore its length. In a recycled
+    /// segment, stale data is left alone and only a partly written frame is zeroed.
     fn blank_mends(&self, start: usize) -> impl Iterator<Item = Mend> + use<> {
         let segment = self.segment;
         let size = self.header.bytes as usize;
@@ -347,7 +352,8 @@ impl SegmentImage {
     }
 }
 
-/// Reads the file; `None` when it is missing. That is damage if frames follow, and a lost tail otherwise.
+/// Reads a whole segment file, or returns `None` if it is missing. The scan treats a missing file as damage
+/// if later frames exist, and otherwise as a lost end of the log.
 pub(super) fn read_whole<D: Disk>(disk: &D, segment: u32) -> Result<Option<Vec<u8>>, LogError> {
     let name = segment_name(segment);
     let file = match disk.open(&name) {

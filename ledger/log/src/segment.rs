@@ -1,12 +1,12 @@
-//! A segment: a file of fixed size, filled with zeros and synced before the log uses it.
+//! Manages segments: fixed-size files that are filled with zeros and synced before the log uses them.
 //!
-//! The zeros are really written. An extent from `fallocate` is "unwritten", and the first write into it would
-//! make each `fdatasync` wait for the file system's journal (STO-1). Preparation goes in steps, each synced,
-//! so that no commit waits for a whole segment. The file gets its final name when it is complete: a `.seg`
-//! file is whole, and boot removes a `.new` file.
+//! The zeros are physically written. An extent from `fallocate` is marked "unwritten", and the first write
+//! into it would make `fdatasync` wait for the file system's journal (STO-1). Preallocation proceeds in
+//! synced steps, so that no commit waits for a whole segment. A file is renamed from `.new` to `.seg` only
+//! when it is complete, and startup deletes leftover `.new` files.
 //!
-//! A trimmed segment can be reused under a new name and salt: then only its headers are written. Its old
-//! frames are no longer valid, since each frame repeats its segment's salt.
+//! A pruned segment can be recycled under a new name and salt, which only requires rewriting its headers. Its
+//! old frames become invalid, because each frame must contain its segment's salt.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ const NEW_SUFFIX: &str = ".new";
 #[derive(Debug)]
 pub(super) struct Segment<F> {
     pub(super) header: SegmentHeader,
-    /// Shared with a sync that is in flight.
+    /// The open segment file, shared with any sync in progress.
     pub(super) file: Arc<F>,
 }
 
@@ -36,7 +36,7 @@ impl<F> Segment<F> {
     }
 }
 
-/// A segment that is being prepared.
+/// A segment file that is being preallocated.
 #[derive(Debug)]
 pub(super) struct Preparation<F> {
     header: SegmentHeader,
@@ -59,8 +59,8 @@ impl<F: DiskFile> Preparation<F> {
         Ok(Preparation { header: new_header(number, options), file, written: 0 })
     }
 
-    /// Starts from the trimmed segment `trimmed`. Returns `None` when its size is wrong; the file is then
-    /// removed.
+    /// Recycles the file of the pruned segment `trimmed` as segment `number`. If the file has the wrong size,
+    /// deletes it and returns `None`.
     pub(super) fn reuse<D: Disk<File = F>>(
         disk: &D,
         trimmed: u32,
@@ -79,12 +79,12 @@ impl<F: DiskFile> Preparation<F> {
         Ok(Some(Preparation { header, file, written: header.bytes }))
     }
 
-    /// How many bytes are written and synced.
+    /// Returns the number of bytes that have been preallocated and synced.
     pub(super) fn written(&self) -> u32 {
         self.written
     }
 
-    /// Writes and syncs the next zeros. Returns true when the segment is full.
+    /// Writes and syncs the next `step_bytes` of zeros. Returns true once the segment has its full size.
     pub(super) fn step(&mut self, step_bytes: u32) -> Result<bool, DiskError> {
         let length = step_bytes.max(SECTOR as u32).min(self.header.bytes - self.written);
         if length > 0 {
@@ -95,7 +95,8 @@ impl<F: DiskFile> Preparation<F> {
         Ok(self.written == self.header.bytes)
     }
 
-    /// Writes the headers and gives the file its final name, durably. After a full disk, call it again.
+    /// Writes the segment headers, and durably renames the file to its final name. The call can be retried if
+    /// the disk was full.
     pub(super) fn finish<D: Disk<File = F>>(&self, disk: &D) -> Result<(), DiskError> {
         write_headers(&self.file, &self.header)?;
         self.file.sync_data()?;
@@ -117,7 +118,7 @@ fn new_header(number: u32, options: &LogOptions) -> SegmentHeader {
     SegmentHeader::new(options.kind, number, whole_bytes(options), segment_salt(options.salt, number))
 }
 
-/// Prepares a whole segment at once.
+/// Creates and fully preallocates a segment in one call.
 pub(super) fn make_segment<D: Disk>(
     disk: &D,
     number: u32,
@@ -129,7 +130,7 @@ pub(super) fn make_segment<D: Disk>(
     Ok(preparation.into_segment())
 }
 
-/// Opens a segment that the scan found whole.
+/// Opens an existing segment file, using the first valid copy of its header.
 pub(super) fn open_segment<D: Disk>(disk: &D, number: u32) -> Result<Segment<D::File>, LogError> {
     let name = segment_name(number);
     let file = disk.open(&name)?;
@@ -155,12 +156,12 @@ pub(super) fn segment_name(number: u32) -> String {
     format!("{number:010}{SUFFIX}")
 }
 
-/// The files of a log's folder.
+/// The segment files found in a log's directory.
 #[derive(Debug, Default)]
 pub(super) struct Listing {
     /// The numbers of the segments, ascending.
     pub(super) segments: Vec<u32>,
-    /// Segments that were never completed.
+    /// The names of the segment files whose preallocation was never completed.
     pub(super) unfinished: Vec<String>,
 }
 
@@ -185,7 +186,8 @@ fn numbered(name: &str, suffix: &str) -> Option<u32> {
     plain.then(|| digits.parse().ok()).flatten()
 }
 
-/// The size of new segments: what was asked for, in whole sectors, within the limits.
+/// Returns the size of new segments: the configured size, clamped to the allowed range and rounded up to
+/// whole sectors.
 pub(super) fn whole_bytes(options: &LogOptions) -> u32 {
     let asked = options.segment_bytes.clamp(*SEGMENT_BYTES.start(), *SEGMENT_BYTES.end());
     asked.next_multiple_of(SECTOR as u32)

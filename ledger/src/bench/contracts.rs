@@ -1,7 +1,7 @@
-//! Measures blocks of token transfers between many holders, and where their time goes.
+//! Benchmarks blocks of token transfers between many holders, and breaks the time down by component.
 //!
-//! The VM's share is measured by running the same calls again on the values that they read, which are kept in
-//! a small map. The rest of a block's execution is state and bookkeeping.
+//! The VM's share is measured by repeating the same calls against a small in-memory map of the values that
+//! they read. The rest of the execution time is attributed to state access and bookkeeping.
 
 use std::cell::RefCell;
 use std::path::Path;
@@ -23,23 +23,23 @@ use crate::state::leaves;
 use crate::testing::unsigned;
 use crate::{Ledger, LoggedHistory};
 
-/// The gas limit of one transfer. It uses about half.
+/// The gas limit of one token transfer, about twice its actual use.
 const TRANSFER_GAS: u64 = 100_000;
 /// The gas limit for creating the token.
 const CREATION_GAS: u64 = 10_000_000;
-/// How many tokens each holder has at the start.
+/// The initial token balance of each holder.
 const FIRST_TOKENS: u64 = 1_000_000;
 
 /// A compiled token contract.
 #[derive(Debug, Clone)]
 pub struct Token {
-    /// The code that creates it, with the constructor's arguments. The creator gets the whole supply.
+    /// The contract's creation code, including constructor arguments. The creator receives the whole supply.
     pub creation: Bytes,
-    /// Makes the call data of a transfer.
+    /// The function that encodes the call data of a transfer, given the recipient and amount.
     pub transfer: fn(Address, u64) -> Bytes,
 }
 
-/// The load of a measurement.
+/// The workload of the token transfer benchmark.
 #[derive(Debug, Clone)]
 pub struct ContractLoad {
     /// The token whose transfers are measured.
@@ -48,38 +48,39 @@ pub struct ContractLoad {
     pub holders: u64,
     /// The number of measured blocks.
     pub blocks: u32,
-    /// The number of transfers in each, between random holders.
+    /// The number of transfers per block, between random holders.
     pub transfers: u32,
     /// Whether commits are synced to the disk.
     pub sync: bool,
 }
 
-/// The median time of a block, and its parts.
+/// The results of the token transfer benchmark: the median time per block, broken down by component.
 #[derive(Debug, Clone, Serialize)]
 pub struct ContractFigures {
     /// The number of accounts that hold tokens.
     pub holders: u64,
     /// The number of transfers in a block.
     pub transfers: u32,
-    /// Whether commits were synced.
+    /// True if commits were synced to disk.
     pub synced: bool,
     /// The gas that a block uses.
     pub gas: u64,
-    /// A whole block, in milliseconds: execution, state root, log and commit.
+    /// The total time per block in milliseconds, including execution, the state root and the commit to the
+    /// log.
     pub block_ms: f64,
     /// Transfers per second.
     pub transfers_per_second: f64,
-    /// The VM alone.
+    /// The time per block spent in the VM, in milliseconds.
     pub vm_ms: f64,
-    /// Reading and changing state, fees, receipts, and the block's checks.
+    /// The time per block spent on state access, fees, receipts and block validation, in milliseconds.
     pub state_ms: f64,
-    /// Updating the state tree.
+    /// The time per block spent updating the state tree, in milliseconds.
     pub root_ms: f64,
-    /// Committing the log.
+    /// The time per block spent committing the block log, in milliseconds.
     pub commit_ms: f64,
 }
 
-/// Measures blocks of token transfers in an empty folder.
+/// Benchmarks blocks of token transfers, using the empty directory `folder`.
 pub fn contracts(folder: &Path, load: &ContractLoad) -> Result<ContractFigures, BenchError> {
     std::fs::create_dir_all(folder.join("blocks"))?;
     let mut crowd = Crowd::new(load.holders);
@@ -124,7 +125,7 @@ pub fn contracts(folder: &Path, load: &ContractLoad) -> Result<ContractFigures, 
     })
 }
 
-/// Creates the token, and sends some to every holder.
+/// Deploys the token contract, gives every holder an initial balance, and returns the contract's address.
 fn deal<D: Disk>(
     crowd: &Crowd,
     ledger: &mut Ledger<LoggedHistory<D>>,
@@ -163,7 +164,7 @@ fn check(receipts: &[Receipt], transfers: usize) -> Result<(), BenchError> {
     Err(BenchError::Ledger(format!("{good} of {transfers} token transfers succeeded")))
 }
 
-/// The time that a block's calls take in the VM, with the state's answers from memory.
+/// Measures the time that a block's calls take in the VM alone, with all state preloaded into memory.
 fn machine_alone<D: Disk>(
     ledger: &Ledger<LoggedHistory<D>>,
     transactions: &[VerifiedTransaction],
@@ -189,8 +190,8 @@ fn machine_alone<D: Disk>(
     begun.elapsed()
 }
 
-/// The time to update the tree with a block's changes. They are undone first, so that the tree is the same
-/// afterwards.
+/// Measures the time to apply a block's changes to the state tree. The changes are reverted first, so the
+/// tree ends up unchanged.
 fn tree_alone<D: Disk>(ledger: &mut Ledger<LoggedHistory<D>>, diff: Option<&crate::state::Diff>) -> Duration {
     let Some(diff) = diff else { return Duration::ZERO };
     ledger.trie.apply(&leaves::changes_back(diff));
@@ -200,7 +201,7 @@ fn tree_alone<D: Disk>(ledger: &mut Ledger<LoggedHistory<D>>, diff: Option<&crat
     begun.elapsed()
 }
 
-/// A state that remembers its answers.
+/// A VM host wrapper that records all state that is read through it.
 struct Recording<H> {
     inner: H,
     read: RefCell<World>,
@@ -235,7 +236,7 @@ impl<H: Host> Host for Recording<H> {
 }
 
 impl Crowd {
-    /// Transfers between random holders. Nobody sends twice in a block.
+    /// Generates one block of token transfers between random holders, with at most one transfer per sender.
     fn token_transfers(
         &mut self,
         token: Address,

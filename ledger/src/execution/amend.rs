@@ -1,7 +1,7 @@
-//! Amendments of the rules: whether they may follow the present ones, and what they change in the state.
+//! Validates amendments to the chain rules, and applies them to the state.
 //!
-//! The amendments of a change take effect together or not at all. The block with the change still runs under the old
-//! rules and lists. Only minted money is there at once.
+//! The amendments in one committee change take effect atomically. The block that contains the change still
+//! runs under the old rules and allowlists. Only minted coins are credited immediately.
 
 use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::rules::{Amendment, NODES_LIMIT, RuleError, Settings};
@@ -12,23 +12,24 @@ use super::lists::{self, Register};
 use super::{Payment, Rules};
 use crate::state::{DiffBuilder, StateRead};
 
-/// Everything that amendments depend on.
+/// The current chain rules and related state, against which rule amendments are validated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Constitution {
-    /// The rules with one value each.
+    /// The single-valued chain rules, such as fees and limits.
     pub settings: Settings,
-    /// The listed nodes, and the age of the rules.
+    /// The node allowlist, and the height at which each rule was last amended.
     pub register: Register,
-    /// Whether it is a test network.
+    /// True on a test network.
     pub testnet: bool,
-    /// Whether a quorum may make money.
+    /// True if a quorum of the committee may mint new coins.
     pub mintable: bool,
-    /// The money that was made since the genesis, in wei.
+    /// The total amount issued since the genesis, in wei.
     pub issued: U256,
 }
 
 impl Constitution {
-    /// That of the next block on `state`. `rules` are those in force there.
+    /// Collects the rules and related state that apply to the next block on `state`. `rules` must be the
+    /// rules in force in that state.
     pub fn of<S: StateRead + ?Sized>(rules: &Rules, state: &S) -> Self {
         let Rules { testnet, mintable, .. } = *rules;
         Self {
@@ -40,7 +41,7 @@ impl Constitution {
         }
     }
 
-    /// The constitution after amendments that hold from the block `since` on.
+    /// Validates `amendments`, and returns the rules that result if they take effect at height `since`.
     pub fn amended(&self, amendments: &[Amendment], since: Height) -> Result<Self, RuleError> {
         let settings =
             self.settings.amended(amendments.iter().filter_map(Amendment::setting), self.testnet)?;
@@ -75,8 +76,10 @@ impl Constitution {
     }
 }
 
-/// Writes amendments whose result is `next`. `index` is their transaction's. Returns the minted money, as payments by
+/// Applies validated amendments to the state, and returns any minted amounts as payments from
 /// [`COMMITTEE_ADDRESS`].
+///
+/// `next` holds the amended rules, and `index` is the position of the amending transaction in its block.
 pub(super) fn write<S: StateRead + ?Sized>(
     amendments: &[Amendment],
     next: &Constitution,

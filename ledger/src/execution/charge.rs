@@ -1,18 +1,24 @@
-//! Runs one transaction: checks whether it can be charged, charges it, and moves its value.
+//! Executes one transaction: checks that it can be included, charges its fee, and transfers its value.
 //!
-//! The checks are the sender's [`permission`] and [`inclusion::validate`]. The mempool calls both, too. All checks come
-//! before any change.
+//! The checks are the sender's [`permission`] and [`inclusion::validate`], both of which the mempool also
+//! uses. All checks run before any state is changed.
 //!
-//! **Gas** before any code runs: 21,000; 4 for each zero byte of data and 16 for each other one (EIP-2028);
-//! 2,400 for each declared address and 1,900 for each declared slot (EIP-2930); for a creation 32,000, and 2
-//! for each word of its code (EIP-3860); 25,000 for each authorization (EIP-7702). A transfer to an account
-//! without code uses only this and does not run in the VM. Data that is sent to such an account is paid for and
-//! has no effect. Code that runs costs more, and at most a fifth of all gas is refunded ([`super::contract`]).
-//! In Osaka, no transaction uses less than the floor for its data (EIP-7623).
+//! **Intrinsic gas** is charged before any code runs. It is the sum of:
 //!
-//! **Price** (EIP-1559): the base fee is burnt. The tip goes to the fee recipient. It is the offered tip, or
-//! what `max_fee` leaves above the base fee if that is less. On a network without fees the price is 0, whatever the
-//! transaction offers: some tools never offer less than 1 wei.
+//! - 21,000 for the transaction;
+//! - 4 per zero byte and 16 per non-zero byte of data (EIP-2028);
+//! - 2,400 per address and 1,900 per slot in the access list (EIP-2930);
+//! - 32,000 for a contract creation, plus 2 per word of init code (EIP-3860);
+//! - 25,000 per authorization (EIP-7702).
+//!
+//! A transfer to an account without code uses only the intrinsic gas and bypasses the VM. Any data sent to
+//! such an account is paid for but has no effect. Running code costs additional gas, and at most a fifth of
+//! the total is refunded ([`super::contract`]). In Osaka, every transaction pays at least the floor cost of
+//! its data (EIP-7623).
+//!
+//! **The gas price** follows EIP-1559. The base fee is burnt, and the tip goes to the fee recipient. The tip
+//! is capped at `max_fee` minus the base fee. On a network without fees, the price is 0 regardless of the
+//! offer, because some tools never offer less than 1 wei.
 
 use synod_types::committee::EpochRecord;
 use synod_types::transaction::Body;
@@ -29,10 +35,12 @@ use super::contract::{self, BlockHost};
 use super::{Parent, Payment, Rules, permission};
 use crate::state::{DiffBuilder, StateRead};
 
-/// The longest code for creating a contract, in bytes (EIP-3860). It is the same in all forks so far.
+/// The maximum size of a contract's init code, in bytes (EIP-3860). The limit is the same in all supported
+/// forks.
 pub const INIT_CODE_LIMIT: usize = CANCUN.init_code_limit_bytes;
 
-/// The gas that a transaction costs before any code runs. A plain transfer uses this, or the floor for its data.
+/// Returns the gas that a transaction costs before any code runs. A plain transfer uses exactly this amount,
+/// unless the EIP-7623 floor for its data is higher.
 pub fn intrinsic_gas(transaction: &Body<'_>) -> Gas {
     let zeros = transaction.data.iter().filter(|&&byte| byte == 0).count() as u64;
     let others = transaction.data.len() as u64 - zeros;
@@ -52,17 +60,17 @@ fn creation_gas(init_code: &Bytes) -> u64 {
     gas::TRANSACTION_CREATE.saturating_add(gas::per_word(init_code.len(), gas::INIT_CODE_WORD))
 }
 
-/// A block that is being filled.
+/// Builds a block by executing transactions one at a time, and tracks the block's remaining capacity.
 pub(super) struct Room<'a> {
     rules: &'a Rules,
     fork: &'static Fork,
     parent: Parent<'a>,
     height: Height,
-    /// The epoch's record.
+    /// The record of the current epoch, or `None` under proof of work.
     record: Option<EpochRecord>,
-    /// The change of the committee, if the block has one.
+    /// The valid committee change in this block, if any.
     next: Option<Next>,
-    /// The money that the last transaction minted.
+    /// The coins minted by the most recently executed transaction.
     pub(super) minted: Vec<Payment>,
     base_fee: u128,
     fee_recipient: Address,
@@ -74,7 +82,7 @@ pub(super) struct Room<'a> {
 }
 
 impl<'a> Room<'a> {
-    /// An empty block.
+    /// Starts an empty block on top of `parent`.
     pub(super) fn new(
         rules: &'a Rules,
         parent: &Parent<'a>,
@@ -102,27 +110,29 @@ impl<'a> Room<'a> {
         }
     }
 
-    /// The block's height.
+    /// Returns the height of the block being built.
     pub(super) fn height(&self) -> Height {
         self.height
     }
 
-    /// Its base fee, in wei for each unit of gas.
+    /// Returns the block's base fee, in wei per gas.
     pub(super) fn base_fee(&self) -> u128 {
         self.base_fee
     }
 
-    /// Gas used so far.
+    /// Returns the gas used by the block's transactions so far.
     pub(super) fn gas_used(&self) -> Gas {
         Gas(self.gas_used)
     }
 
-    /// The block's place in the order, and the change if the block ends its epoch.
+    /// Finishes the block, and returns its consensus position (epoch and slot) and its committee change, if
+    /// any.
     pub(super) fn close(self) -> (Position, Option<Next>) {
         (committee::position_in(self.record.as_ref(), self.height), self.next)
     }
 
-    /// Runs one transaction. If it cannot be charged, returns the reason and changes nothing.
+    /// Executes one transaction and returns its receipt. If the transaction cannot be included, returns the
+    /// reason and changes nothing.
     pub(super) fn run<S: StateRead + ?Sized>(
         &mut self,
         vm: &mut Vm,
@@ -146,12 +156,15 @@ impl<'a> Room<'a> {
         };
         self.count += 1;
         self.gas_used += receipt.gas_used.0;
+        // Capacity is counted by gas limit instead of gas used, so a payload can be filled without executing
+        // it.
         self.gas_left -= body.gas_limit.0;
         self.bytes_left -= bytes;
         Ok(receipt)
     }
 
-    /// Checks whether a transaction can be charged. Returns its length, and the gas that it uses without code.
+    /// Checks that a transaction can be included in the block. Returns its encoded length, and the gas that
+    /// it uses if it runs no code.
     pub(super) fn check<S: StateRead + ?Sized>(
         &self,
         transaction: &VerifiedTransaction,
@@ -190,14 +203,16 @@ impl<'a> Room<'a> {
         transaction: &VerifiedTransaction,
         parent: &S,
     ) -> Result<(), LeftOut> {
-        // After the block's change no other is valid, so no sender is exempt.
+        // A valid committee change is exempt from the sender allowlist. A block can have only one, so the
+        // exemption ends after the first.
         if self.next.is_some() && !self.rules.permissions.may_send(parent, &transaction.sender()) {
             return Err(LeftOut::MayNotSend);
         }
         permission::check(self.rules, parent, transaction)
     }
 
-    /// Runs a checked transaction in the VM. The state is unchanged.
+    /// Executes a validated transaction in the VM with a tracer, and returns the result without applying it
+    /// to the state.
     pub(super) fn watch<S: StateRead + ?Sized, T: Tracer>(
         &self,
         vm: &mut Vm,
@@ -211,8 +226,8 @@ impl<'a> Room<'a> {
         execution.expect("the earlier checks refuse everything that the VM refuses")
     }
 
-    /// Applies a change of the committee. Only one in a block can be valid, because it ends the epoch that
-    /// any further one names.
+    /// Validates and applies a committee change. A block can contain only one valid change, because the first
+    /// change ends the epoch.
     fn change_committee<S: StateRead + ?Sized>(
         &mut self,
         body: &Body<'_>,
@@ -229,7 +244,7 @@ impl<'a> Room<'a> {
         Ok(())
     }
 
-    /// Charges a transaction that does not run in the VM, and moves its value.
+    /// Charges the fee and transfers the value of a transaction that does not need the VM.
     fn pay<S: StateRead + ?Sized>(
         &self,
         body: &Body<'_>,

@@ -1,18 +1,20 @@
-//! The committee of each epoch: its record in the state, and its change by a quorum of members.
+//! Stores each epoch's committee in the state, and applies committee changes that a quorum of members has
+//! signed.
 //!
-//! The genesis defines the first epoch's record. Later records are in the state. A record's bytes are stored
-//! like a contract's code, under their hash. The hash is in the one storage slot of
-//! [`COMMITTEE_ADDRESS`](synod_types::committee::COMMITTEE_ADDRESS). So the state root covers the record,
-//! checkpoints contain it, and a rewind restores it, without a format of its own.
+//! The genesis defines the first epoch's record, and later records are kept in the state. A record is stored
+//! under its hash, like contract code, and the hash is kept in storage slot 0 of
+//! [`COMMITTEE_ADDRESS`](synod_types::committee::COMMITTEE_ADDRESS). The state root, checkpoints and rewinds
+//! thus cover the record without a dedicated format.
 //!
-//! Once rules have been amended, the stored record has their values after its ordering's name, as a change has them. A
-//! release that starts from a later snapshot never sees the change. But it cannot read that name either, and stops.
+//! Once rules have been amended, their values are appended to the ordering's name in the stored record, in
+//! the same syntax as in a change. An older release that starts from a later snapshot never sees the change
+//! itself, but it cannot parse this name either, and so it stops.
 //!
-//! A transaction to that address carries a [`SignedChange`]. The block with a valid one is the last of its
-//! epoch. Only one can be valid in a block, because it ends the epoch that the others name. An invalid one
-//! still pays its fee, and its receipt gives the reason.
+//! A transaction to the committee address carries a [`SignedChange`]. A block with a valid change is the last
+//! block of its epoch, so no further change in that block can be valid. An invalid change still pays its fee,
+//! and its receipt gives the reason.
 //!
-//! The reasons are part of receipts, and so of block hashes. Their sentences must never change.
+//! These reasons are part of the receipts, and therefore of block hashes. Their wording must never change.
 
 use synod_types::committee::{COMMITTEE_ADDRESS, ChangeError, EpochRecord, SignedChange};
 use synod_types::rules::{Amendment, Setting, Terms};
@@ -23,38 +25,40 @@ use super::amend::{self, Constitution};
 use super::{Payment, Rules};
 use crate::state::{DiffBuilder, StateRead};
 
-/// The gas of a change, in addition to that of its transaction. It pays for 64 signatures and the record.
+/// The gas that a committee change costs on top of the intrinsic gas. It covers verifying 64 signatures and
+/// storing the epoch record.
 pub const CHANGE_GAS: u64 = synod_vm::inclusion::CHANGE_GAS;
-/// The slot with the record's hash.
+/// The storage slot of the committee address that holds the hash of the current epoch record.
 pub(crate) const RECORD_SLOT: B256 = B256::ZERO;
 
-/// A valid change.
+/// A validated committee change, which defines the next epoch.
 pub(super) struct Next {
     /// The next epoch's record.
     pub(super) record: EpochRecord,
     pub(super) amendments: Vec<Amendment>,
-    /// The result of the amendments.
+    /// The chain rules after the change's amendments are applied.
     pub(super) constitution: Constitution,
 }
 
-/// Whether the transaction is a change of the committee, on a chain that has one.
+/// Returns true if the chain has a committee and the transaction is a committee change.
 pub(super) fn is_change(rules: &Rules, body: &Body<'_>) -> bool {
     rules.committee.is_some() && synod_vm::inclusion::is_change(body)
 }
 
-/// The record of the epoch of the next block on `state`. `None` under proof of work.
+/// Returns the epoch record that applies to the next block on `state`, or `None` under proof of work.
 ///
 /// # Panics
-/// If the state names a record that it does not contain. Only a bug can cause this.
+/// Panics if the state references a record that it does not contain, which indicates a bug.
 pub fn record_in_force<S: StateRead + ?Sized>(rules: &Rules, state: &S) -> Option<EpochRecord> {
     let first = rules.committee.as_ref()?;
     let Some(stored) = stored_record(state) else { return Some(first.clone()) };
-    // With a rule that this release does not know, the whole text stays, and names no ordering that a node can run.
+    // If the text contains a rule that this release does not know, keep it unparsed. It then matches no
+    // ordering, so the node stops.
     let ordering = Terms::parse(&stored.ordering).map_or(stored.ordering, |terms| terms.ordering);
     Some(EpochRecord { ordering, ..stored })
 }
 
-/// The present values of all rules that were ever amended.
+/// Returns the current values of all chain rules that have ever been amended.
 pub(super) fn settings_in_force<S: StateRead + ?Sized>(rules: &Rules, state: &S) -> Vec<Setting> {
     let stored = rules.committee.as_ref().and_then(|_| stored_record(state));
     let terms = stored.and_then(|stored| Terms::parse(&stored.ordering));
@@ -67,8 +71,8 @@ fn stored_record<S: StateRead + ?Sized>(state: &S) -> Option<EpochRecord> {
     Some(EpochRecord::from_bytes(&bytes).expect("a record was written by `write`"))
 }
 
-/// The place of the block at `height` in the order, with this `record` in force. Under proof of work there is
-/// one epoch, and the slot is the height.
+/// Returns the consensus position (epoch and slot) of the block at `height` in the epoch of `record`. Proof
+/// of work has a single epoch, in which the slot equals the height.
 pub fn position_in(record: Option<&EpochRecord>, height: Height) -> Position {
     match record {
         None => Position { epoch: Epoch(0), slot: Slot(height.0) },
@@ -76,7 +80,8 @@ pub fn position_in(record: Option<&EpochRecord>, height: Height) -> Position {
     }
 }
 
-/// Checks a change of `current` in the block at `height` on `state`.
+/// Validates a committee change in the block at `height` against the `current` epoch record. An error is the
+/// reason to put in the receipt.
 pub(super) fn judge<S: StateRead + ?Sized>(
     rules: &Rules,
     state: &S,
@@ -92,7 +97,8 @@ pub(super) fn judge<S: StateRead + ?Sized>(
         let amendments = signed.change.amendments();
         let is_early = || record_in_force(rules, state).is_some_and(|open| open.epoch != current.epoch);
         if !amendments.is_empty() && is_early() {
-            // The block has ended the epoch before, so older releases do not stop. They write this reason.
+            // An earlier change in this block has ended the epoch, so releases without amendments do not stop
+            // at this change. Return the same reason as they do, to keep the receipts identical.
             return Err(ChangeError::Ordering(signed.change.ordering));
         }
         let amended = Constitution::of(rules, state).amended(&amendments, Height(height.0.saturating_add(1)));
@@ -101,8 +107,8 @@ pub(super) fn judge<S: StateRead + ?Sized>(
     judged.map_err(|error| error.to_string())
 }
 
-/// The next epoch's terms, if one of these transactions has a quorum's change to an ordering or a rule that this release
-/// does not know. What such a block contains is unknown here: the node must stop before it.
+/// Looks for a quorum-signed committee change to an ordering or rule that this release does not know, and
+/// returns its terms. This release cannot compute such a block, so the node must stop before it.
 pub fn unknown_ordering<'a>(
     rules: &Rules,
     current: &EpochRecord,
@@ -115,7 +121,8 @@ pub fn unknown_ordering<'a>(
     })
 }
 
-/// Puts a change in force. `index` is its transaction's. Returns the minted money.
+/// Writes a validated committee change to the state, and returns the coins that it mints. `index` is the
+/// position of the change's transaction in the block.
 pub(super) fn write<S: StateRead + ?Sized>(
     next: &Next,
     index: u32,
@@ -133,7 +140,7 @@ pub(super) fn write<S: StateRead + ?Sized>(
     amend::write(amendments, constitution, Height(record.base.0.saturating_add(1)), index, changes)
 }
 
-/// Encodes a reason as contracts do: `Error(string)`.
+/// Encodes a failure reason as a Solidity `Error(string)` revert.
 pub(super) fn reason_bytes(reason: &str) -> Bytes {
     const ERROR: [u8; 4] = [0x08, 0xc3, 0x79, 0xa0];
     let word = |number: usize| B256::left_padding_from(&number.to_be_bytes()).0;
@@ -141,8 +148,8 @@ pub(super) fn reason_bytes(reason: &str) -> Bytes {
     [&ERROR[..], &word(32), &word(reason.len()), reason.as_bytes(), &padding].concat().into()
 }
 
-/// The record whose hash `next` is in the commitment of the block at `height`, read from the change in the
-/// block's body.
+/// Reconstructs the next epoch's record from the committee change among the transactions of the block at
+/// `height`. `next` is the record's hash, as given in that block's commitment.
 pub fn record_in_body<'a>(
     transactions: impl IntoIterator<Item = Body<'a>>,
     next: B256,

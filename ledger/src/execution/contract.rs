@@ -1,16 +1,17 @@
-//! Transactions that run code: creations, calls of contracts and precompiled contracts, and those with authorizations.
+//! Executes the transactions that need the VM: contract creations, calls to contracts and precompiles, and
+//! transactions with EIP-7702 authorizations.
 //!
-//! The virtual machine reads the current state of the block through a [`BlockHost`], and returns its changes
-//! as a value. These are then added to the block's diff. Money that leaves circulation (the base fee, and
-//! what a self-destruct destroys) is counted as burnt. So the totals balance, whatever a contract does.
+//! The VM reads the block's current state through a [`BlockHost`], and returns its changes as a value, which
+//! is then merged into the block's diff. Coins that leave circulation through the base fee or a self-destruct
+//! are counted as burnt, so the supply totals balance whatever a contract does.
 //!
-//! **What a contract can read about its block** (EVM-15) is in the header, or follows from it. `COINBASE` is
-//! the fee recipient. `PREVRANDAO` is the SHA-256 of a tag and the parent's hash, and so predictable.
-//! `BLOCKHASH` gives the last 256 blocks of this chain. The blob base fee is 1.
+//! **The block environment** (EVM-15) is derived entirely from the header. `COINBASE` is the fee recipient.
+//! `PREVRANDAO` is the SHA-256 of a tag and the parent's hash, and is therefore predictable. `BLOCKHASH`
+//! covers the last 256 blocks. The blob base fee is 1.
 //!
-//! **Deleting a contract never leaves storage behind.** An account with storage has code or a nonce, and a
-//! genesis is checked for that. A contract can be deleted only in the transaction that created it (EIP-6780), so its storage
-//! never reached the state.
+//! **Deleting a contract never leaves storage behind.** An account with storage always has code or a nonce,
+//! which genesis validation also enforces. A contract can be deleted only in the transaction that created it
+//! (EIP-6780), so its storage has never reached the state.
 
 use synod_types::hash::sha256;
 use synod_types::transaction::Body;
@@ -24,26 +25,27 @@ use super::Rules;
 use super::permission::Permissions;
 use crate::state::{Account, DiffBuilder, StateRead};
 
-/// The most bytes of returned data or revert reason that a receipt keeps.
+/// The maximum number of bytes of return or revert data that a receipt stores.
 pub const RECEIPT_OUTPUT_LIMIT: usize = 1024;
-/// For how many blocks contracts can read the hash.
+/// The number of recent blocks whose hashes contracts can read with `BLOCKHASH`.
 pub const BLOCK_HASHES: u64 = 256;
 const PREV_RANDAO_TAG: &[u8] = b"synod/prevrandao/v1";
 
-/// The hashes of the blocks below the executed one.
+/// A source of ancestor hashes for the block being executed.
 pub trait Ancestors {
-    /// The hash of the block at `height` of this chain, one of the last [`BLOCK_HASHES`].
+    /// Returns the hash of the ancestor at `height`, which is among the last [`BLOCK_HASHES`] blocks.
     fn block_hash(&self, height: Height) -> Option<BlockHash>;
 }
 
-/// No hashes are known, so contracts read zeros.
+/// An empty source of ancestors, with which `BLOCKHASH` always returns zero.
 impl Ancestors for () {
     fn block_hash(&self, _: Height) -> Option<BlockHash> {
         None
     }
 }
 
-/// Whether a transaction needs the VM. All others are plain transfers. An account that delegates has code.
+/// Returns true if a transaction needs the VM, and false for a plain transfer. An EIP-7702 delegation counts
+/// as code.
 pub(super) fn runs_code<S: StateRead + ?Sized>(
     fork: &Fork,
     body: &Body<'_>,
@@ -53,7 +55,7 @@ pub(super) fn runs_code<S: StateRead + ?Sized>(
         || body.to.is_none_or(|to| changes.account(&to).has_code() || fork.precompile(&to).is_some())
 }
 
-/// The data that a contract can read about the block at `height` on `parent`.
+/// Returns the VM's block environment for the block at `height` on top of `parent`.
 pub fn environment(
     rules: &Rules,
     height: Height,
@@ -77,12 +79,12 @@ pub fn environment(
     }
 }
 
-/// The value of `PREVRANDAO` in the block after `parent`. It is predictable.
+/// Returns the value of `PREVRANDAO` in the block after `parent`. The value is predictable.
 pub fn prev_randao(parent: &BlockHash) -> B256 {
     sha256(&[PREV_RANDAO_TAG, parent.0.as_slice()])
 }
 
-/// Converts a transaction for the VM.
+/// Converts a transaction body to the VM's transaction type.
 pub(crate) fn for_machine(body: &Body<'_>, sender: Address) -> Transaction {
     let listed = |slots: &[B256]| slots.iter().map(|slot| U256::from_be_bytes(slot.0)).collect();
     Transaction {
@@ -100,7 +102,7 @@ pub(crate) fn for_machine(body: &Body<'_>, sender: Address) -> Transaction {
     }
 }
 
-/// The current state within a block, as the VM reads it.
+/// The VM's read access to the state in the middle of a block, including the changes of earlier transactions.
 pub struct BlockHost<'a, 'p, S: ?Sized> {
     changes: &'a DiffBuilder<'p, S>,
     ancestors: &'a dyn Ancestors,
@@ -108,12 +110,13 @@ pub struct BlockHost<'a, 'p, S: ?Sized> {
 }
 
 impl<'a, 'p, S: StateRead + ?Sized> BlockHost<'a, 'p, S> {
-    /// The state after `changes`, with the earlier blocks in `ancestors`.
+    /// Creates a host that reads the state from `changes` and block hashes from `ancestors`.
     pub fn new(changes: &'a DiffBuilder<'p, S>, ancestors: &'a dyn Ancestors) -> Self {
         Self { changes, ancestors, permissions: Permissions::default() }
     }
 
-    /// The same under these permissions. The lists are those before `changes`.
+    /// Sets the permissions that the host enforces. The allowlists are read from the parent state, without
+    /// the block's own changes.
     #[must_use]
     pub fn with(self, permissions: Permissions) -> Self {
         Self { permissions, ..self }
@@ -142,7 +145,8 @@ impl<S: StateRead + ?Sized> Host for BlockHost<'_, '_, S> {
         self.changes.slot(address, &B256::from(*slot))
     }
 
-    /// An account with storage always has code or a nonce, which the VM checks first.
+    /// Always returns false. Any account with storage also has code or a nonce, which the VM's address
+    /// collision check tests first.
     fn has_storage(&self, _: &Address) -> bool {
         false
     }
@@ -160,7 +164,7 @@ impl<S: StateRead + ?Sized> Host for BlockHost<'_, '_, S> {
     }
 }
 
-/// Adds a transaction's changes to those of its block.
+/// Merges a transaction's state changes into the block's changes.
 pub(super) fn take_over<S: StateRead + ?Sized>(execution: &Execution, changes: &mut DiffBuilder<'_, S>) {
     for (hash, code) in &execution.diff.code {
         changes.add_code(*hash, code.clone());
@@ -184,8 +188,8 @@ fn account(account: synod_vm::Account) -> Account {
     }
 }
 
-/// The receipt of a run in the VM. The output of a creation would be the contract's code, which is in the
-/// state already, so it is left empty.
+/// Builds the receipt for a VM execution. For a contract creation the output is omitted, because it is the
+/// contract's code, which the state already holds.
 pub(super) fn receipt(id: TransactionId, execution: Execution, effective_fee: u128) -> Receipt {
     let succeeded = execution.status == Status::Success;
     let output = if execution.created.is_some() { Bytes::new() } else { execution.output };

@@ -1,4 +1,5 @@
-//! The next block, as a call without a transaction sees it. It is never built.
+//! Provides a scratch version of the next block, in which calls and transactions can be simulated. The block
+//! is never sealed or stored.
 
 use synod_types::{Address, Height, UnixMillis, VerifiedTransaction};
 use synod_vm::{Execution, Vm};
@@ -9,7 +10,7 @@ use super::permission::Permissions;
 use super::{Parent, Rules, committee, fees, rewards};
 use crate::state::{DiffBuilder, StateRead};
 
-/// The state and the environment of a block on its parent, before and between transactions.
+/// The state and VM environment of a hypothetical next block, used to simulate calls and transactions.
 pub struct Draft<'a, S: ?Sized> {
     changes: DiffBuilder<'a, S>,
     environment: synod_vm::Block,
@@ -18,7 +19,7 @@ pub struct Draft<'a, S: ?Sized> {
 }
 
 impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
-    /// An empty block on `parent`. `state` is the parent's.
+    /// Starts an empty draft block on top of `parent`, whose state is `state`.
     pub fn new(
         rules: &Rules,
         state: &'a S,
@@ -35,7 +36,7 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         Self { changes, environment, ancestors: parent.ancestors, permissions: rules.permissions }
     }
 
-    /// Runs transactions by the rules of a block. Those that a block would leave out change nothing.
+    /// Executes transactions as a real block would, skipping any that are not eligible for inclusion.
     pub(crate) fn include(
         &mut self,
         vm: &mut Vm,
@@ -56,22 +57,22 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         }
     }
 
-    /// Shows contracts another block number than the next one.
+    /// Overrides the block number that contracts see.
     pub fn number_as(&mut self, height: Height) {
         self.environment.number = height.0;
     }
 
-    /// The block's data that contracts can read.
+    /// Returns the block environment that contracts see.
     pub fn environment(&self) -> &synod_vm::Block {
         &self.environment
     }
 
-    /// The current state.
+    /// Returns a VM host that reads the draft block's current state.
     pub fn host(&self) -> BlockHost<'_, 'a, S> {
         BlockHost::new(&self.changes, self.ancestors).with(self.permissions)
     }
 
-    /// The account's next nonce.
+    /// Returns the account's next nonce in the draft block.
     pub fn nonce(&self, address: &Address) -> u64 {
         self.changes.look(address).nonce
     }

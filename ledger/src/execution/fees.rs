@@ -1,22 +1,23 @@
-//! The base fee. It works like EIP-1559, but by time instead of by block.
+//! Computes the base fee. The rule resembles EIP-1559, but adjusts the fee per time period instead of per
+//! block.
 //!
-//! **The rule.** Chain time is divided into periods of `period_ms`, counted from the genesis time. All blocks
-//! in a period have the same base fee. A block's period is that of its time, or its parent's if its time goes
-//! backwards (proof of work allows that a little). When a block begins a later period than its parent's, the
-//! base fee moves: once for the parent's period, by the gas used in it, and once for each empty period in
-//! between, as if no gas was used. One move starts from a fee F, the gas G used in the period, and the target
-//! T = `target_gas_per_second · period`:
+//! Chain time is divided into periods of `period_ms`, counted from the genesis time, and all blocks in a
+//! period have the same base fee. A block belongs to the period of its timestamp, or to its parent's period
+//! if that is later (proof of work allows timestamps to go back slightly). When a block starts a new period,
+//! the fee is adjusted once for the gas used in the parent's period, and once with zero gas for each empty
+//! period in between. With the fee F, the gas used G, and the target T = `target_gas_per_second · period`, an
+//! adjustment is:
 //!
-//! - G > T: F grows by F · min(G − T, T) / T / 8, at least by 1;
-//! - G < T: F falls by F · (T − G) / T / 8, at least by 1, never below the floor;
-//! - G = T: F stays the same.
+//! - G > T: F grows by F · min(G − T, T) / T / 8, and at least by 1;
+//! - G < T: F falls by F · (T − G) / T / 8, and at least by 1, but never below the floor;
+//! - G = T: F is unchanged.
 //!
-//! **Consequences.** However many blocks a period has, the fee changes by a factor of at most 9/8 for each
-//! period. So a burst of fast blocks cannot price out waiting transactions. While a chain is idle, the fee
-//! falls to the floor by time alone, so a transaction that pays the floor is included in the end. The fee
-//! depends only on the parent's [`System`] record and the block's time.
+//! The fee thus rises by a factor of at most 9/8 per period, regardless of the number of blocks, so a burst
+//! of fast blocks cannot price out pending transactions. On an idle chain the fee decays to the floor over
+//! time, so a transaction that pays the floor is eventually included. The fee depends only on the parent's
+//! [`System`] record and the block's timestamp.
 //!
-//! On a network without fees, the base fee is 0 and stays 0.
+//! On a network without fees, the base fee is always 0.
 
 use synod_types::rules::Settings;
 use synod_types::{Gas, U256, UnixMillis};
@@ -24,14 +25,15 @@ use synod_types::{Gas, U256, UnixMillis};
 use super::Rules;
 use crate::state::System;
 
-/// The base fee of a block at `time` on a parent with this `system` record, in wei for each unit of gas. `rules`
-/// are those in force.
+/// Returns the base fee, in wei per gas, of a block at `time` whose parent state has the given `system`
+/// record. `rules` must be the rules in force for the block.
 pub fn base_fee_at(rules: &Rules, time: UnixMillis, system: &System) -> u128 {
     let mut system = *system;
     open_period(rules, time, &mut system)
 }
 
-/// Moves the meter to a new block's period, and returns the block's base fee.
+/// Advances the fee state in `system` to the period of a new block at `time`, and returns the block's base
+/// fee.
 pub(super) fn open_period(rules: &Rules, time: UnixMillis, system: &mut System) -> u128 {
     let since_genesis = time.0.saturating_sub(rules.genesis_time.0);
     let period = since_genesis / rules.fees.period_ms;
@@ -45,12 +47,13 @@ pub(super) fn open_period(rules: &Rules, time: UnixMillis, system: &mut System) 
     system.base_fee
 }
 
-/// Adds a block's gas to the meter.
+/// Adds a block's gas to the total of the current fee period.
 pub(super) fn close_block(gas_used: Gas, system: &mut System) {
     system.period_gas = system.period_gas.saturating_add(gas_used.0);
 }
 
-/// Adapts the meter to the next epoch's fees, if they differ. The base fee begins anew at their floor, in a new period.
+/// Resets the fee state if the next epoch has different fee rules. A new period then starts at the new
+/// minimum base fee.
 pub(super) fn carry_over(rules: &Rules, next: &Settings, time: UnixMillis, system: &mut System) {
     if (next.free, &next.fees) != (rules.free, &rules.fees) {
         system.period = time.0.saturating_sub(rules.genesis_time.0) / next.fees.period_ms;
@@ -59,7 +62,7 @@ pub(super) fn carry_over(rules: &Rules, next: &Settings, time: UnixMillis, syste
     }
 }
 
-/// The gas in one period at which the fee stays the same. At least 1.
+/// Returns the gas usage per period at which the base fee stays constant. The result is at least 1.
 pub fn target_gas(rules: &Rules) -> u64 {
     let product = u128::from(rules.fees.target_gas_per_second) * u128::from(rules.fees.period_ms);
     u64::try_from(product / 1000).unwrap_or(u64::MAX).max(1)
@@ -79,7 +82,8 @@ fn after_period(rules: &Rules, base_fee: u128, gas: u64) -> u128 {
     }
 }
 
-/// Stops at the floor. A fee of 128 bits reaches it in fewer than 800 moves of an eighth.
+/// Returns the base fee after `periods` empty periods. The loop is short, because any 128-bit fee decays to
+/// the floor in fewer than 800 steps.
 fn after_idle_periods(rules: &Rules, mut base_fee: u128, periods: u64) -> u128 {
     let floor = u128::from(rules.fees.base_fee_floor);
     for _ in 0..periods {

@@ -1,4 +1,4 @@
-//! The state and the block of a genesis.
+//! Derives the initial state and block 0 from a genesis document.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -13,8 +13,8 @@ use synod_types::{
 use crate::state::{Account, Entries, Record, RecordKey, System, leaves};
 use crate::trie::Trie;
 
-/// A genesis and its block. The block is computed only when it is needed, because hashing the whole first
-/// state takes time, and a start from a checkpoint does not need it.
+/// A genesis document and its lazily computed block 0. Hashing the initial state is slow, and a node that
+/// starts from a checkpoint does not need the block.
 #[derive(Debug)]
 pub struct Beginning {
     genesis: Arc<Genesis>,
@@ -22,23 +22,23 @@ pub struct Beginning {
 }
 
 impl Beginning {
-    /// The beginning of a network.
+    /// Wraps a genesis document, without computing its block yet.
     pub fn new(genesis: Genesis) -> Self {
         Self { genesis: Arc::new(genesis), block: OnceLock::new() }
     }
 
-    /// The genesis document.
+    /// Returns the genesis document.
     pub fn genesis(&self) -> &Arc<Genesis> {
         &self.genesis
     }
 
-    /// The block at height 0.
+    /// Returns the block at height 0, computing it on first use.
     pub fn block(&self) -> &Block {
         self.block.get_or_init(|| genesis_block(&self.genesis))
     }
 }
 
-/// The first state: the allocated balances, the contracts, the lists, and the fee meter with the initial base fee.
+/// Returns the initial state: the allocated balances, the contracts, the allowlists and the initial base fee.
 pub fn genesis_entries(genesis: &Genesis) -> Entries {
     let genesis = genesis.whole();
     let funded = genesis.alloc.iter().filter(|(_, balance)| !balance.is_zero());
@@ -75,8 +75,8 @@ pub fn genesis_entries(genesis: &Genesis) -> Entries {
     }
 }
 
-/// The block at height 0. Its parent is the genesis hash. Its target is the first one of proof of work, or
-/// none under a committee.
+/// Builds the block at height 0, whose parent hash is the hash of the genesis document. Its `bits` field is
+/// the initial proof-of-work target, or 0 under a committee.
 pub fn genesis_block(genesis: &Genesis) -> Block {
     let commitment = Commitment {
         format: FORMAT_VERSION,

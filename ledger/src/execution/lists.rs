@@ -1,5 +1,5 @@
-//! The listed accounts and nodes, and since when each rule holds. All of it is storage of
-//! [`COMMITTEE_ADDRESS`], so the state root, snapshots and old states cover it without a format of their own.
+//! Stores the account and node allowlists, and the height of each rule amendment, in the storage of
+//! [`COMMITTEE_ADDRESS`], so the state root, snapshots and old states cover them without a dedicated format.
 //!
 //! | slot | value |
 //! |---|---|
@@ -9,7 +9,7 @@
 //! | 1, zeros, an address | that account's role, its place in the list, and since when it has the role |
 //! | 2, zeros, a place | the address at that place |
 //!
-//! A transaction costs one read, however long the list is.
+//! Checking a transaction's sender takes one read, regardless of the list's length.
 
 use std::collections::BTreeMap;
 
@@ -24,33 +24,33 @@ use crate::state::{DiffBuilder, StateRead};
 pub(crate) const REGISTER_SLOT: B256 = B256::with_last_byte(1);
 const COUNT_SLOT: B256 = B256::with_last_byte(2);
 const REGISTER_TAG: &[u8] = b"synod/register/v1";
-/// The longest encoding of a register.
+/// The maximum encoded size of a `Register`, in bytes.
 const REGISTER_LIMIT: usize = 24 * 1024;
 
-/// The listed nodes, and the age of the rules.
+/// The node allowlist, and the height at which each chain rule was last amended.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Register {
-    /// For each rule that was amended, the first block with its present value.
+    /// For each amended rule, the height of the first block that used its current value.
     pub since: BTreeMap<String, Height>,
-    /// The listed nodes by name, each with the first block since which it is listed.
+    /// The allowed nodes by name, each with the height from which it has been allowed.
     pub nodes: BTreeMap<String, (NodeId, Height)>,
 }
 
-/// An account's entry in the list.
+/// An account's entry in the allowlist of a permissioned network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Listing {
-    /// What it may do.
+    /// The permission granted to the account.
     pub role: Role,
-    /// The first block with this role.
+    /// The height of the first block in which the account had this role.
     pub since: Height,
     place: u64,
 }
 
 impl Register {
-    /// The register in a state.
+    /// Reads the node allowlist and the amendment heights from `state`.
     ///
     /// # Panics
-    /// If the state names a register that it does not contain. Only a bug can cause this.
+    /// Panics if the state references a register that it does not contain, which indicates a bug.
     pub fn of<S: StateRead + ?Sized>(state: &S) -> Self {
         let named = state.slot(&COMMITTEE_ADDRESS, &REGISTER_SLOT);
         if named.is_zero() {
@@ -71,14 +71,14 @@ impl Register {
         (Self::hash_of(&bytes), bytes.into())
     }
 
-    /// The hash under which a register's bytes are stored.
+    /// Returns the hash under which an encoded `Register` is stored in the state.
     pub(crate) fn hash_of(bytes: &[u8]) -> B256 {
         sha256(&[REGISTER_TAG, bytes])
     }
 }
 
 impl Listing {
-    /// An account's entry in a state.
+    /// Returns the account's allowlist entry in `state`, or `None` if the account is not listed.
     pub fn of<S: StateRead + ?Sized>(state: &S, account: &Address) -> Option<Self> {
         Self::from_word(state.slot(&COMMITTEE_ADDRESS, &account_slot(account)))
     }
@@ -94,12 +94,13 @@ impl Listing {
     }
 }
 
-/// How many accounts are listed.
+/// Returns the number of accounts on the allowlist.
 pub fn count<S: StateRead + ?Sized>(state: &S) -> u64 {
     state.slot(&COMMITTEE_ADDRESS, &COUNT_SLOT).saturating_to()
 }
 
-/// The listed accounts. An account that leaves the list gives its place to the last one.
+/// Iterates over the accounts on the allowlist. The order is not stable, because a removed account is
+/// replaced by the last account.
 pub fn accounts<S: StateRead + ?Sized>(state: &S) -> impl Iterator<Item = (Address, Listing)> {
     (0..count(state)).filter_map(|place| {
         let account = Address::from_word(state.slot(&COMMITTEE_ADDRESS, &place_slot(place)).into());
@@ -107,7 +108,7 @@ pub fn accounts<S: StateRead + ?Sized>(state: &S) -> impl Iterator<Item = (Addre
     })
 }
 
-/// Lists an account, or changes its role.
+/// Adds an account to the allowlist, or changes its role.
 pub(super) fn allow<S: StateRead + ?Sized>(
     account: &Address,
     role: Role,
@@ -120,7 +121,7 @@ pub(super) fn allow<S: StateRead + ?Sized>(
     changes.set_slot(&COMMITTEE_ADDRESS, COUNT_SLOT, U256::from(count.max(place + 1)));
 }
 
-/// Takes an account off the list, if it is there.
+/// Removes an account from the allowlist, if it is listed.
 pub(super) fn deny<S: StateRead + ?Sized>(account: &Address, changes: &mut DiffBuilder<'_, S>) {
     let Some(Listing { place, .. }) = listing(account, changes) else { return };
     let end = changes.slot(&COMMITTEE_ADDRESS, &COUNT_SLOT).saturating_to::<u64>() - 1;
@@ -132,10 +133,11 @@ pub(super) fn deny<S: StateRead + ?Sized>(account: &Address, changes: &mut DiffB
     }
 }
 
-/// A register's hash and bytes.
+/// The hash and encoding of a `Register`, as stored in the state.
 type Stored = (B256, Bytes);
 
-/// The slots and the register of a first state. A genesis without lists has none.
+/// Returns the storage slots and the encoded `Register` that represent the genesis allowlists. Both are empty
+/// if the genesis has no allowlists.
 pub(super) fn first(consortium: &Consortium) -> (Vec<(B256, U256)>, Option<Stored>) {
     let listed = consortium.accounts.iter().zip(0..);
     let mut slots: Vec<_> = listed

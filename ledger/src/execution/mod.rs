@@ -1,29 +1,29 @@
-//! Execution: a pure function from a parent and a payload to a block.
+//! Block execution, a pure function from a parent block and a payload to a new block.
 //!
-//! [`execute`] runs a proposal's transactions in order on the parent's state. Each is included with a
-//! receipt, or left out with a reason. [`seal()`] makes the block's header, once the state root is known.
-//! There are no other inputs: no clock, no view or ballot, no order of arrival. So
+//! [`execute`] runs a proposal's transactions in order on the parent's state. Each transaction is either
+//! included with a receipt, or excluded with a reason. [`seal()`] builds the header once the state root is
+//! known. The result does not depend on a clock, a view or ballot number, or the order of arrival. Therefore
 //! `build(parent, payload_of(block)) == block` in every field except the three that a miner varies (bits,
-//! nonce, extra nonce). To check a block, it is built again and compared.
+//! nonce, extra nonce), and a block is validated by rebuilding and comparing it.
 //!
-//! **Included or left out.** A transaction that cannot be charged in full (no room, a wrong nonce, too little
-//! money) is left out, stays in the pool, and gets a reason. If somebody else's block contains such a
-//! transaction, the block is invalid. One that can be charged is included, pays, and uses its nonce, even if
-//! it fails.
+//! **Inclusion.** A transaction is excluded if it cannot be charged in full, for example because the block is
+//! full, its nonce is wrong, or the balance is too low. It then stays in the mempool, and a received block
+//! that contains it is invalid. Any other transaction is included, pays its fee and consumes its nonce, even
+//! if it fails.
 //!
-//! **Contracts.** A transaction that creates or calls a contract, or has authorizations, runs in the virtual
-//! machine ([`contract`]). All others are transfers, and do not.
+//! **Contracts.** A transaction that creates or calls a contract, or has authorizations, runs in the VM
+//! ([`contract`]). Plain transfers bypass the VM.
 //!
-//! **Committees.** A transaction to one special address changes the committee, if a quorum signed the change
-//! ([`committee`]). It may amend the rules and the [`lists`] of who may take part, too ([`amend`], [`permission`]). Each
-//! block runs under the rules in its parent's state.
+//! **Committees.** A transaction to a reserved address changes the committee, if a quorum has signed the
+//! change ([`committee`]). The change may also amend the rules and the allowlists ([`amend`], [`lists`],
+//! [`permission`]). Each block runs under the rules in its parent's state.
 //!
-//! **Order within a block.** First the reward that matures is credited. Then the transactions run, one after
-//! another. At the end, this block's own reward is added to the immature ones.
+//! **Order within a block.** First, the block reward that matures at this height is credited. Then the
+//! transactions run in sequence. Finally, the block's own reward is recorded as immature.
 //!
-//! **Money** (CRY-6). The highest possible cost of a transaction is computed in 512 bits, and compared with
-//! the balance before anything changes. After every block, the totals are checked: balances, immature rewards
-//! and burnt money together must have grown by exactly the issued amount. If not, the process stops.
+//! **Conservation of supply** (CRY-6). A transaction's maximum cost is computed in 512 bits and compared with
+//! the balance before anything changes. After every block, the sum of balances, immature rewards and burnt
+//! coins must have grown by exactly the issued amount. Otherwise the process panics.
 
 pub mod amend;
 mod charge;
@@ -63,65 +63,65 @@ use crate::state::{Diff, DiffBuilder, StateRead};
 /// The parent block's data that execution needs.
 #[derive(Clone, Copy)]
 pub struct Parent<'a> {
-    /// Its hash.
+    /// The parent block's hash.
     pub hash: BlockHash,
-    /// Its height.
+    /// The parent block's height.
     pub height: Height,
-    /// The parent and the blocks below it.
+    /// The hashes of the parent block and its ancestors.
     pub ancestors: &'a dyn Ancestors,
 }
 
-/// A payload with checked signatures.
+/// The input for building a block: a payload whose transaction signatures have been verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proposal {
-    /// The block's time. Headers have 32 bits for seconds, so a later time becomes the last possible one.
+    /// The block's timestamp. It is clamped to the range of the header's 32-bit seconds field.
     pub time: UnixMillis,
     /// The address of the proposer.
     pub proposer: Address,
-    /// The address for the tips and the reward.
+    /// The address that receives the tips and the block reward.
     pub fee_recipient: Address,
     /// The transactions, in the order of execution.
     pub transactions: Vec<VerifiedTransaction>,
 }
 
-/// The result of a proposal.
+/// The result of executing a proposed block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
     /// The block's height.
     pub height: Height,
-    /// Its place in the order.
+    /// The block's consensus position (epoch and slot).
     pub position: Position,
-    /// Its time.
+    /// The block's timestamp.
     pub time: UnixMillis,
     /// The address of the proposer.
     pub proposer: Address,
-    /// The address for the tips and the reward.
+    /// The address that receives the tips and the block reward.
     pub fee_recipient: Address,
-    /// The base fee, which is burnt, in wei for each unit of gas.
+    /// The block's base fee, in wei per gas.
     pub base_fee: u128,
     /// The included transactions, in order.
     pub included: Vec<VerifiedTransaction>,
-    /// One for each included transaction.
+    /// The receipts of the included transactions, in order.
     pub receipts: Vec<Receipt>,
-    /// The payments that their code made.
+    /// The internal value transfers made by contract code or by minting.
     pub payments: Vec<Payment>,
-    /// The transactions that were left out, and why.
+    /// The proposed transactions that were excluded from the block, each with the reason.
     pub left_out: Vec<(VerifiedTransaction, LeftOut)>,
-    /// Gas used by all.
+    /// The total gas used by the included transactions.
     pub gas_used: Gas,
-    /// The block's limit of gas.
+    /// The block's gas limit.
     pub gas_limit: Gas,
     /// The next epoch's record, if the block ends its epoch.
     pub next_committee: Option<EpochRecord>,
-    /// The changes of the state.
+    /// The block's changes to the state.
     pub diff: Diff,
 }
 
-/// Runs a proposal on the state after `parent`. `vm` keeps analysed code and memory from earlier runs. That
-/// makes it faster, and changes no result.
+/// Executes a proposal on the state after `parent`. `vm` caches analysed code and buffers from earlier runs,
+/// which affects only speed.
 ///
 /// # Panics
-/// If the totals do not balance afterwards. Only a bug can cause this.
+/// Panics if the coin supply does not balance afterwards, which indicates a bug.
 pub fn execute<S: StateRead + ?Sized>(
     vm: &mut Vm,
     rules: &Rules,
@@ -180,14 +180,15 @@ pub fn execute<S: StateRead + ?Sized>(
     }
 }
 
-/// The accounts that a proposal names. Without running it, no others are known to be needed.
+/// Returns the senders, the recipients and the fee recipient of a proposal, so that their accounts can be
+/// prefetched.
 fn named_accounts(proposal: &Proposal) -> Vec<Address> {
     let named = |one: &VerifiedTransaction| [Some(one.sender()), one.body().to];
     let named = proposal.transactions.iter().flat_map(named).flatten();
     named.chain([proposal.fee_recipient]).collect()
 }
 
-/// The steps before a block's transactions: credits the reward that matures, and sets the base fee.
+/// Starts a new block by crediting the maturing block reward and setting the base fee.
 fn open_block<'a, S: StateRead + ?Sized>(
     rules: &'a Rules,
     parent: &Parent<'a>,
@@ -202,8 +203,8 @@ fn open_block<'a, S: StateRead + ?Sized>(
     charge::Room::new(rules, parent, record, time, base_fee, fee_recipient)
 }
 
-/// Checks that no money was created or lost, using only the changed accounts. Balances, immature rewards and
-/// burnt money together must have grown by the issued amount.
+/// Asserts that a block conserves the coin supply, looking only at the changed accounts. The sum of balances,
+/// immature rewards and burnt coins must have grown by exactly the issued amount.
 fn check_books(diff: &Diff) {
     let add = |sum: U256, more: U256| sum.checked_add(more).expect("all money together is below 2^192");
     let (before, after) = diff.system;

@@ -1,27 +1,29 @@
-//! The payments that code made within a transaction. They are no part of the block, only of accounts' histories.
+//! Extracts the internal value transfers that contract code made during a transaction. They appear in account
+//! histories, but are not part of the block.
 //!
-//! They are the transfers that the VM made and did not revert. Nothing is netted: money that passes through a contract
-//! is one payment to it, and one from it.
+//! Only transfers that were not reverted count. Transfers are not netted, so coins that pass through a
+//! contract appear as one incoming and one outgoing payment.
 
 use synod_types::{Address, U256, VerifiedTransaction};
 use synod_vm::Transfer;
 
-/// A payment within a transaction.
+/// An internal value transfer within a transaction, made by contract code or by minting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Payment {
     /// The transaction's index in its block.
     pub index: u32,
-    /// The payer; [`COMMITTEE_ADDRESS`](synod_types::committee::COMMITTEE_ADDRESS) for minted money.
+    /// The payer, or [`COMMITTEE_ADDRESS`](synod_types::committee::COMMITTEE_ADDRESS) for minted coins.
     pub from: Address,
-    /// The receiver; `None` for money that a contract destroyed.
+    /// The recipient, or `None` if a contract destroyed the coins.
     pub to: Option<Address>,
     /// The amount, in wei.
     pub value: U256,
-    /// Whether it is the transaction's own value, for the contract that it created.
+    /// True for the value sent with a contract creation transaction.
     pub is_first_balance: bool,
 }
 
-/// The payments among the `transfers` of a transaction.
+/// Converts the VM's `transfers` for a transaction into internal payments, omitting the value of the
+/// top-level call.
 pub(super) fn within(
     index: u32,
     transaction: &VerifiedTransaction,
@@ -32,7 +34,8 @@ pub(super) fn within(
     if payments.is_empty() || transaction.body().value.is_zero() {
         return payments;
     }
-    // The transaction's own value comes first, unless the sender pays itself. A call shows it in the history already.
+    // The first transfer is the transaction's own value, unless the sender pays itself. For a call, the
+    // account history already shows that value with the transaction.
     match transaction.body().to {
         None => payments[0].is_first_balance = true,
         Some(to) if to == transaction.sender() => {}

@@ -1,5 +1,6 @@
-//! Who may send, and who may deploy. The pool asks the same questions as the ledger, but only the ledger's answers bind a
-//! proposer.
+//! Checks which accounts may send transactions and deploy contracts on a permissioned network.
+//!
+//! The mempool runs the same checks, but only the ledger's checks are binding on a block proposer.
 
 use synod_types::committee::SignedChange;
 use synod_types::rules::{Role, Who};
@@ -9,23 +10,25 @@ use super::lists::Listing;
 use super::{LeftOut, Rules, committee};
 use crate::state::StateRead;
 
-/// Whether a list is in force.
+/// Says whether sending and deploying are open to all accounts, or restricted to the allowlist.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Permissions {
-    /// Who may send transactions.
+    /// The accounts that may send transactions.
     pub senders: Who,
-    /// Whose transactions may create contracts.
+    /// The accounts whose transactions may create contracts.
     pub deployers: Who,
 }
 
 impl Permissions {
-    /// Whether the account may send in the next block on `state`.
+    /// Returns true if the account may send transactions in the next block on `state`.
     pub fn may_send<S: StateRead + ?Sized>(self, state: &S, account: &Address) -> bool {
         self.senders == Who::All || Listing::of(state, account).is_some()
     }
 
-    /// Whether the sender's transactions may create contracts in the next block on `state`. Nobody can sign for the zero
-    /// address, but calls without a sender come from it, and libraries read data with such creations.
+    /// Returns true if the sender's transactions may create contracts in the next block on `state`.
+    ///
+    /// The zero address is always allowed. Nobody can sign for it, but it is the default sender of read-only
+    /// calls, and client libraries read data by simulating creations.
     pub fn may_deploy<S: StateRead + ?Sized>(self, state: &S, sender: &Address) -> bool {
         self.deployers == Who::All
             || sender.is_zero()
@@ -33,12 +36,13 @@ impl Permissions {
     }
 }
 
-/// Checks whether the sender may send this transaction in the next block on `state`. `rules` are those in force there.
+/// Checks that the sender has permission to send this transaction in the next block on `state`. `rules` must
+/// be the rules in force in that state.
 ///
-/// A valid change of the committee passes from any sender, so that the committee cannot lock itself out.
+/// A valid committee change is accepted from any sender, so that the committee cannot lock itself out.
 ///
 /// # Errors
-/// [`LeftOut::MayNotSend`] or [`LeftOut::MayNotDeploy`].
+/// Fails with [`LeftOut::MayNotSend`] or [`LeftOut::MayNotDeploy`] if the sender lacks the permission.
 pub fn check<S: StateRead + ?Sized>(
     rules: &Rules,
     state: &S,
@@ -54,7 +58,8 @@ pub fn check<S: StateRead + ?Sized>(
         let Some((current, signed)) = current.zip(SignedChange::from_bytes(body.data).ok()) else {
             return false;
         };
-        // Signatures come first, so that a stranger's forgery costs one check. The height does not matter for the verdict.
+        // Verify the signatures first, so that a forged change costs only one check. The height does not
+        // affect validity.
         !signed.approvals.is_empty()
             && signed.check_approvals(&current, rules.genesis).is_ok()
             && committee::judge(rules, state, &current, &body, Height(0)).is_ok()

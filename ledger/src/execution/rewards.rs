@@ -1,8 +1,9 @@
-//! Rewards under proof of work. They are issued with the block, and can be spent once the block is settled.
+//! Handles block rewards under proof of work. A reward is issued with its block, and becomes spendable
+//! (matures) once the block is settled.
 //!
-//! The reward of the block at height h is stored in the state under h. The block at height h +
-//! `settled_depth` credits it, before its transactions (POW-10). The amounts are in
-//! [`synod_types::genesis::ProofOfWork::reward_at`].
+//! The reward of the block at height h is stored in the state under the key h. The block at height h +
+//! `settled_depth` credits it before running its transactions (POW-10).
+//! [`synod_types::genesis::ProofOfWork::reward_at`] defines the amounts.
 
 use synod_types::genesis::Ordering;
 use synod_types::{Address, Height};
@@ -24,7 +25,7 @@ pub(super) fn mature<S: StateRead + ?Sized>(rules: &Rules, height: Height, chang
     account.balance = account.balance.checked_add(reward.amount).expect("all money together is below 2^192");
 }
 
-/// Adds the reward of the block at `height` to the immature ones.
+/// Issues the mining reward of the block at `height`, and records it as not yet spendable.
 pub(super) fn issue<S: StateRead + ?Sized>(
     rules: &Rules,
     height: Height,

@@ -1,4 +1,4 @@
-//! The rules of a block: those of the genesis, as the committee has amended them since.
+//! Defines the chain rules that apply to a block: the genesis rules plus the committee's later amendments.
 
 use std::borrow::Cow;
 
@@ -14,40 +14,43 @@ use super::committee;
 use super::permission::Permissions;
 use crate::state::StateRead;
 
-/// The rules of a chain. Those of a genesis hold until a committee amends them: see [`Rules::in_force`].
+/// The consensus-critical parameters of a chain. The genesis values apply until the committee amends them
+/// (see [`Rules::in_force`]).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rules {
-    /// The chain id that transactions name.
+    /// The chain id that transactions must specify.
     pub chain_id: u64,
     /// The genesis hash that signatures cover.
     pub genesis: B256,
     /// The time from which fee periods are counted.
     pub genesis_time: UnixMillis,
-    /// Whether transactions of Ethereum's tools are valid.
+    /// True if transactions in Ethereum's formats are valid on this chain.
     pub ethereum_transactions: bool,
-    /// Whether those may lack a chain id.
+    /// True if Ethereum transactions without a chain id (before EIP-155) are valid.
     pub unprotected_transactions: bool,
-    /// The forks of the virtual machine, by height.
+    /// The schedule of VM hard forks, by height.
     pub forks: Forks,
-    /// The ordering of the chain; it decides which rules for rewards and committees hold.
+    /// The ordering (consensus protocol) named in the genesis. It determines whether the chain has mining
+    /// rewards or a committee.
     pub ordering: Ordering,
     /// The first epoch's record; `None` under proof of work.
     pub committee: Option<EpochRecord>,
-    /// The rules for fees.
+    /// The parameters of the base fee.
     pub fees: Fees,
-    /// The limits of a block.
+    /// The gas, size and transaction count limits of a block.
     pub limits: Limits,
-    /// The rules for rewards.
+    /// The proof-of-work parameters, including the block rewards.
     pub pow: ProofOfWork,
-    /// Whether the base fee is 0.
+    /// True if the network charges no transaction fees.
     pub free: bool,
-    /// Whether only members and listed nodes may connect. No block depends on it.
+    /// True if only committee members and allowlisted nodes may connect. This rule does not affect block
+    /// validity.
     pub closed: bool,
-    /// Who may send, and who may deploy.
+    /// The restrictions on sending transactions and deploying contracts.
     pub permissions: Permissions,
-    /// Whether a quorum may make money.
+    /// True if a quorum of the committee may mint new coins.
     pub mintable: bool,
-    /// Whether it is a test network.
+    /// True on a test network.
     pub testnet: bool,
 }
 
@@ -76,7 +79,8 @@ impl From<&Genesis> for Rules {
 }
 
 impl Rules {
-    /// The rules of the next block on `state`. `self` are those of the genesis, or of any block up to that one.
+    /// Returns the rules for the next block on `state`, with all amendments applied. `self` may be the rules
+    /// of the genesis or of any earlier block.
     pub fn in_force<S: StateRead + ?Sized>(&self, state: &S) -> Cow<'_, Self> {
         let amended = committee::settings_in_force(self, state);
         if amended.is_empty() {
@@ -100,7 +104,7 @@ impl Rules {
         })
     }
 
-    /// The rules that a committee can set.
+    /// Returns the subset of the rules that a committee can amend.
     pub fn settings(&self) -> Settings {
         Settings {
             limits: self.limits.clone(),
@@ -114,13 +118,16 @@ impl Rules {
         }
     }
 
-    /// The chain that signatures are checked for. Their verdicts outlive epochs, so under a committee they do not depend
-    /// on the kinds of transaction that it takes at present. [`Chain::takes`] checks that.
+    /// Returns the chain parameters to use for signature verification.
+    ///
+    /// Verification results are cached across epochs, so under a committee these parameters allow every
+    /// transaction type that an amendment could enable. [`Chain::takes`] separately checks the types that are
+    /// currently allowed.
     pub fn chain_for_signatures(&self) -> Chain {
         if self.committee.is_some() { self.chain().at_its_widest() } else { self.chain() }
     }
 
-    /// The chain that transactions must be signed for.
+    /// Returns the chain's identity and its currently accepted transaction types.
     pub fn chain(&self) -> Chain {
         Chain {
             id: self.chain_id,
@@ -131,7 +138,7 @@ impl Rules {
         }
     }
 
-    /// The virtual machine's rules in the block at `height`.
+    /// Returns the VM fork rules for the block at `height`.
     pub fn fork_at(&self, height: Height) -> &'static Fork {
         Fork::named(self.forks.at(height))
     }

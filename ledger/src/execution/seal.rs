@@ -1,4 +1,4 @@
-//! Makes a block's header from the result of its execution, and compares it with another node's.
+//! Builds a block's header from its execution results, and compares the header with that of a received block.
 
 use synod_types::block::{FORMAT_VERSION, HEADER_VERSION};
 use synod_types::committee::EpochRecord;
@@ -8,23 +8,24 @@ use synod_types::{B256, BlockHash, Commitment, Header, Receipt, UnixMillis};
 
 use super::{Outcome, Rules};
 
-/// The roots in a commitment.
+/// The Merkle roots that a block commits to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Roots {
     /// The root of the block's transactions.
     pub transactions: B256,
-    /// The root of the state after it.
+    /// The root of the state after the block.
     pub state: B256,
-    /// The root of its receipts.
+    /// The root of the block's receipts.
     pub receipts: B256,
 }
 
-/// The root over the receipts' canonical bytes.
+/// Returns the Merkle root of the receipts' canonical encodings.
 pub fn receipts_root(receipts: &[Receipt]) -> B256 {
     encoded_root(receipts)
 }
 
-/// The header and commitment of an outcome on `parent`. `bits` is the mining target. The nonces are zero.
+/// Builds the header and commitment of an executed block on top of `parent`. `bits` is the mining target, and
+/// both mining nonces are set to zero.
 pub fn seal(
     _rules: &Rules,
     parent: BlockHash,
@@ -60,17 +61,19 @@ pub fn seal(
     (header, commitment)
 }
 
-/// The first field in which a block differs from the one that its payload gives.
+/// The name of the first field in which a received block differs from the result of executing it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("its {0} differs from what its payload gives")]
 pub struct Difference(pub &'static str);
 
-/// Compares all fields except bits, nonce and extra nonce, which are not determined by the payload. `theirs`
-/// must belong to a block that passed [`synod_types::Block::check_body`], so that its header covers its
-/// commitment and its transactions.
+/// Compares a locally built header with a received header. The bits, nonce and extra nonce are ignored,
+/// because the payload does not determine them.
+///
+/// `theirs` must come from a block that passed [`synod_types::Block::check_body`], so that its header covers
+/// its commitment and transactions.
 ///
 /// # Errors
-/// The first [`Difference`].
+/// Fails with the first [`Difference`] found.
 pub fn compare(built: (&Header, &Commitment), theirs: (&Header, &Commitment)) -> Result<(), Difference> {
     let (our_header, ours) = built;
     let (their_header, other) = theirs;
@@ -98,7 +101,7 @@ pub fn compare(built: (&Header, &Commitment), theirs: (&Header, &Commitment)) ->
     }
 }
 
-/// Limits a time to the latest one that a header can hold.
+/// Clamps a timestamp to the maximum that a block header can represent.
 pub(super) fn clamp_time(time: UnixMillis) -> UnixMillis {
     UnixMillis(time.0.min(u64::from(u32::MAX) * 1000 + 999))
 }

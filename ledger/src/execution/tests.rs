@@ -1,5 +1,4 @@
-//! Tests what a block does, case by case. The simple ledger in `tests/oracle` does the same for random
-//! blocks.
+//! Tests block execution with fixed cases. The reference ledger in `tests/oracle` checks random blocks.
 #![allow(clippy::unwrap_used)]
 
 use alloy_primitives::U512;

@@ -1,4 +1,4 @@
-//! Executes transactions of a block again, with a tracer.
+//! Re-executes the transactions of a block with a tracer.
 
 use synod_types::Address;
 use synod_types::{UnixMillis, VerifiedTransaction};
@@ -8,22 +8,23 @@ use synod_vm::{Execution, Vm};
 use super::{LeftOut, Parent, Rules, open_block, seal};
 use crate::state::{DiffBuilder, StateRead};
 
-/// The block of the traced transaction.
+/// The block data needed to re-execute a transaction for tracing.
 #[derive(Debug, Clone)]
 pub struct Traced {
-    /// Its time.
+    /// The block's timestamp.
     pub time: UnixMillis,
-    /// The account that got its tips.
+    /// The account that received the block's tips.
     pub fee_recipient: Address,
-    /// Its transactions, up to the traced one, in order.
+    /// The block's transactions in order, up to and including the traced transaction.
     pub transactions: Vec<VerifiedTransaction>,
 }
 
-/// Runs the block's transactions in order, and traces the last one. `None` when there is none. `go_on` is
-/// asked before each of them; if it returns false, the result is `None`, too.
+/// Executes the given transactions in order, and traces the last transaction. Returns `None` if there are no
+/// transactions, or if `go_on` returns false before one of the earlier transactions.
 ///
 /// # Errors
-/// [`LeftOut`] when one of them cannot be charged. `state` is then not the state of the block's parent.
+/// Fails with [`LeftOut`] if a transaction cannot be included, which means that `state` is not the state of
+/// the block's parent.
 pub fn trace<S: StateRead + ?Sized, T: Tracer>(
     vm: &mut Vm,
     rules: &Rules,
@@ -48,11 +49,11 @@ pub fn trace<S: StateRead + ?Sized, T: Tracer>(
     Ok(Some(room.watch(vm, last, &changes, tracer)))
 }
 
-/// Runs all transactions of a block in order. `each` gets a function for each of them, which runs it with a tracer and
-/// changes nothing. The run ends when `each` returns false.
+/// Executes all transactions of a block in order, calling `each` before every transaction until it returns
+/// false. `each` receives a closure that traces the transaction without changing the state.
 ///
 /// # Errors
-/// As [`trace`].
+/// Fails in the same cases as [`trace`].
 pub(crate) fn trace_each<S: StateRead + ?Sized, T: Tracer>(
     rules: &Rules,
     state: &S,

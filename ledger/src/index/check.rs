@@ -1,4 +1,5 @@
-//! Reads a whole index without changing it, for `synod chain check`. Its owner may be running.
+//! Verifies a whole index without modifying it, for `synod chain check`. The node may be running at the same
+//! time.
 
 use std::cmp::Reverse;
 use std::path::Path;
@@ -14,7 +15,8 @@ use crate::snapshot::named_code;
 use crate::state::stored::Versions;
 use crate::store::{SledPages, StoreError};
 
-/// The files of a table set with their ranges and levels, in the order in which a start takes them.
+/// Lists the files of a table set with their height ranges and levels, in the order in which startup opens
+/// them.
 fn listed(disk: &RealDisk, set: &str) -> Vec<((u64, u64, u8), String)> {
     let files = disk.list().unwrap_or_default().into_iter();
     let mut found: Vec<_> =
@@ -23,13 +25,14 @@ fn listed(disk: &RealDisk, set: &str) -> Vec<((u64, u64, u8), String)> {
     found
 }
 
-/// The last block in the tables of the index in a folder.
+/// Returns the height of the last block covered by the tables in the directory `index`.
 pub fn indexed_height(index: &Path) -> Option<Height> {
     let disk = RealDisk::open_to_read(&index.join("past")).ok()?;
     listed(&disk, "receipts").iter().map(|((_, last, _), _)| Height(*last)).max()
 }
 
-/// The tables that are damaged, or missing above the floor: each one's name, and its problem.
+/// Verifies all index tables, and returns the name and problem of each damaged or missing table. Tables below
+/// the pruning `floor` are not expected to exist.
 pub fn check_tables(index: &Path, genesis: B256, floor: Option<Floor>) -> Vec<(String, String)> {
     let Ok(disk) = RealDisk::open_to_read(&index.join("past")) else { return Vec::new() };
     let mut faults = Vec::new();
@@ -40,7 +43,7 @@ pub fn check_tables(index: &Path, genesis: B256, floor: Option<Floor>) -> Vec<(S
                 faults.push((format!("{set}.{next}-{}", first - 1), "this table is missing".to_owned()));
             }
             next = next.max(Some(last + 1));
-            // Its owner may have merged it meanwhile.
+            // A running node may have merged the table and deleted its file in the meantime.
             let Ok(opened) = disk.open(&file) else { continue };
             if Part::new(Table::open(Box::new(opened), &genesis).ok(), range).verify(&|| true).is_err() {
                 faults.push((file, "this table cannot be read".to_owned()));
@@ -50,10 +53,11 @@ pub fn check_tables(index: &Path, genesis: B256, floor: Option<Floor>) -> Vec<(S
     faults
 }
 
-/// Reads every account, slot and piece of code. sled writes to whatever it opens, so the folder must be a copy.
+/// Verifies the stored state by reading every account, storage slot and contract code. sled modifies any
+/// database that it opens, so `copy` must be a copy of the directory.
 ///
 /// # Errors
-/// The first damage.
+/// Fails with the first damage found.
 pub fn check_accounts(copy: &Path, genesis: B256) -> Result<(), StoreError> {
     let versions = Versions::open(Arc::new(SledPages::open(copy)?), genesis, 0)?;
     let Some(version) = versions.newest() else { return Ok(()) };

@@ -1,10 +1,11 @@
-//! A folder on any disk, without the disk's type. The ledger's own type names only its block log.
+//! Provides type-erased access to a directory on a real or simulated disk, so that the ledger needs no type
+//! parameter for the index's disk.
 
 use crate::disk::{Disk, DiskError, DiskFile};
 
 pub(crate) type File = Box<dyn DiskFile + Send + Sync>;
 
-/// The methods of [`Disk`].
+/// An object-safe version of [`Disk`].
 pub(crate) trait Files: Send + Sync {
     fn list(&self) -> Result<Vec<String>, DiskError>;
     fn open(&self, name: &str) -> Result<File, DiskError>;
@@ -14,7 +15,7 @@ pub(crate) trait Files: Send + Sync {
     fn sync_folder(&self) -> Result<(), DiskError>;
 }
 
-/// A disk as [`Files`].
+/// An adapter that implements [`Files`] for any `Disk`.
 pub(crate) struct On<D>(pub(crate) D);
 
 impl<D: Disk<File: Send + Sync> + Send + Sync> Files for On<D> {

@@ -1,6 +1,7 @@
-//! Where an index lives: in a folder, or on a simulated machine.
+//! Abstracts the storage location of an index, which is either a real directory or a simulated disk.
 //!
-//! In a folder, `accounts/` is sled's and `past/` has the tables. Any other files there are those of an earlier release.
+//! In a directory, `accounts/` holds the sled database and `past/` holds the sorted tables. Any other files
+//! there were left by an earlier release.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,8 +15,9 @@ use crate::state::stored::{Version, Versions};
 use crate::store::memory::MemoryPages;
 use crate::store::{FirstFailure, SledPages, StoreError, forget_failure, noted_failure};
 
-/// sled's file shrinks only at its end. A start copies the accounts into a new one, if it is so many times as large as
-/// they are, and larger than the second number in bytes. It also copies those of format 1.
+/// The thresholds for compacting sled's file, which can only shrink at its end: a ratio to the live data, and
+/// a size in bytes. If the file exceeds both, or uses format 1, startup copies the accounts into a new
+/// database.
 const SWOLLEN: (u64, u64) = (8, if cfg!(test) { 8 << 20 } else { 1 << 30 });
 
 pub(crate) trait Home {
@@ -23,16 +25,16 @@ pub(crate) trait Home {
 
     fn accounts(&self, genesis: B256, cache_bytes: usize) -> Result<Versions, StoreError>;
 
-    /// Takes the accounts away, or the whole index. It must be closed.
+    /// Discards the stored accounts, or the whole index if `is_whole` is true. The index must be closed.
     fn discard(&self, is_whole: bool) -> io::Result<()>;
 
-    /// A place within it for a second index, in which a damaged table is made again.
+    /// Returns the location of a temporary scratch index, which is used to rebuild a damaged table.
     fn scratch(&self) -> Box<dyn Home>;
 
-    /// Removes that index. It must be closed.
+    /// Deletes the scratch index, which must be closed.
     fn clear_scratch(&self) -> io::Result<()>;
 
-    /// Its folder on a real disk.
+    /// Returns the index's directory, or `None` on a simulated disk.
     fn folder(&self) -> Option<PathBuf>;
 }
 
@@ -59,7 +61,7 @@ impl Home for PathBuf {
         let failed = |error: io::Error| StoreError::Failed(error.to_string());
         let open = |folder: &Path| Versions::open(Arc::new(SledPages::open(folder)?), genesis, cache_bytes);
         noted_failure(&folder).map_or(Ok(()), Err)?;
-        // A start may have ended between the two renames below.
+        // An earlier startup may have crashed between the two renames below, so finish the swap.
         if old.exists() && copy.exists() && !folder.exists() {
             std::fs::rename(&copy, &folder).map_err(failed)?;
         }
@@ -71,6 +73,7 @@ impl Home for PathBuf {
         };
         let Some(version) = versions.newest().filter(needs_copy) else { return Ok(versions) };
         match open(&copy).and_then(|into| copy_version(&version, &into)) {
+            // The copy is only an optimisation, so keep using the old database if there is no space for it.
             Err(StoreError::Full) => return remove(&copy).map(|()| versions).map_err(failed),
             copied => copied?,
         }
@@ -82,7 +85,8 @@ impl Home for PathBuf {
         open(&folder)
     }
 
-    /// The whole folder is renamed. An older index that was moved aside is removed, so that there is at most one.
+    /// Deletes the accounts, or moves the whole index aside if `is_whole` is true. Only the most recently
+    /// discarded index is kept.
     fn discard(&self, is_whole: bool) -> io::Result<()> {
         if !is_whole {
             let accounts = self.join("accounts");
@@ -116,7 +120,8 @@ fn copy_version(version: &Version, into: &Versions) -> Result<(), StoreError> {
     update.publish(*version.header(), version.commitment().clone())
 }
 
-/// An index on a simulated machine. Its checkpoints are written without a thread, so a run can be repeated.
+/// The location of an index on a simulated disk. Checkpoints are written synchronously there, so that
+/// simulations are deterministic.
 #[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct SimulatedIndex(pub SimDisk);

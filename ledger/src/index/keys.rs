@@ -1,4 +1,4 @@
-//! The entries of the tables. Each key begins with its kind, and has the height of its block in six bytes.
+//! Encodes the entries of the index tables. Each key starts with its kind, and contains a six-byte block height.
 //!
 //! | table set | key | value |
 //! |---|---|---|
@@ -14,7 +14,7 @@
 //! | | `d` the hash of code, height | the code, if an entry named it before the block and not after it |
 //! | | `y` height | the system record after the block |
 //!
-//! The bits of a place are inverted, so that an account's newest entry comes first.
+//! A *place* is a position in an account's history. Its bits are inverted, so the newest entry sorts first.
 
 use std::collections::BTreeSet;
 
@@ -41,7 +41,7 @@ pub(super) const CODE: u8 = b'd';
 pub(super) const SYSTEM: u8 = b'y';
 
 const HIGHEST: u64 = (1 << 48) - 1;
-/// The gas limit bounds a receipt's events; no receipt reaches this size.
+/// The maximum size of a stored receipt when decoding. The gas limit keeps real receipts below this size.
 const RECEIPT_LIMIT: usize = 64 * 1024 * 1024;
 
 pub(super) fn six(height: u64) -> [u8; 6] {
@@ -61,7 +61,8 @@ pub(super) fn height_of(key: &[u8]) -> Option<u64> {
     Some(key.get(at..at + 6)?.iter().fold(0, |height, byte| height << 8 | u64::from(*byte)) ^ inverted)
 }
 
-/// Eight bytes from the middle of a hash: proof of work makes zeros at one end.
+/// Shortens a hash to eight bytes for use in keys. The bytes come from the middle, because a proof-of-work
+/// hash has zeros at one end.
 pub(crate) fn short(hash: &B256) -> &[u8] {
     &hash[8..16]
 }
@@ -74,16 +75,17 @@ pub(super) fn place_bytes(place: MovementPlace) -> [u8; 14] {
     bytes.map(|byte| !byte)
 }
 
-/// Entries in any order.
+/// A buffer of unsorted key-value entries for a new index table.
 #[derive(Default)]
 pub(super) struct Batch {
-    /// For each entry: the lengths of its key and its value, in one byte and in four, then these two.
+    /// The concatenated entries. Each consists of the key length (1 byte), the value length (4 bytes), the
+    /// key and the value.
     bytes: Vec<u8>,
-    /// The first eight bytes of each key as a number, and where its entry begins.
+    /// For each entry, the first eight bytes of its key as a sort prefix, and its offset in `bytes`.
     entries: Vec<(u64, usize)>,
 }
 
-/// The bytes of an entry's two lengths.
+/// The combined size of an entry's key length and value length fields, in bytes.
 const LENGTHS: usize = 5;
 
 impl Batch {
@@ -112,8 +114,9 @@ impl Batch {
             let (key, rest) = rest.split_at(usize::from(*key));
             (key, &rest[..u32::from_le_bytes(*value) as usize])
         };
-        // Keys that begin alike are mostly one account's, and were added in their order or against it. So the second
-        // sort reads each of them once, just before it is written.
+        // Sort by prefix first, and by full key only within a group. Keys with the same prefix mostly belong
+        // to one account and were added in ascending or descending order, so the second sort reads each key
+        // once, just before it is written.
         self.entries.sort_unstable_by_key(|(first, start)| u128::from(*first) << 64 | *start as u128);
         self.entries.chunk_by_mut(|one, other| one.0 == other.0).flat_map(move |alike| {
             alike.sort_unstable_by_key(|(_, start)| entry(*start).0);
@@ -126,7 +129,8 @@ impl Batch {
         self.add(HASH, &[short(&hash.0), &six(height.0)], |_| {});
     }
 
-    /// Adds a block's entries in the table set of receipts.
+    /// Adds a block's entries for the `receipts` tables: its hash, receipts, event lookups and account
+    /// history.
     pub(super) fn receipts(&mut self, block: &Executed) {
         let height = six(block.height().0);
         self.hash(block.height(), &block.hash);
@@ -160,7 +164,8 @@ impl Batch {
         self.add(SYSTEM, &[&six(height.0)], |value| Item::System(system).write_value(value));
     }
 
-    /// Adds a block's entries in the table set of the state.
+    /// Adds a block's entries for the `state` tables: the previous values of everything that the block
+    /// changed.
     pub(super) fn state(&mut self, block: &Executed) {
         self.system(block.height(), block.view.system());
         let Some(diff) = &block.diff else { return };
@@ -176,7 +181,8 @@ impl Batch {
                 item.iter().for_each(|item| item.write_value(value));
             });
         }
-        // A snapshot has only the code in use, so the old state keeps the rest.
+        // A snapshot contains only code that is in use, so code that the block stops referencing is saved for
+        // historical queries.
         for hash in diff.accounts.iter().filter_map(|change| change.after.code_hash.as_deref()) {
             released.remove(hash);
         }
@@ -188,13 +194,13 @@ impl Batch {
     }
 }
 
-/// Reads an entry of the kind [`BEFORE`].
+/// Decodes a [`BEFORE`] entry into a state key and the value that the key had before the block.
 pub(super) fn read_before(key: &[u8], value: &[u8]) -> Option<(Name, Option<Item>)> {
     let name = Name::read(&mut Input(key.get(1..)?))?;
     Some((name, if value.is_empty() { None } else { Some(name.read_value(&mut Input(value))?) }))
 }
 
-/// A plain transfer's receipt is written short, any other in the canonical encoding.
+/// Encodes a receipt, using a compact form for plain transfers and the canonical encoding otherwise.
 pub(super) fn write_receipt(receipt: &Receipt, out: &mut Vec<u8>) {
     let Receipt { transaction, succeeded, gas_used, effective_fee, created, output, logs } = receipt;
     let is_plain = *succeeded && created.is_none() && output.is_empty() && logs.is_empty();
@@ -236,12 +242,14 @@ const KINDS: [MovementKind; 7] = {
     [Contract, Tips, Reward, Genesis, Token, Nft, Minted]
 };
 
-/// Marks an address that is written out.
+/// The tag byte that precedes a full 20-byte address in an account history entry.
 const WRITTEN: u8 = 3;
-/// The same in the tables of release 0.3.0, which guessed the other side of a payment by code.
+/// The tag byte that precedes a full address in tables written by release 0.3.0. That release guessed the
+/// counterparty of internal transfers, so those addresses are ignored.
 const WRITTEN_EARLIER: u8 = 2;
 
-/// Each address is absent, the key's account, or written out.
+/// Encodes an account history entry. Each address is tagged as absent, equal to `account`, or written in
+/// full.
 fn write_movement(account: &Address, movement: &Movement, out: &mut Vec<u8>) {
     out.extend(KINDS.iter().position(|kind| *kind == movement.kind).map(|kind| kind as u8));
     for address in [movement.from, movement.to, movement.token] {

@@ -1,15 +1,15 @@
-//! The index: everything that the ledger derives from the block log and keeps on the disk.
+//! The index holds all on-disk data that the ledger derives from the block log.
 //!
-//! - The accounts, as of the last checkpoint, are in sled ([`crate::state::stored`]).
-//! - Receipts, look-up tables and earlier values are in two sets of [`sorted_tables`], with the entries of [`keys`].
-//!   [`queries`] reads them.
+//! - The accounts as of the last checkpoint are stored in sled ([`crate::state::stored`]).
+//! - Receipts, lookup entries and historical state values are stored in two sets of [`sorted_tables`].
+//!   [`keys`] defines their entries, and [`queries`] reads them.
 //!
-//! **A checkpoint** adds the blocks that have left the window ([`writer`]): first to the tables, which are synced, then
-//! to sled, which is not. So the accounts are never ahead of the tables. If sled's files are lost, a snapshot and the
-//! blocks above it give the accounts again, and the tables stay.
+//! **A checkpoint** adds the blocks that have left the in-memory window ([`writer`]). It writes and syncs the
+//! tables before it writes to sled, so the accounts are never ahead of the tables. If sled's files are lost,
+//! the accounts are rebuilt from a snapshot and the later blocks, and the tables are kept.
 //!
-//! **The log may go back**: in a deep reorganisation, or while another release had the folder. [`reconcile`] then takes the
-//! accounts back with the earlier values.
+//! **The log may be rewound below the checkpoint**, by a deep reorganisation or while another release used
+//! the data directory. [`reconcile`] then rolls the accounts back using the historical values.
 //!
 //! **A damaged table** fails only the reads that need it, until [`crate::rebuild`] has made it again. [`check`] reads a whole index.
 
@@ -40,31 +40,33 @@ use crate::state::item::changed_by;
 use crate::state::stored::{Version, Versions};
 use crate::store::{Alarm, FirstFailure, StoreError};
 
-/// For each new entry, merges may copy this many before the next checkpoint. So they keep up under any load.
+/// The number of entries that table merges may copy per newly written entry during a checkpoint. Scaling with
+/// the writes lets merging keep up under any load.
 const MERGE_PACE: usize = 8;
-/// Background work leaves this many bytes free: two segments of the block log.
+/// The disk space, in bytes, that background work must leave free. It equals two segments of the block log.
 const RESERVE: u64 = 32 << 20;
-/// After a merge has found no room, none begins for so many steps. A quota does not show in the free space.
+/// The number of compaction steps to wait after a merge lacked disk space. Checking the free space is not
+/// enough, because it does not reflect quotas.
 const BACKOFF_STEPS: u64 = 20;
 
 pub(crate) struct Index {
     accounts: Versions,
     receipts: SortedTables,
     state: SortedTables,
-    /// The first failure of writing the tables.
+    /// Records the first error that occurred while writing the tables.
     first_failure: FirstFailure,
     folder: Option<PathBuf>,
-    /// How many bytes the merge needs that waits for room; 0 if none does.
+    /// The free disk space, in bytes, that a postponed table merge needs, or 0 if no merge is postponed.
     wanted_room: AtomicU64,
-    /// For how many more steps no merge begins.
+    /// The number of compaction steps that remain before a new merge may start.
     backoff: AtomicU64,
-    /// Receipts and earlier values below these heights are to be removed.
+    /// The heights below which receipts (first) and historical state (second) are to be pruned.
     floors: [AtomicU64; 2],
-    /// Held while the tables are changed.
+    /// The lock that serialises modifications of the tables.
     pub(crate) changing: Mutex<()>,
 }
 
-/// The part of an index that cannot be used.
+/// An error from opening the index, which says whether the accounts or the tables are unusable.
 #[derive(Debug)]
 pub(crate) enum Broken {
     Accounts(StoreError),
@@ -72,7 +74,8 @@ pub(crate) enum Broken {
 }
 
 impl Index {
-    /// Opens the index and removes leftovers of a crash. `cache_bytes` are for pages of accounts.
+    /// Opens the index, and removes files left over by a crash. `cache_bytes` is the size of the cache for
+    /// account pages.
     pub(crate) fn open(home: &dyn Home, genesis: B256, cache_bytes: usize) -> Result<Self, Broken> {
         let (files, first_failure) = home.tables().map_err(Broken::Tables)?;
         let set = |name| SortedTables::open(name, Arc::clone(&files), genesis).map_err(Broken::Tables);
@@ -84,7 +87,7 @@ impl Index {
         Ok(Self { accounts, receipts, state, first_failure, folder, wanted_room, backoff, floors, changing })
     }
 
-    /// Sounds the alarm at the first failure (STO-5).
+    /// Registers `alarm` to be called on the first failure of the tables or of the account store (STO-5).
     pub(crate) fn arm(&self, alarm: &Alarm) {
         self.first_failure.arm(alarm.clone());
         self.accounts.pages().first_failure().arm(alarm.clone());
@@ -94,44 +97,47 @@ impl Index {
         self.first_failure.failure().or_else(|| self.accounts.pages().first_failure().failure())
     }
 
-    /// Whether the tables have failed, so that they must be made again, too.
+    /// Returns true if writing the tables has failed, so that they must be rebuilt as well as the accounts.
     pub(crate) fn lost_its_tables(&self) -> bool {
         self.first_failure.failure().is_some()
     }
 
-    /// The accounts at the last checkpoint.
+    /// Returns the stored state as of the last checkpoint.
     ///
     /// # Panics
-    /// Before the index was fitted to a log.
+    /// Panics if the index has no checkpoint, which is possible only before it is reconciled with the block
+    /// log.
     pub(crate) fn version(&self) -> Arc<Version> {
         self.accounts.newest().expect("a ledger writes its first state when it opens")
     }
 
-    /// The tables have the receipts above this height.
+    /// Returns the height above which the tables contain receipts.
     pub(crate) fn base(&self) -> Height {
         Height(self.receipts.span().map_or(0, |(first, _)| first))
     }
 
-    /// The tables have the receipts up to this height.
+    /// Returns the height of the last block whose receipts are in the tables.
     pub(crate) fn height(&self) -> Height {
         Height(self.receipts.span().map_or(0, |(_, last)| last))
     }
 
-    /// The lowest height whose state is kept.
+    /// Returns the lowest height whose historical state is retained.
     pub(crate) fn state_base(&self) -> Height {
         Height(self.state.span().map_or(0, |(first, _)| first)).max(self.base())
     }
 
-    /// Lets [`Index::compact`] remove the receipts and the states below these heights.
+    /// Sets the heights below which [`Index::compact`] prunes receipts and historical state.
     pub(crate) fn forget_below(&self, receipts: Height, state: Height) {
         self.floors[0].store(receipts.0, Ordering::Relaxed);
         self.floors[1].store(state.max(receipts).0, Ordering::Relaxed);
     }
 
-    /// Adds blocks that follow the last checkpoint. The last of them becomes the new one.
+    /// Writes a checkpoint at the last of `blocks`, which must directly follow the previous checkpoint.
     pub(crate) fn write(&self, blocks: &[Arc<Executed>]) -> Result<(), StoreError> {
         let Some(last) = blocks.last() else { return Ok(()) };
         let changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        // Write the tables first. Rolling the accounts back needs the tables, so the accounts must never be
+        // ahead of them.
         let receipts = self.first_failure.run(|| add(&self.receipts, blocks, Batch::receipts))?;
         let state = self.first_failure.run(|| add(&self.state, blocks, Batch::state))?;
         let diffs = blocks.iter().filter_map(|block| block.diff.as_deref());
@@ -140,6 +146,7 @@ impl Index {
         diffs.flat_map(|diff| &diff.code).try_for_each(|(hash, code)| update.add_code(hash, code))?;
         update.publish(last.header, last.commitment.clone())?;
         drop(changing);
+        // Merge in proportion to the new entries, so that tables do not pile up on a node that is never idle.
         for _ in 0..=(receipts + state) * MERGE_PACE / STEP {
             if !self.compact()? {
                 break;
@@ -148,7 +155,7 @@ impl Index {
         Ok(())
     }
 
-    /// Does one step of pruning and merging. Returns true while there is more to do.
+    /// Performs one step of pruning and merging the tables. Returns true if more work remains.
     pub(crate) fn compact(&self) -> Result<bool, StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let checkpoint = self.version().height().0;
@@ -173,18 +180,18 @@ impl Index {
         Ok(has_more)
     }
 
-    /// How many bytes background work may write.
+    /// Returns the disk space that background work may use, in bytes.
     pub(crate) fn room(&self) -> u64 {
         let disk = self.folder.as_ref().and_then(|folder| rustix::fs::statvfs(folder).ok());
         disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(RESERVE))
     }
 
-    /// How many free bytes a merge waits for.
+    /// Returns the free disk space, in bytes, that a postponed table merge is waiting for.
     pub(crate) fn wanted_room(&self) -> Option<u64> {
         Some(self.wanted_room.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)
     }
 
-    /// Ends the index, because its writer has panicked.
+    /// Marks the index as failed after a panic in the checkpoint writer.
     fn fail(&self) -> StoreError {
         self.first_failure.fail(StoreError::Failed("writing a checkpoint panicked".to_owned()))
     }
@@ -193,7 +200,7 @@ impl Index {
         [&self.receipts, &self.state]
     }
 
-    /// Every table, with the number of its table set.
+    /// Iterates over all tables, each with the index of its set (0 for receipts, 1 for state).
     pub(crate) fn tables(&self) -> impl Iterator<Item = (usize, Part)> {
         let each = self.set().into_iter().enumerate();
         each.flat_map(|(kind, set)| set.parts().to_vec().into_iter().map(move |part| (kind, part)))
@@ -211,7 +218,8 @@ impl Index {
     }
 }
 
-/// Adds those blocks that the table set lacks. Returns the number of new entries.
+/// Writes a new table for those `blocks` that `set` does not cover yet. Returns the number of entries
+/// written.
 fn add(
     set: &SortedTables,
     blocks: &[Arc<Executed>],
@@ -226,17 +234,19 @@ fn add(
     Ok(batch.len())
 }
 
-/// The heights up to which the past was given up on purpose. Whatever is missing above them is damage.
+/// The heights up to which history has been deliberately pruned. Any data missing above these heights counts
+/// as damage.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Floor {
     /// Blocks and receipts are kept above this height.
     pub blocks: Height,
-    /// The state is kept from this height on.
+    /// The lowest height whose historical state is retained.
     pub state: Height,
 }
 
 impl Floor {
-    /// The same, with nothing kept below a height. No state is kept below the blocks.
+    /// Returns the pruning heights raised to at least `height`. The state height is also raised to at least
+    /// the block height.
     #[must_use]
     pub fn at_least(self, height: Height) -> Self {
         let blocks = self.blocks.max(height);

@@ -1,4 +1,4 @@
-//! Questions to the tables: receipts, histories, events and earlier values.
+//! Queries the index tables for receipts, account histories, events and historical state.
 
 use alloy_primitives::Bloom;
 use synod_types::{Address, B256, BlockHash, Bytes, Height, Receipt, TransactionId};
@@ -19,7 +19,8 @@ use crate::store::StoreError;
 
 const UNREADABLE: StoreError = StoreError::Damaged("an entry of a table");
 
-/// Reads at most `limit` entries whose keys begin with `prefix`, in each part from `prefix ‖ from` on.
+/// Decodes up to `limit` entries whose keys start with `prefix`. In each table, reading starts at the key
+/// formed by `prefix` followed by `from`.
 fn collect<'a, T>(
     parts: impl Iterator<Item = &'a Part>,
     prefix: &[u8],
@@ -45,7 +46,7 @@ fn collect<'a, T>(
     Ok(found)
 }
 
-/// The parts with blocks from one height to another.
+/// Returns the tables whose height ranges overlap `from..=to`.
 fn between(parts: &Parts, from: Height, to: Height) -> impl DoubleEndedIterator<Item = &Part> {
     parts.iter().filter(move |part| part.last >= from.0 && part.first <= to.0)
 }
@@ -57,11 +58,12 @@ fn key(kind: u8, parts: &[&[u8]]) -> Vec<u8> {
 const LAST: Height = Height(u64::MAX);
 
 impl Index {
-    /// The transaction with this id, if its block is in the tables.
+    /// Looks up a transaction's position and receipt by id. Returns `None` if the tables do not contain the
+    /// transaction.
     pub(crate) fn transaction(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
         let place =
             |key: &[u8], _: &[u8]| Some((Height(height_of(key)?), u32::from_be_bytes(*key.last_chunk()?)));
-        // A damaged table matters only if no other one has the transaction.
+        // Report a damaged table only if the transaction is not found in another table.
         let mut absent = Ok(None);
         for part in self.receipts.parts().iter().rev() {
             let places = collect([part].into_iter(), &key(ID, &[short(&id.0)]), &[], usize::MAX, place);
@@ -85,13 +87,15 @@ impl Index {
         self.of_block(height, &key(RECEIPT, &[&six(height.0)]), read_receipt)
     }
 
-    /// Whether the tables' block at a height has this hash, as far as eight bytes tell.
+    /// Returns true if the indexed block at `height` matches `hash`. Only eight bytes of the hash are stored
+    /// and compared.
     pub(crate) fn has_block(&self, height: Height, hash: &BlockHash) -> Result<bool, StoreError> {
         let same = |value: &[u8]| Some(value == short(&hash.0));
         Ok(self.of_block(height, &key(BLOCK, &[&six(height.0)]), same)? == [true])
     }
 
-    /// The heights at which a block with this hash may be, as far as the tables can be read.
+    /// Returns the candidate heights for a block hash, based on eight of its bytes. Unreadable tables are
+    /// skipped.
     pub(crate) fn heights_of(&self, hash: &BlockHash) -> Vec<Height> {
         let parts = self.receipts.parts();
         let prefix = key(HASH, &[short(&hash.0)]);
@@ -110,7 +114,7 @@ impl Index {
         collect(between(&parts, height, height), prefix, &[], usize::MAX, |_, value| read(value))
     }
 
-    /// The bloom filters of the blocks with events in a short range.
+    /// Returns the bloom filters of the blocks in `from..=to` that have events. The range should be short.
     pub(crate) fn blooms(&self, from: Height, to: Height) -> Result<Vec<(Height, Bloom)>, StoreError> {
         let parts = self.receipts.parts();
         let limit = (to.0 - from.0 + 1) as usize;
@@ -120,7 +124,7 @@ impl Index {
         Ok(found)
     }
 
-    /// The first blocks in a range with events of a contract, at most `limit`.
+    /// Returns the heights of the first `limit` blocks in `from..=to` in which `contract` emitted events.
     pub(crate) fn blocks_with_events(
         &self,
         contract: &Address,
@@ -136,7 +140,7 @@ impl Index {
         Ok(found?.into_iter().filter(|height| *height <= to).collect())
     }
 
-    /// An account's movements from `last` downwards, at most `limit`.
+    /// Returns up to `limit` entries of an account's history, newest first, starting at position `last`.
     pub(crate) fn movements(
         &self,
         account: &Address,
@@ -159,7 +163,8 @@ impl Index {
         Ok(found)
     }
 
-    /// The changes since the block at `height`; `None` unless the tables have all of them up to `through`.
+    /// Returns a reader of the state values at `height` that later blocks overwrote. Returns `None` unless
+    /// the tables cover all blocks from `height` to `through`.
     pub(crate) fn earlier(&self, height: Height, through: Height) -> Result<Option<Earlier>, StoreError> {
         let parts = self.state.parts();
         if parts.last().is_none_or(|last| last.last < through.0) {
@@ -174,7 +179,8 @@ impl Index {
     }
 }
 
-/// The values at one block, of the entries that later blocks changed.
+/// Reads historical state: the values that entries had at a given block, for the entries that later blocks
+/// changed.
 pub(crate) struct Earlier {
     parts: Parts,
     height: Height,

@@ -1,4 +1,4 @@
-//! Brings the index in line with the block log (STO-4): at a start, and after a rewind below the window.
+//! Reconciles the index with the block log (STO-4), at startup and after a rewind below the in-memory window.
 
 use std::collections::HashMap;
 use std::sync::PoisonError;
@@ -13,19 +13,20 @@ use crate::state::stored::Update;
 use crate::state::{Entries, System};
 use crate::store::StoreError;
 
-/// How much of the index belongs to the log's chain.
+/// The extent to which the indexed blocks match the chain in the block log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SharedPrefix {
     /// The index has no blocks yet.
     Empty,
-    /// None of its blocks. The highest one has this height.
+    /// No indexed block is on the log's chain. The value is the highest indexed height.
     Nothing(Height),
-    /// The blocks up to this height.
+    /// The indexed blocks match the log's chain up to and including this height.
     UpTo(Height),
 }
 
 impl Index {
-    /// Finds the last block that the tables share with a chain, of which `hash_at` knows the heights `from` to `to`.
+    /// Finds, by binary search, the last indexed block that is also on a given chain. `hash_at` returns that
+    /// chain's hashes for the heights `from..=to`.
     pub(crate) fn shared_prefix<E: From<StoreError>>(
         &self,
         from: Height,
@@ -59,15 +60,17 @@ impl Index {
         Ok(SharedPrefix::UpTo(Height(low)))
     }
 
-    /// The height and the hash of the stored accounts' block.
+    /// Returns the height and hash of the block at the last checkpoint, if there is a checkpoint.
     pub(crate) fn checkpoint(&self) -> Option<(Height, BlockHash)> {
         self.accounts.newest().map(|version| (version.height(), version.header().hash()))
     }
 
-    /// Takes the accounts back to the state after `block`. Returns false if the earlier values do not reach there.
+    /// Rolls the stored accounts back to the state after `block`. Returns false if the historical values do
+    /// not go back that far.
     pub(crate) fn roll_back(&self, block: &Block) -> Result<bool, StoreError> {
         let Some(earlier) = self.earlier(block.height(), self.version().height())? else { return Ok(false) };
         let mut first = HashMap::from([Item::system(earlier.system)]);
+        // Changes arrive oldest first, so the first value seen for an entry is its value at `block`.
         earlier.each(&mut |(name, item)| _ = first.entry(name).or_insert(item))?;
         let mut update = self.accounts.update();
         update.apply(&sorted(first))?;
@@ -75,7 +78,8 @@ impl Index {
         update.publish(block.header, block.commitment.clone()).map(|()| true)
     }
 
-    /// Removes the tables' blocks above a height, or all of them. Pruning stops until its floors are set again.
+    /// Removes the blocks above `height` from the tables, or all blocks if `height` is `None`. Pruning is
+    /// suspended until its heights are set again.
     pub(crate) fn cut_above(&self, height: Option<Height>) -> Result<(), StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         self.forget_below(Height(0), Height(0));
@@ -87,12 +91,12 @@ impl Index {
         })
     }
 
-    /// Begins a stored state, which is then filled in the order of its keys.
+    /// Starts a new, empty stored state, which the caller must fill in key order.
     pub(crate) fn begin_anew(&self) -> Update<'_> {
         self.accounts.begin_anew()
     }
 
-    /// Fills a stored state with that of the genesis.
+    /// Writes the genesis `entries` into a new stored state.
     pub(crate) fn fill(update: &mut Update<'_>, entries: Entries) -> Result<(), StoreError> {
         let accounts =
             entries.accounts.into_iter().map(|(address, account)| Item::account(address, &account));
@@ -102,7 +106,8 @@ impl Index {
         entries.code.iter().try_for_each(|(hash, code)| update.add_code(hash, code))
     }
 
-    /// Makes a filled state the checkpoint at `block`. A table set without tables begins there.
+    /// Publishes a newly filled state as the checkpoint at `block`. Any empty table set is initialised to
+    /// start at that block.
     pub(crate) fn begin_at(
         &self,
         update: Update<'_>,

@@ -1,15 +1,17 @@
-//! Sorted tables, each for a range of blocks. The ranges follow each other without gaps.
+//! Manages a set of immutable sorted tables, each of which covers a range of blocks. The ranges are
+//! contiguous.
 //!
-//! **The names are the manifest**: `NAME.FIRST-LAST.LEVEL`. A table is written under another name, synced, and
-//! renamed. Entries outside the range in its name do not count, so pruning and rewinding only rename and remove files.
-//! They work from one end inwards, and sync each step. So after a crash there is no gap.
+//! **The file names serve as the manifest**: `NAME.FIRST-LAST.LEVEL`. A table is written under a temporary
+//! name, synced and renamed. Entries outside the range in the name are ignored, so pruning and rewinding only
+//! rename and delete files. Both work inwards from one end and sync each step, so a crash never leaves a gap.
 //!
-//! **Merges stream.** Eight tables of one level become one of the next, so there are some 8 · log8(n) tables. A merge
-//! goes in steps, and those of low levels come first: one that takes an hour holds up no checkpoint. If a crash leaves
-//! both its result and its parts, the next start removes the parts.
+//! **Merges are incremental.** Eight tables of one level are merged into one table of the next level, which
+//! keeps the count at about 8 · log8(n). Merges proceed in small steps, and lower levels have priority, so
+//! even an hour-long merge does not delay a checkpoint. If a crash leaves both the output and the inputs of a
+//! merge, the next startup deletes the inputs.
 //!
-//! **A damaged or lost table keeps its place.** Reads that meet the damage fail, and merges leave it alone, until
-//! [`super::rebuild`] replaces it.
+//! **A damaged or lost table stays in the set as a placeholder** until [`super::rebuild`] replaces it. Reads
+//! that hit the damage fail, and merges skip the table.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
@@ -22,15 +24,16 @@ use super::table::{Cursor, FOREIGN, Table, TableWriter};
 use crate::disk::DiskError;
 use crate::store::StoreError;
 
-/// How many tables are merged into one. (Few in tests, so that short chains have several levels.)
+/// The number of tables that are merged into one. Tests use fewer, so that short chains produce several
+/// levels.
 const FAN: usize = if cfg!(test) { 3 } else { 8 };
-/// How many entries a merge copies in one step.
+/// The number of entries that a table merge copies in one step.
 pub(super) const STEP: usize = if cfg!(test) { 100 } else { 16 * 1024 };
 
-/// A table, and the blocks for which it counts.
+/// A table in a table set, together with the range of block heights for which its entries are valid.
 #[derive(Clone)]
 pub(crate) struct Part {
-    /// `None` if its file is lost.
+    /// The open table, or `None` if its file is lost.
     table: Option<Arc<Table>>,
     is_damaged: Arc<AtomicBool>,
     pub(crate) first: u64,
@@ -48,7 +51,7 @@ impl Part {
         self.is_damaged.load(Ordering::Relaxed)
     }
 
-    /// Marks it as damaged, and returns the error for its reader.
+    /// Marks the table as damaged, and returns the error to report to the reader.
     pub(crate) fn fail(&self) -> StoreError {
         self.is_damaged.store(true, Ordering::Relaxed);
         StoreError::Table { first: self.first, last: self.last }
@@ -58,13 +61,13 @@ impl Part {
         self.table.as_ref().map_or(0, |table| table.bytes)
     }
 
-    /// Whether a quarter of its table is pruned.
+    /// Returns true if at least a quarter of the table's original height range has been pruned.
     fn is_hollow(&self) -> bool {
         let written = self.table.as_ref().map_or(self.first, |table| table.first);
         self.first > written && (self.first - written) * 4 >= self.last - written
     }
 
-    /// Reads every entry, for as long as `goes_on` says so between steps.
+    /// Verifies the table by reading every entry. Stops early if `goes_on` returns false.
     pub(crate) fn verify(&self, goes_on: &dyn Fn() -> bool) -> Result<(), StoreError> {
         let mut entries = self.seek(&[])?;
         while entries.entry().is_some() && goes_on() {
@@ -73,12 +76,13 @@ impl Part {
         Ok(())
     }
 
-    /// The entries that count, from `key` on.
+    /// Returns a cursor over the entries within the table's valid height range, starting at `key`.
     pub(super) fn seek(&self, key: &[u8]) -> Result<Entries, StoreError> {
         self.seek_within(key, &[])
     }
 
-    /// The same, but it may end at the first key that does not begin with `prefix`.
+    /// Returns a cursor over the valid entries that starts at `key`, and ends at the first key without
+    /// `prefix`.
     pub(super) fn seek_within(&self, key: &[u8], prefix: &[u8]) -> Result<Entries, StoreError> {
         let cursor = self.table.as_ref().and_then(|table| table.seek(key).ok()).ok_or_else(|| self.fail())?;
         let mut entries = Entries { cursor, part: self.clone(), prefix: prefix.to_vec() };
@@ -87,7 +91,7 @@ impl Part {
     }
 }
 
-/// Reads the entries of a part.
+/// A cursor over one table that skips entries outside the table's valid height range.
 pub(super) struct Entries {
     cursor: Cursor,
     part: Part,
@@ -115,7 +119,7 @@ impl Entries {
     }
 }
 
-/// The parts at one moment, oldest first. They stay readable when their files are removed.
+/// A snapshot of a set's tables, oldest first. The tables remain readable even after their files are deleted.
 pub(super) type Parts = Arc<Vec<Part>>;
 
 pub(crate) struct SortedTables {
@@ -123,7 +127,7 @@ pub(crate) struct SortedTables {
     files: Arc<dyn Files>,
     genesis: B256,
     parts: RwLock<Parts>,
-    /// At most one for each level.
+    /// The merges in progress, at most one per level.
     merges: Mutex<Vec<Merge>>,
 }
 
@@ -132,11 +136,11 @@ pub(super) enum Compaction {
     /// There is nothing to merge.
     Idle,
     Working,
-    /// The next merge needs this many bytes.
+    /// The next merge is postponed, because it needs this many bytes of free disk space.
     NoRoom(u64),
 }
 
-/// A merge that has begun.
+/// A merge of tables that is in progress.
 struct Merge {
     parts: Vec<Part>,
     inputs: Vec<Entries>,
@@ -146,7 +150,8 @@ struct Merge {
 impl SortedTables {
     pub(super) fn open(name: &'static str, files: Arc<dyn Files>, genesis: B256) -> Result<Self, StoreError> {
         let set = Self { name, files, genesis, parts: RwLock::default(), merges: Mutex::default() };
-        // A rename may be visible and not durable. Nothing may be removed because of it before it is.
+        // A rename may be visible but not yet durable. Sync first, before deleting any file that the rename
+        // made obsolete.
         set.files.sync_folder()?;
         let mut found = Vec::new();
         for file in set.files.list()? {
@@ -156,6 +161,8 @@ impl SortedTables {
                 None => {}
             }
         }
+        // Sort the widest range first, so that a merge's output is kept and its leftover inputs are deleted
+        // below.
         found.sort_by_key(|((first, last, _), _)| (*first, std::cmp::Reverse(*last)));
         let mut parts: Vec<Part> = Vec::new();
         for ((first, last, level), file) in found {
@@ -178,19 +185,22 @@ impl SortedTables {
         Table::open(self.files.open(file)?, &self.genesis)
     }
 
-    /// Marks a part whose file the next start could not open.
+    /// Marks a table as damaged if its file can no longer be opened, even though the existing handle may
+    /// still work.
     pub(crate) fn check_file(&self, part: &Part) {
         if self.present(part).is_some_and(|part| self.open_table(&self.name_of(&part)).is_err()) {
             part.fail();
         }
     }
 
-    /// A part with the range that it has now; `None` if it was merged or removed.
+    /// Returns the table `part` with its current height range, or `None` if it has since been merged or
+    /// removed.
     fn present(&self, part: &Part) -> Option<Part> {
         self.parts().iter().find(|now| Arc::ptr_eq(&now.is_damaged, &part.is_damaged)).cloned()
     }
 
-    /// Notes that the tables from a height on are lost, if the table set begins above it.
+    /// If the table set starts above `height`, adds a placeholder that marks the missing range as lost, so
+    /// that it gets rebuilt.
     pub(super) fn extend_down(&self, height: u64) -> Result<(), StoreError> {
         let Some(lowest) = self.parts().first().filter(|lowest| lowest.first > height).cloned() else {
             return Ok(());
@@ -210,7 +220,8 @@ impl SortedTables {
         Ok(!damaged.is_empty())
     }
 
-    /// Copies the entries for a damaged part from another table set into a draft. `None` if `goes_on` says no.
+    /// Copies the entries for the `damaged` table from `source` into a temporary table file. Returns `None`
+    /// if `goes_on` cancels the copy.
     pub(crate) fn draft_from(
         &self,
         source: &Self,
@@ -228,7 +239,8 @@ impl SortedTables {
         Ok(Some(merge.output))
     }
 
-    /// Puts that draft in the part's place, as far as its blocks still count.
+    /// Replaces the `damaged` table with the rebuilt file `draft`, keeping the table's current height range.
+    /// Does nothing if the table has since been removed.
     pub(crate) fn install(&self, damaged: &Part, draft: TableWriter) -> Result<(), StoreError> {
         let Some(old) = self.present(damaged) else { return Ok(()) };
         self.cancel_merges()?;
@@ -261,13 +273,13 @@ impl SortedTables {
         Arc::clone(&self.parts.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// The first and the last height; `None` without tables.
+    /// Returns the first and last height that the tables cover, or `None` if the set is empty.
     pub(crate) fn span(&self) -> Option<(u64, u64)> {
         let parts = self.parts.read().unwrap_or_else(PoisonError::into_inner);
         Some((parts.first()?.first, parts.last()?.last))
     }
 
-    /// Adds the table for the next blocks, durably. The entries are sorted.
+    /// Durably adds a table for the blocks `first..=last`. `entries` must be sorted by key.
     pub(super) fn add<'a>(
         &self,
         first: u64,
@@ -284,7 +296,7 @@ impl SortedTables {
         Ok(())
     }
 
-    /// Removes the blocks above a height, or all of them.
+    /// Removes the blocks above `height` from the set, or all blocks if `height` is `None`.
     pub(super) fn cut_above(&self, height: Option<u64>) -> Result<(), StoreError> {
         while let Some(last) = self.parts().last().filter(|last| Some(last.last) > height) {
             self.cancel_merges()?;
@@ -296,7 +308,8 @@ impl SortedTables {
         Ok(())
     }
 
-    /// Removes the blocks below a height, as far as no merge is reading them. The last block stays.
+    /// Prunes the blocks below `height`, stopping at any table that is being merged. The last block is always
+    /// kept.
     pub(crate) fn cut_below(&self, height: u64) -> Result<(), StoreError> {
         let height = height.min(self.span().map_or(0, |(_, last)| last));
         while let Some(first) = self.parts().first().filter(|first| first.first < height) {
@@ -308,7 +321,8 @@ impl SortedTables {
         Ok(())
     }
 
-    /// Lets a part at one end count for fewer blocks, or for none.
+    /// Shrinks the first or last table to `range` by renaming its file, or deletes the table if `range` is
+    /// `None`.
     fn narrow(&self, part: &Part, range: Option<(u64, u64)>) -> Result<(), StoreError> {
         let narrowed = range.map(|(first, last)| Part { first, last, ..part.clone() });
         match &narrowed {
@@ -323,7 +337,8 @@ impl SortedTables {
         Ok(())
     }
 
-    /// Does one step of the most urgent merge. It begins none that needs more bytes than `room` returns.
+    /// Performs one step of the most urgent merge. A new merge starts only if it fits into the free space
+    /// that `room` returns.
     pub(super) fn merge_step(&self, room: &dyn Fn() -> u64) -> Result<Compaction, StoreError> {
         let mut merges = self.merges();
         let Some(parts) = self.most_urgent(&merges) else { return Ok(Compaction::Idle) };
@@ -347,7 +362,8 @@ impl SortedTables {
         Ok(Compaction::Working)
     }
 
-    /// The parts of the lowest level's merge, begun or not. A first table of which a quarter is pruned is written again.
+    /// Returns the input tables of the lowest-level merge that is due or in progress. A table that is at
+    /// least a quarter pruned is rewritten on its own, to reclaim space.
     fn most_urgent(&self, merges: &[Merge]) -> Option<Vec<Part>> {
         let parts = self.parts();
         let due = |level: &[Part]| {
@@ -410,7 +426,7 @@ impl SortedTables {
     }
 }
 
-/// Reads `.FIRST-LAST.LEVEL`.
+/// Parses the `.FIRST-LAST.LEVEL` suffix of a table's file name.
 pub(super) fn read_name(name: &str) -> Option<(u64, u64, u8)> {
     let (range, level) = name.strip_prefix('.')?.split_once('.')?;
     let (first, last) = range.split_once('-')?;
@@ -421,7 +437,7 @@ pub(super) fn read_name(name: &str) -> Option<(u64, u64, u8)> {
 }
 
 impl Merge {
-    /// Copies some entries. Returns false after the last one.
+    /// Copies the next batch of entries to the merged table. Returns false once all inputs are exhausted.
     fn step(&mut self) -> Result<bool, StoreError> {
         for _ in 0..STEP {
             let heads =
@@ -438,7 +454,8 @@ impl Merge {
     }
 }
 
-/// Most keys differ in their first eight bytes, which are compared without a call.
+/// Returns true if key `one` sorts before key `other`. Most keys differ in their first eight bytes, which are
+/// compared as integers to avoid a `memcmp` call.
 fn is_less(one: &[u8], other: &[u8]) -> bool {
     match one.first_chunk().zip(other.first_chunk()) {
         Some((one, other)) if one != other => u64::from_be_bytes(*one) < u64::from_be_bytes(*other),

@@ -1,8 +1,10 @@
-//! A table: a file of sorted keys with values, written once from its beginning to its end.
+//! Defines the file format of an index table: an immutable, sequentially written file of sorted key-value
+//! entries.
 //!
-//! The entries stand in pages of about 4 KiB. Each key omits the bytes that it shares with the one before. Above these
-//! pages are pages of the same form, with the last key and the place of each page below. The footer names the top one.
-//! So neither writing nor reading needs memory that grows with the file.
+//! Entries are stored in pages of about 4 KiB, and each key omits the prefix that it shares with the previous
+//! key. Higher levels of pages, in the same format, hold the last key and the location ("place") of each page
+//! below. The footer points to the root page. Neither writing nor reading needs memory proportional to the
+//! file size.
 //!
 //! ```text
 //! entry   shared u8, rest u8, length of the value (LEB128), the rest of the key, the value
@@ -21,21 +23,23 @@ use crate::compact::Input;
 use crate::store::StoreError;
 
 const FORMAT: u8 = 1;
-/// (Small in tests, so that small tables have several levels.)
+/// The target size of a table page, in bytes. Tests use small pages, so that small tables have several
+/// levels.
 const PAGE_BYTES: usize = if cfg!(test) { 200 } else { 4 * 1024 };
-/// The gas limit bounds a receipt's events, and so a page.
+/// The maximum page size that a reader accepts, in bytes. The largest pages hold one receipt, whose size the
+/// gas limit bounds.
 const PAGE_LIMIT: u32 = 128 << 20;
 const FOOTER_BYTES: u32 = 2 + 12 + 8 + 32 + 4;
 const BUFFER_BYTES: usize = if cfg!(test) { 8 * 1024 } else { 256 * 1024 };
-/// A long file is synced on the way, so that its last sync is short.
+/// The number of bytes between intermediate syncs while a table is written, which keep the final sync short.
 const SYNC_BYTES: u64 = 32 << 20;
 pub(super) const FOREIGN: StoreError = StoreError::Damaged("it belongs to another network");
 const MALFORMED: StoreError = StoreError::Damaged("a page of a table");
 
-/// Writes a table.
+/// Writes a table file from entries that are supplied in key order.
 pub(crate) struct TableWriter {
     file: File,
-    /// The open page of each level with its last key, the lowest level first.
+    /// The unfinished page of each level and its last key, starting with the leaf level.
     levels: Vec<(Vec<u8>, Vec<u8>)>,
     buffer: Vec<u8>,
     written: u64,
@@ -46,9 +50,11 @@ impl TableWriter {
         Self { file, levels: vec![Default::default()], buffer: Vec::new(), written: 0 }
     }
 
-    /// Adds an entry. Its key is greater than the last one, and has at most 255 bytes.
+    /// Appends an entry to the table. `key` must be greater than the previous key, and at most 255 bytes
+    /// long.
     pub(super) fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
-        // A receipt may have megabytes, which a reader of the entries before it must not load.
+        // Give a large value its own page. A receipt may be megabytes long, and reading the preceding entries
+        // should not load it.
         if value.len() >= PAGE_BYTES && !self.levels[0].0.is_empty() {
             self.close(0);
         }
@@ -56,7 +62,8 @@ impl TableWriter {
         if self.buffer.len() < BUFFER_BYTES { Ok(()) } else { self.write() }
     }
 
-    /// Completes the file and syncs it. It has no entries below the height `first`.
+    /// Writes the remaining pages and the footer, and syncs the file. `first` is the lowest block height that
+    /// the table covers.
     pub(super) fn finish(mut self, first: u64, genesis: &B256) -> Result<File, StoreError> {
         let mut level = 0;
         while level + 1 < self.levels.len() {
@@ -129,13 +136,13 @@ fn checksum(offset: u64, page: &[u8]) -> [u8; 4] {
     hasher.finalize().to_be_bytes()
 }
 
-/// An open table.
+/// A sorted table file that is open for reading.
 pub(super) struct Table {
     file: File,
-    /// How many levels are above the entries.
+    /// The number of index levels above the leaf pages.
     levels: usize,
     top: Vec<u8>,
-    /// It has no entries below this height.
+    /// The lowest block height that the table covered when it was written.
     pub(super) first: u64,
     pub(super) bytes: u64,
 }
@@ -156,7 +163,7 @@ impl Table {
         Ok(Self { file, levels: usize::from(levels), top, first: u64::from_be_bytes(first), bytes: end })
     }
 
-    /// A cursor at the first entry whose key is not below `key`.
+    /// Returns a cursor at the first entry whose key is greater than or equal to `key`.
     pub(super) fn seek(self: &Arc<Self>, key: &[u8]) -> Result<Cursor, StoreError> {
         let mut cursor = Cursor { table: Arc::clone(self), path: vec![Open::new(self.top.clone())] };
         while let Some(page) = cursor.path.last_mut() {
@@ -191,12 +198,13 @@ fn read_page(file: &File, place: &[u8]) -> Result<Vec<u8>, StoreError> {
 /// Reads a table in the order of its keys.
 pub(super) struct Cursor {
     table: Arc<Table>,
-    /// The open page of each level, the top one first. Empty after the last entry.
+    /// The current page at each level, starting with the root. The path is empty once the cursor has passed
+    /// the last entry.
     path: Vec<Open>,
 }
 
 impl Cursor {
-    /// The key and the value; `None` after the last entry.
+    /// Returns the current key and value, or `None` at the end of the table.
     pub(super) fn entry(&self) -> Option<(&[u8], &[u8])> {
         self.path.last().map(|page| (&page.key[..], &page.bytes[page.value.clone()]))
     }
@@ -212,7 +220,8 @@ impl Cursor {
         Ok(())
     }
 
-    /// Opens the page that the current entry names. Returns false on the lowest level.
+    /// Loads the child page that the current entry points to. Returns false if the cursor is already on a
+    /// leaf page.
     fn descend(&mut self) -> Result<bool, StoreError> {
         let Some((_, place)) = self.entry().filter(|_| self.path.len() <= self.table.levels) else {
             return Ok(false);
@@ -223,7 +232,7 @@ impl Cursor {
     }
 }
 
-/// A page, and the entry that was read last.
+/// A loaded table page, and the cursor's current entry in that page.
 struct Open {
     bytes: Vec<u8>,
     key: Vec<u8>,

@@ -1,5 +1,5 @@
-//! A ledger with a tiny cache on a simulated disk gives the answers of one that has everything in memory, whatever happens
-//! to the disk in between.
+//! Tests that a ledger with a tiny cache on a faulty simulated disk returns the same results as a ledger that
+//! keeps everything in memory.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,5 +1,5 @@
-//! Writes checkpoints on a thread of its own, and merges and prunes tables in between. The ledger waits only when the
-//! next checkpoint is due before the last one is written.
+//! Writes checkpoints on a background thread, which merges and prunes the index tables in between. The ledger
+//! blocks only if the writer falls behind.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -11,20 +11,23 @@ use super::Index;
 use crate::recent::{Executed, Extent};
 use crate::store::StoreError;
 
-/// So many times the blocks of a checkpoint may wait for the writer, as long as they are light.
+/// The number of checkpoint intervals of small blocks that may queue up behind a busy writer before the
+/// ledger blocks.
 const PATIENCE: usize = 4;
-/// How often an idle writer looks for something to prune.
+/// The interval at which an idle checkpoint writer checks for tables to prune or merge.
 const PAUSE: Duration = Duration::from_millis(500);
 
 type Job = Vec<Arc<Executed>>;
 
-/// The blocks below the window that are not yet in a checkpoint, and the thread that writes them.
+/// Collects the blocks that have left the in-memory window, and writes them to the index as checkpoints on a
+/// background thread.
 pub(crate) struct Writer {
     index: Arc<Index>,
     every: Extent,
     waiting: Job,
     weight: usize,
-    /// `None` if the caller's thread writes.
+    /// The job channel and handle of the background thread, or `None` if checkpoints are written
+    /// synchronously.
     thread: Option<(SyncSender<Job>, JoinHandle<()>)>,
 }
 
@@ -39,7 +42,8 @@ impl Writer {
         Self { index: Arc::clone(index), every, waiting: Vec::new(), weight: 0, thread }
     }
 
-    /// Adds a block that became the window's floor. After a failure the index keeps its reason, and takes nothing.
+    /// Queues a block that has left the in-memory window, and starts a checkpoint if enough blocks are
+    /// queued. Once the index has failed, blocks are discarded.
     pub(crate) fn push(&mut self, floor: Arc<Executed>, weight: usize) {
         self.waiting.push(floor);
         self.weight += weight;
@@ -49,6 +53,7 @@ impl Writer {
             return;
         }
         let job = std::mem::take(&mut self.waiting);
+        // While the backlog is small, keep queueing instead of waiting for a busy writer.
         if let Some((jobs, _)) =
             self.thread.as_ref().filter(|_| !is_heavy && blocks < self.every.blocks * PATIENCE)
         {
@@ -70,15 +75,16 @@ impl Writer {
         }
     }
 
-    /// Ends the thread and drops the waiting blocks.
+    /// Stops the writer thread, and discards the queued blocks without writing them.
     pub(crate) fn abandon(mut self) {
         self.waiting.clear();
     }
 }
 
 fn run(index: &Index, jobs: &Receiver<Job>) {
-    // On busy cores, blocks go first, and this thread gets half of a fair share. Other systems would lower the
-    // priority of the whole process. Without it, payments only wait longer during a checkpoint.
+    // Lower this thread to about half of a fair CPU share, so that block processing has priority. Outside
+    // Linux, `nice` would affect the whole process. A failure only increases transaction latency during
+    // checkpoints.
     #[cfg(target_os = "linux")]
     let _ = rustix::process::nice(3);
     let work = || -> Result<(), StoreError> {
@@ -92,13 +98,13 @@ fn run(index: &Index, jobs: &Receiver<Job>) {
             pause = if index.compact()? { Duration::ZERO } else { PAUSE };
         }
     };
-    // An error has sounded the alarm (STO-5). A panic must do so, too.
+    // Errors have already triggered the failure callback (STO-5). Make a panic trigger it too.
     if catch_unwind(AssertUnwindSafe(work)).is_err() {
         index.fail();
     }
 }
 
-/// Writes the waiting blocks, and ends the thread.
+/// Writes the queued blocks as a final checkpoint, and stops the writer thread.
 impl Drop for Writer {
     fn drop(&mut self) {
         let rest = std::mem::take(&mut self.waiting);

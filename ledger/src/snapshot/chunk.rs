@@ -1,4 +1,5 @@
-//! A part of the state: leaves with their values, or code.
+//! Defines snapshot chunks. A chunk holds either a range of state tree leaves with their values, or contract
+//! code.
 
 use serde::{Deserialize, Serialize};
 use synod_types::{Bytes, codec};
@@ -6,22 +7,25 @@ use synod_types::{Bytes, codec};
 pub(super) use crate::state::item::Item;
 use crate::trie::spine::Side;
 
-/// A chunk is full at this many bytes. (Tests use small chunks, so that small states have many.)
+/// The target size of a snapshot chunk, in bytes. Tests use small chunks, so that small states produce many
+/// of them.
 pub(super) const CHUNK_BYTES: usize = if cfg!(test) { 1024 } else { 1024 * 1024 };
-/// The largest chunk: its last entry and the hashes that prove it may exceed `CHUNK_BYTES`.
+/// The maximum size of a snapshot chunk, in bytes. The last entry and the Merkle proof may take a chunk past
+/// `CHUNK_BYTES`.
 pub const CHUNK_LIMIT: usize = CHUNK_BYTES + 64 * 1024;
 
-/// A chunk.
+/// One piece of a state snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Chunk {
-    /// Leaves in the order of their keys.
+    /// A contiguous range of state tree leaves, with its Merkle proof.
     Leaves {
-        /// The hashes to the right of the last leaf in the tree.
+        /// The hashes of the subtrees to the right of the chunk's last leaf, which prove the chunk against
+        /// the state root.
         right: Vec<Side>,
-        /// The leaves.
+        /// The state entries, sorted by tree key.
         items: Vec<Item>,
     },
-    /// Code in the order of its hashes.
+    /// Contract code, sorted by code hash.
     Code(Vec<Bytes>),
 }
 

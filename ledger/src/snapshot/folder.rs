@@ -1,8 +1,9 @@
-//! A node's snapshots: plain files in one folder.
+//! Stores a node's state snapshots as plain files in one directory.
 //!
-//! `HEIGHT.manifest`, `HEIGHT.proof` and `HEIGHT.00000`, `HEIGHT.00001`, … The manifest is written last, when
-//! everything else is durable: under another name, synced, renamed, then the folder is synced. When a
-//! snapshot is removed, its manifest goes first.
+//! A snapshot consists of `HEIGHT.manifest`, `HEIGHT.proof`, and the chunks `HEIGHT.00000`, `HEIGHT.00001`
+//! and so on. The manifest marks a snapshot as complete, so it is created last and deleted first. Once all
+//! other files are durable, the manifest is written under a temporary name, synced and renamed, and then the
+//! directory is synced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -15,44 +16,45 @@ use super::manifest::{ChunkName, MANIFEST_LIMIT, Manifest, Untrue};
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::state::{Loading, State, System};
 
-/// How many of the newest snapshots are kept.
+/// The number of most recent snapshots that are retained.
 const KEPT: usize = 2;
-/// The largest proof that fits into an answer together with the manifest.
+/// The maximum size of a snapshot's finality proof, in bytes. The proof must fit into one network response
+/// together with the manifest.
 const PROOF_LIMIT: usize = 4 * 1024 * 1024;
 
-/// Why a snapshot cannot be used.
+/// An error from reading or writing a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
-    /// The disk failed.
+    /// A disk operation failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// There is no such snapshot.
+    /// There is no snapshot at the given height.
     #[error("there is no snapshot at height {0}")]
     None(Height),
-    /// Its manifest is damaged, or belongs to something else.
+    /// The snapshot's manifest is damaged, or belongs to another network, format or height.
     #[error("the snapshot at height {height} cannot be used: {reason}")]
     Untrue {
         /// The snapshot's height.
         height: Height,
-        /// The problem.
+        /// The reason why the manifest is invalid.
         reason: Untrue,
     },
-    /// A chunk is damaged.
+    /// A chunk of the snapshot is damaged.
     #[error("chunk {index} of the snapshot at height {height} cannot be used: {reason}")]
     Chunk {
         /// The snapshot's height.
         height: Height,
-        /// The chunk's number.
+        /// The index of the damaged chunk.
         index: u32,
-        /// The problem.
+        /// The reason why the chunk is invalid.
         reason: ChunkError,
     },
-    /// A file is longer than any file of a snapshot.
+    /// A file of the snapshot at the given height exceeds its size limit.
     #[error("a file of the snapshot at height {0} is too long: it is damaged")]
     TooLong(Height),
 }
 
-/// The folder of snapshots.
+/// The directory that holds a node's state snapshots.
 #[derive(Debug)]
 pub struct Snapshots<D> {
     disk: D,
@@ -60,21 +62,23 @@ pub struct Snapshots<D> {
 }
 
 impl<D: Disk> Snapshots<D> {
-    /// Opens the folder and removes leftovers of interruptions. A snapshot with a damaged manifest is
-    /// ignored: the returned error says why, and its files are removed when the next snapshot is made.
+    /// Opens the snapshot directory, and deletes the files of unfinished snapshots.
+    ///
+    /// A snapshot with a damaged manifest is ignored and reported in the returned list. Its files are deleted
+    /// when the next snapshot is made.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn open(disk: D, genesis: &Genesis) -> Result<(Self, Vec<SnapshotError>), SnapshotError> {
         let (snapshots, damaged) = Self::open_to_read(disk, genesis)?;
         snapshots.remove_leftovers()?;
         Ok((snapshots, damaged))
     }
 
-    /// As [`Snapshots::open`], and changes nothing.
+    /// Opens the snapshot directory like [`Snapshots::open`], but without deleting anything.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn open_to_read(disk: D, genesis: &Genesis) -> Result<(Self, Vec<SnapshotError>), SnapshotError> {
         let mut whole = BTreeMap::new();
         let mut damaged = Vec::new();
@@ -107,27 +111,27 @@ impl<D: Disk> Snapshots<D> {
         Ok(())
     }
 
-    /// The manifests, lowest first.
+    /// Returns the manifests of all complete snapshots, in ascending order of height.
     pub fn manifests(&self) -> Vec<Manifest> {
         self.whole().values().cloned().collect()
     }
 
-    /// The manifest of the newest snapshot.
+    /// Returns the manifest of the newest snapshot.
     pub fn newest(&self) -> Option<Manifest> {
         self.whole().last_key_value().map(|(_, manifest)| manifest.clone())
     }
 
-    /// The manifest at a height.
+    /// Returns the manifest of the snapshot at `height`, if there is such a snapshot.
     pub fn manifest(&self, height: Height) -> Option<Manifest> {
         self.whole().get(&height).cloned()
     }
 
-    /// The proof that its block is final.
+    /// Reads the finality proof of the snapshot at `height`.
     pub fn proof(&self, height: Height) -> Result<Vec<u8>, SnapshotError> {
         read(&self.disk, height, &proof_name(height), PROOF_LIMIT)
     }
 
-    /// Reads a chunk and checks that its bytes are still those that the manifest names.
+    /// Reads a snapshot chunk, and verifies it against the hash in the manifest.
     pub fn chunk(&self, height: Height, index: u32) -> Result<Vec<u8>, SnapshotError> {
         let named = self.whole().get(&height).map(|manifest| manifest.chunks().get(index as usize).copied());
         let fail = |reason| SnapshotError::Chunk { height, index, reason };
@@ -136,7 +140,7 @@ impl<D: Disk> Snapshots<D> {
         if ChunkName::of(&bytes) == name { Ok(bytes) } else { Err(fail(ChunkError::Hash)) }
     }
 
-    /// Loads the whole state. Every chunk is checked against the block's state root.
+    /// Loads a snapshot's whole state into memory, verifying every chunk against the block's state root.
     pub fn load(&self, height: Height) -> Result<State, SnapshotError> {
         let mut loading = Loading::default();
         let system = self.read_all(height, &mut |brought| match brought {
@@ -151,7 +155,8 @@ impl<D: Disk> Snapshots<D> {
         self.read_all(height, &mut drop).map(drop)
     }
 
-    /// Calls `each` with every chunk that is checked. Returns the system record.
+    /// Reads and verifies all chunks of a snapshot, passing the content of each to `each`. Returns the
+    /// state's system record.
     pub(super) fn read_all(
         &self,
         height: Height,
@@ -175,19 +180,19 @@ impl<D: Disk> Snapshots<D> {
         whole.map_err(|reason| SnapshotError::Chunk { height, index: at, reason })
     }
 
-    /// Starts writing a snapshot. An old one of the same height is removed.
+    /// Starts writing a snapshot, after deleting any existing snapshot at the same height.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn begin(&self, height: Height) -> Result<Draft<'_, D>, SnapshotError> {
         self.remove(height)?;
         Ok(Draft { snapshots: self, height, chunks: Vec::new() })
     }
 
-    /// Removes all snapshots except the two newest and the one at which the block log begins.
+    /// Deletes all snapshots except the two newest and the snapshot at `base`, where the block log begins.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn keep_newest(&self, base: Option<Height>) -> Result<(), SnapshotError> {
         let heights: Vec<Height> = self.whole().keys().copied().collect();
         let newest = &heights[heights.len().saturating_sub(KEPT)..];
@@ -197,10 +202,11 @@ impl<D: Disk> Snapshots<D> {
         old.into_iter().filter(is_old).try_for_each(|height| self.remove(height))
     }
 
-    /// Removes a snapshot, its manifest first.
+    /// Deletes a snapshot. The manifest is deleted first, so that a partly deleted snapshot never looks
+    /// complete.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn remove(&self, height: Height) -> Result<(), SnapshotError> {
         self.whole().remove(&height);
         let names: Vec<_> =
@@ -220,7 +226,7 @@ impl<D: Disk> Snapshots<D> {
     }
 }
 
-/// A snapshot that is being written. If it is dropped unfinished, the next start removes its files.
+/// A snapshot that is being written. If the draft is dropped unfinished, the next startup deletes its files.
 #[derive(Debug)]
 pub struct Draft<'a, D> {
     snapshots: &'a Snapshots<D>,
@@ -229,10 +235,10 @@ pub struct Draft<'a, D> {
 }
 
 impl<D: Disk> Draft<'_, D> {
-    /// Writes the next chunk.
+    /// Writes the snapshot's next chunk.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn add(&mut self, bytes: &[u8]) -> Result<(), SnapshotError> {
         let index = u32::try_from(self.chunks.len()).unwrap_or(u32::MAX);
         write(&self.snapshots.disk, &chunk_name(self.height, index), bytes)?;
@@ -240,15 +246,15 @@ impl<D: Disk> Draft<'_, D> {
         Ok(())
     }
 
-    /// The chunks so far.
+    /// Returns the hashes and lengths of the chunks written so far.
     pub fn chunks(&self) -> &[ChunkName] {
         &self.chunks
     }
 
-    /// Completes the snapshot, in one step.
+    /// Writes the finality proof and the manifest, which atomically marks the snapshot as complete.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn finish(self, manifest: &Manifest, proof: &[u8]) -> Result<(), SnapshotError> {
         assert!(
             manifest.height() == self.height && manifest.chunks() == self.chunks,
@@ -297,7 +303,7 @@ fn chunk_name(height: Height, index: u32) -> String {
     format!("{}.{index:05}", height.0)
 }
 
-/// The height in a file name, if it is one of a snapshot's.
+/// Parses the height from the name of a snapshot file. Returns `None` for other files.
 fn height_of(name: &str) -> Option<Height> {
     let (stem, kind) = name.split_once('.')?;
     let is_ours = ["manifest", "manifest.new", "proof"].contains(&kind) || kind.parse::<u32>().is_ok();

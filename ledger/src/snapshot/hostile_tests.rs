@@ -1,4 +1,5 @@
-//! Hostile bytes in snapshots from other nodes (PBFT-15, STO-9), with hashes that match them.
+//! Tests snapshots from other nodes whose chunks contain hostile bytes but match the manifest's hashes
+//! (PBFT-15, STO-9).
 
 use super::chunk::Chunk;
 use super::intake::Intake;

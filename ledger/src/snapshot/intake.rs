@@ -1,4 +1,4 @@
-//! Checks a snapshot chunk by chunk. The server may lie, and the disk may be damaged.
+//! Verifies a snapshot chunk by chunk, because it may come from a Byzantine peer or from a damaged disk.
 
 use std::collections::BTreeMap;
 
@@ -13,40 +13,40 @@ use crate::execution::lists::{REGISTER_SLOT, Register};
 use crate::state::{Record, RecordKey};
 use crate::trie::spine::Spine;
 
-/// Why a chunk was refused. Nothing of a refused chunk is used.
+/// The reason why a snapshot chunk was rejected. No part of a rejected chunk is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChunkError {
-    /// Its bytes do not match the hash in the manifest.
+    /// The chunk does not match its hash in the manifest.
     #[error("the chunk does not match its hash in the manifest")]
     Hash,
-    /// Its bytes cannot be decoded.
+    /// The chunk cannot be decoded.
     #[error("the chunk cannot be decoded")]
     Malformed,
-    /// It is empty, or holds entries that no state can have.
+    /// The chunk is empty, or contains entries that cannot occur in a valid state.
     #[error("the chunk is empty or has impossible entries")]
     Impossible,
-    /// Its leaves, together with those before, do not match the state root.
+    /// The chunk's leaves, together with those of the earlier chunks, do not match the state root.
     #[error("the chunk's leaves do not match the certified state root")]
     Root,
-    /// It does not hold the code that the state names next.
+    /// The chunk's code does not match the next code hash that the state references.
     #[error("the chunk's code is not the code that the state names")]
     Code,
-    /// The manifest names no such chunk.
+    /// The chunk's index is beyond the manifest's list of chunks.
     #[error("there is no such chunk")]
     Beyond,
-    /// Chunks are missing, or the manifest names too few for the state.
+    /// Some chunks are missing, or the manifest's chunks do not cover the whole state.
     #[error("the chunks do not hold the whole state")]
     Incomplete,
 }
 
-/// The place that refers to a piece of code.
+/// The kind of state entry that references a blob in the code store, which determines how the blob is hashed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Named {
-    /// A contract's account.
+    /// A contract account, which references its bytecode.
     Contract,
-    /// The storage slot that names an epoch's record.
+    /// The storage slot that references the current epoch record.
     Record,
-    /// The storage slot that names the register of listed nodes.
+    /// The storage slot that references the node allowlist.
     Register,
 }
 
@@ -60,17 +60,17 @@ impl Named {
     }
 }
 
-/// The progress so far.
+/// An incremental verifier that checks a snapshot's chunks in order against the state root.
 #[derive(Debug)]
 pub struct Intake {
     manifest: Manifest,
     next: usize,
     spine: Spine,
-    /// Code that the leaves name and that has not arrived yet.
+    /// The hashes of the code that the verified leaves reference, but that has not been received yet.
     wanted: BTreeMap<B256, Named>,
 }
 
-/// The content of a checked chunk.
+/// The decoded content of a verified snapshot chunk.
 #[derive(Debug)]
 pub(super) enum Brought {
     Leaves(Vec<Item>),
@@ -78,34 +78,36 @@ pub(super) enum Brought {
 }
 
 impl Intake {
-    /// For the snapshot of a block that is known to be final.
+    /// Starts verifying the snapshot described by `manifest`. The caller must know that the manifest's block
+    /// is final.
     pub fn new(manifest: Manifest) -> Self {
         Self { manifest, next: 0, spine: Spine::default(), wanted: BTreeMap::new() }
     }
 
-    /// The number and name of the next chunk; `None` after the last one.
+    /// Returns the index, hash and length of the next expected chunk, or `None` if all chunks have been
+    /// verified.
     pub fn next(&self) -> Option<(u32, ChunkName)> {
         let name = self.manifest.chunks().get(self.next)?;
         Some((u32::try_from(self.next).ok()?, *name))
     }
 
-    /// The snapshot's manifest.
+    /// Returns the snapshot's manifest.
     pub fn manifest(&self) -> &Manifest {
         &self.manifest
     }
 
-    /// Checks the next chunk. Keeps only what is needed to check the later ones.
+    /// Verifies the next chunk, keeping only the data needed to verify later chunks.
     ///
     /// # Errors
-    /// [`ChunkError`]. Another server's copy of the chunk may still be good.
+    /// Fails with a [`ChunkError`] if the chunk is invalid. The caller may retry with another peer's copy.
     pub fn take(&mut self, bytes: &[u8]) -> Result<(), ChunkError> {
         self.bring(bytes).map(drop)
     }
 
-    /// Succeeds if all chunks have arrived and hold the whole state.
+    /// Finishes the verification, and returns the manifest.
     ///
     /// # Errors
-    /// [`ChunkError::Incomplete`].
+    /// Fails with [`ChunkError::Incomplete`] unless all chunks were verified and they cover the whole state.
     pub fn finish(self) -> Result<Manifest, ChunkError> {
         let is_whole =
             self.next == self.manifest.chunks().len() && self.is_past_leaves() && self.wanted.is_empty();
@@ -123,6 +125,7 @@ impl Intake {
         }
         let brought = match Chunk::from_bytes(bytes).ok_or(ChunkError::Malformed)? {
             Chunk::Leaves { right, items } => {
+                // Work on a copy, so that a rejected chunk leaves the verifier ready for a retry.
                 let mut spine = self.spine.clone();
                 for item in &items {
                     if !spine.push(item.leaf().ok_or(ChunkError::Impossible)?) {
@@ -163,7 +166,7 @@ impl Intake {
     }
 }
 
-/// The code that a leaf names.
+/// Returns the hash and kind of the code that a state entry references, if any.
 fn named(item: &Item) -> Option<(B256, Named)> {
     match item {
         Item::Account(_, account) => {
@@ -179,7 +182,7 @@ fn named(item: &Item) -> Option<(B256, Named)> {
     }
 }
 
-/// The code that a leaf names, for making a snapshot.
+/// Returns the hash of the code that a state entry references, if any.
 pub(crate) fn names(item: &Item) -> Option<B256> {
     named(item).map(|(hash, _)| hash)
 }

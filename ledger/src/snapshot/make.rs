@@ -1,7 +1,8 @@
-//! Makes a snapshot from a view of the state. It can run on any thread while the ledger goes on.
+//! Creates a snapshot from a view of the state. This can run on any thread while the ledger keeps processing
+//! blocks.
 //!
-//! The leaves are read twice, in the order of their keys. The first pass cuts them into chunks and finds the hashes that
-//! prove each chunk. The second one writes them. Neither keeps more than a chunk in memory.
+//! The leaves are read twice, in key order. The first pass divides them into chunks and computes each chunk's
+//! Merkle proof, and the second pass writes the chunks. Neither pass holds more than one chunk in memory.
 
 use std::collections::BTreeSet;
 
@@ -17,39 +18,40 @@ use crate::state::Frozen;
 use crate::store::StoreError;
 use crate::trie::spine::{Marks, Side};
 
-/// Why a snapshot could not be made.
+/// An error from creating a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum MakeError {
-    /// It could not be written.
+    /// The snapshot's files could not be written.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     /// The accounts could not be read.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The caller has ended it.
+    /// The caller cancelled the snapshot.
     #[error("the snapshot was not finished")]
     Stopped,
-    /// The headers are not those of the blocks up to this one.
+    /// The supplied headers do not form the required chain up to the snapshot's block.
     #[error("some headers of the blocks below the snapshot are missing")]
     Headers,
-    /// The state does not match its block.
+    /// The state does not match the state root in the block's header.
     #[error(
         "the state at height {0} does not match the root in its header: this is a bug, so restart the node \
          and report it"
     )]
     Root(synod_types::Height),
-    /// Code is missing from the state.
+    /// The state references code that it does not contain.
     #[error(
         "the state at height {0} names code that is missing: this is a bug, so restart the node and report it"
     )]
     Code(synod_types::Height),
 }
 
-/// Writes the snapshot of the state after `block`. `headers` are those of the 256 blocks up to and including
-/// it; `proof` shows that it is final.
+/// Writes a snapshot of the state after `block`. `headers` are the last 256 headers up to and including that
+/// block, and `proof` is the block's finality proof.
 ///
 /// # Errors
-/// [`MakeError`]. Files that were already written are removed at the next start, or with the next snapshot.
+/// Fails with a [`MakeError`]. Files that were already written are deleted at the next startup, or with the
+/// next snapshot.
 pub fn make<D: Disk>(
     snapshots: &Snapshots<D>,
     genesis: &Genesis,
@@ -60,7 +62,8 @@ pub fn make<D: Disk>(
     make_frozen(snapshots, genesis, (&block.commitment, &block.view.freeze()), headers, proof, &|| true)
 }
 
-/// As [`make`], from a state that was frozen. It ends with [`MakeError::Stopped`] when `goes_on` says no.
+/// Writes a snapshot like [`make`], but from an already frozen state. Fails with [`MakeError::Stopped`] if
+/// `goes_on` returns false.
 #[doc(hidden)]
 pub fn make_frozen<D: Disk>(
     snapshots: &Snapshots<D>,
@@ -99,13 +102,14 @@ pub fn make_frozen<D: Disk>(
     Ok(manifest)
 }
 
-/// The result of the first pass.
+/// The division of a state into snapshot chunks, computed before any chunk is written.
 struct Plan {
-    /// How many leaves each chunk has.
+    /// The number of leaves in each chunk.
     counts: Vec<usize>,
-    /// The hashes to the right of each chunk's last leaf.
+    /// The Merkle proof of each chunk: the hashes of the subtrees to the right of its last leaf.
     rights: Vec<Vec<Side>>,
-    /// The code that the leaves name, and no other: the state may hold code of later blocks too.
+    /// The hashes of the code that the leaves reference. Only this code is included, because the store may
+    /// also hold code from later blocks.
     code: BTreeSet<B256>,
 }
 

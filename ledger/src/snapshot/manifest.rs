@@ -1,4 +1,4 @@
-//! The manifest of a snapshot: its block and the list of its chunks.
+//! Defines the snapshot manifest, which identifies the snapshot's block and lists its chunks.
 
 use serde::{Deserialize, Serialize};
 use synod_types::codec::{self, fixed};
@@ -10,62 +10,62 @@ use crate::execution::{BLOCK_HASHES, genesis_block};
 
 /// The version of the snapshot's format.
 const FORMAT: u32 = 1;
-/// The largest number of chunks: 64 GiB of state.
+/// The maximum number of chunks in a snapshot, which allows 64 GiB of state.
 const CHUNKS: usize = 65_536;
-/// The largest encoding: the headers and 65,536 names of chunks.
+/// The maximum encoded size of a manifest, in bytes. It fits the headers and 65,536 chunk entries.
 pub const MANIFEST_LIMIT: usize = 3 * 1024 * 1024;
 
 /// A chunk's hash and length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChunkName {
-    /// SHA-256 of its bytes.
+    /// The SHA-256 hash of the chunk.
     #[serde(with = "fixed")]
     pub hash: B256,
-    /// Its length in bytes.
+    /// The length of the chunk, in bytes.
     pub length: u32,
 }
 
 impl ChunkName {
-    /// The name of a chunk with these bytes.
+    /// Computes the hash and length of a chunk.
     pub(super) fn of(bytes: &[u8]) -> Self {
         Self { hash: sha256(&[bytes]), length: u32::try_from(bytes.len()).unwrap_or(u32::MAX) }
     }
 }
 
-/// The manifest of a snapshot.
+/// The description of a snapshot: its network, its block, and the hashes of its chunks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     format: u32,
     chain_id: u64,
     #[serde(with = "fixed")]
     genesis: B256,
-    /// The headers up to the snapshot's block, as many as contracts above it may read.
+    /// The last headers (at most 256) up to the snapshot's block, which later blocks need for `BLOCKHASH`.
     headers: Vec<Header>,
-    /// The commitment of the last header.
+    /// The fields that the snapshot block's header commits to, including the state root.
     commitment: Commitment,
-    /// In order.
+    /// The hashes and lengths of the snapshot's chunks, in order.
     chunks: Vec<ChunkName>,
 }
 
-/// Why a manifest is refused.
+/// The reason why a snapshot manifest was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Untrue {
-    /// Its bytes cannot be decoded.
+    /// The manifest cannot be decoded.
     #[error("the manifest cannot be decoded")]
     Malformed,
-    /// Another version wrote it.
+    /// The manifest has an unsupported format version.
     #[error("the snapshot has format {found}, but this program reads format {FORMAT}")]
     Format {
-        /// Its format.
+        /// The format version found in the manifest.
         found: u32,
     },
-    /// It belongs to another network.
+    /// The snapshot belongs to another network.
     #[error("the snapshot belongs to another network")]
     OtherNetwork,
-    /// Its headers do not form a chain up to its block.
+    /// The manifest's headers do not form a chain up to the snapshot's block.
     #[error("the manifest's headers do not form a chain up to its block")]
     Headers,
-    /// It names no chunks, too many, or one of an impossible length.
+    /// The manifest lists no chunks, too many chunks, or a chunk with an invalid length.
     #[error("the manifest's list of chunks is impossible")]
     Chunks,
 }
@@ -87,8 +87,8 @@ impl Manifest {
         }
     }
 
-    /// Reads a manifest of the network of `genesis`. The result is consistent, but the caller must check with
-    /// a certificate that its block is on the chain.
+    /// Decodes a manifest, and checks that it is consistent and belongs to the network of `genesis`. The
+    /// caller must still verify with a certificate that the manifest's block is on the chain.
     pub fn read(bytes: &[u8], genesis: &Genesis) -> Result<Self, Untrue> {
         let manifest: Self = codec::decode::<_, MANIFEST_LIMIT>(bytes).map_err(|_| Untrue::Malformed)?;
         manifest.check(genesis).map(|()| manifest)
@@ -117,50 +117,50 @@ impl Manifest {
         if are_chunks { Ok(()) } else { Err(Untrue::Chunks) }
     }
 
-    /// The same manifest with other chunks, as a liar would write it.
+    /// Returns a copy of the manifest that lists different chunks, as a Byzantine peer could forge it.
     #[cfg(test)]
     pub(super) fn naming(&self, chunks: &[&[u8]]) -> Self {
         let chunks = chunks.iter().map(|bytes| ChunkName::of(bytes)).collect();
         Self { chunks, ..self.clone() }
     }
 
-    /// The canonical bytes.
+    /// Returns the canonical encoding of the manifest.
     pub fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// The height of its block.
+    /// Returns the height of the snapshot's block.
     pub fn height(&self) -> Height {
         self.commitment.height
     }
 
-    /// Its block's hash.
+    /// Returns the hash of the snapshot's block.
     pub fn hash(&self) -> BlockHash {
         self.headers.last().map_or_else(BlockHash::default, Header::hash)
     }
 
-    /// The commitment in its block's header.
+    /// Returns the fields that the snapshot block's header commits to, including the state root.
     pub fn commitment(&self) -> &Commitment {
         &self.commitment
     }
 
-    /// The chunks, in order.
+    /// Returns the hashes and lengths of the snapshot's chunks, in order.
     pub fn chunks(&self) -> &[ChunkName] {
         &self.chunks
     }
 
-    /// The length of all chunks together, in bytes.
+    /// Returns the total size of all chunks, in bytes.
     pub fn bytes(&self) -> u64 {
         self.chunks.iter().map(|chunk| u64::from(chunk.length)).sum()
     }
 
-    /// The header at a height, if the manifest has it.
+    /// Returns the header at `height`, if the manifest includes it.
     pub fn header_at(&self, height: Height) -> Option<&Header> {
         let below = usize::try_from(self.height().0.checked_sub(height.0)?).ok()?;
         self.headers.get(self.headers.len().checked_sub(below + 1)?)
     }
 
-    /// Its block without the transactions, which later blocks do not need.
+    /// Returns the snapshot's block without its transactions, which are not needed to execute later blocks.
     pub(crate) fn block(&self) -> Block {
         let header = *self.headers.last().expect("a manifest has its block's header");
         Block { header, commitment: self.commitment.clone(), transactions: Vec::new() }

@@ -1,30 +1,29 @@
-//! Snapshots: the whole state after one certified block, in chunks that can each be checked. A new or lagging
-//! node starts from one instead of replaying the chain (PBFT-15, GEN-12).
+//! A snapshot is the whole state after one certified block, split into individually verifiable chunks. A new
+//! or lagging node starts from a snapshot instead of replaying the chain (PBFT-15, GEN-12).
 //!
-//! **Content.** A [`Manifest`] names the block (its header, the header's commitment, and the earlier headers
-//! that `BLOCKHASH` may read) and the hash and length of every chunk. The chunks hold the leaves of the state
-//! tree in the order of their keys, each chunk with the hashes to the right of its last leaf ([`Spine`]).
-//! After them comes all code that the leaves name, in the order of its hashes. A proof that the block is
-//! final is stored beside them; only the consensus protocol reads it.
+//! **Content.** A [`Manifest`] identifies the block by its header and commitment, includes the earlier
+//! headers that `BLOCKHASH` may read, and lists the hash and length of every chunk. The first chunks hold the
+//! leaves of the state tree in key order, each chunk with the subtree hashes to the right of its last leaf
+//! ([`Spine`]). The remaining chunks hold all referenced code, sorted by hash. A finality proof for the block
+//! is stored alongside, and is interpreted only by the consensus protocol.
 //!
-//! **A lie is found at once.** A chunk is compared with the hash in the manifest before it is decoded. Then
-//! its leaves, together with the earlier ones, must match the certified state root. So the first false chunk
-//! is refused when it arrives, not at the end. That costs one more hash for each leaf, and some hundreds of
-//! bytes for each chunk. (The hashes of the chunks alone prove nothing, since a lying server may have written
-//! the manifest.) So the chunks of one snapshot may come from any server, and only the block's hash must be
-//! trusted.
+//! **An invalid chunk is detected on arrival.** A chunk is compared with its hash in the manifest before it
+//! is decoded. That alone proves nothing, because a Byzantine peer may have written the manifest. The chunk's
+//! leaves, together with the earlier leaves, must therefore also match the certified state root. This costs
+//! one extra hash per leaf and a few hundred bytes per chunk. In return, chunks may come from any peer, and
+//! only the block hash must be trusted.
 //!
-//! **All members make the same snapshots**: the heights are multiples of one number, the leaves are sorted,
-//! and chunks are cut by length. So a download can continue from another server.
+//! **Snapshots are deterministic.** They are taken at multiples of a fixed interval, the leaves are sorted,
+//! and chunks are cut by length. All members thus produce identical snapshots, and a download can resume from
+//! another peer.
 //!
-//! **On disk** ([`Snapshots`]) a snapshot is a set of plain files in one folder, whose names begin with the
-//! height. The manifest is written last and gets its name in one step, once everything else is durable: it
-//! marks the snapshot as whole. Files without a manifest are leftovers of an interruption, and the next start
-//! removes them.
+//! **On disk** ([`Snapshots`]), a snapshot is a set of plain files whose names begin with the height. The
+//! manifest is renamed into place last, once everything else is durable, and marks the snapshot as complete.
+//! Files without a manifest are deleted at the next startup.
 //!
-//! **Installing** a snapshot moves no files. A start restarts the block log at a whole snapshot above the
-//! log's tip ([`begin_above`]). The snapshot is kept as long as the log begins there: when the index is lost,
-//! the state is replayed from it (STO-4), just as it is from genesis in a full log.
+//! **Installing** a snapshot moves no files. At startup, the block log is restarted at a complete snapshot
+//! above its tip ([`begin_above`]). The snapshot is retained as long as the log begins there, because it
+//! takes the place of the genesis if a lost index must be rebuilt (STO-4).
 
 mod chunk;
 mod folder;

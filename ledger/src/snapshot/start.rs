@@ -1,4 +1,4 @@
-//! Starting from a snapshot.
+//! Starts the block log and the ledger's state from a snapshot instead of the genesis.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::state::stored::Update;
 use crate::state::{State, System};
 use crate::store::StoreError;
 
-/// A folder of snapshots on any disk.
+/// Type-erased access to a snapshot directory on a real or simulated disk.
 trait Folder: Send + Sync {
     fn manifests(&self) -> Vec<Manifest>;
     fn load(&self, height: Height) -> Result<State, SnapshotError>;
@@ -35,7 +35,7 @@ impl<D: Disk + Send + Sync> Folder for Snapshots<D> {
     }
 }
 
-/// The snapshots in a folder, whichever it has when a ledger needs one.
+/// A handle through which the ledger lists the currently available snapshots when it must rebuild its state.
 #[derive(Clone, Default)]
 pub struct Bases(Option<Arc<dyn Folder>>);
 
@@ -46,7 +46,7 @@ impl fmt::Debug for Bases {
 }
 
 impl Bases {
-    /// Those of this folder.
+    /// Creates a handle to the given snapshot directory.
     pub fn of<D: Disk + Send + Sync + 'static>(snapshots: &Arc<Snapshots<D>>) -> Self {
         Self(Some(Arc::clone(snapshots) as _))
     }
@@ -71,7 +71,7 @@ impl fmt::Debug for Base {
 }
 
 impl Base {
-    /// The snapshot of the block `base`, if the folder has it.
+    /// Returns the snapshot of the block `base`, if the snapshot directory has it.
     pub fn at<D>(snapshots: &Arc<Snapshots<D>>, base: Tip) -> Option<Self>
     where
         D: Disk + Send + Sync + 'static,
@@ -88,7 +88,8 @@ impl Base {
         self.folder.load(self.manifest.height())
     }
 
-    /// Writes the state into the store, chunk by chunk. The inner result has the system record, or the snapshot's fault.
+    /// Writes the snapshot's state into the account store, chunk by chunk, and returns the system record. The
+    /// outer error is a store failure, and the inner error is a problem with the snapshot.
     pub(crate) fn fill(&self, update: &mut Update<'_>) -> Result<Result<System, SnapshotError>, StoreError> {
         let mut written = Ok(());
         let read = self.folder.read_all(self.manifest.height(), &mut |brought| {
@@ -103,13 +104,15 @@ impl Base {
     }
 }
 
-/// Restarts the block log at the newest whole snapshot above its tip, if there is one: it was fetched before
-/// the process ended, or the log was lost. Returns its manifest. A damaged snapshot is removed, and the next
-/// one is tried. Blocks below the log's new beginning are trimmed, since their state is durable in the
-/// snapshot (GEN-13).
+/// Restarts the block log at the newest valid snapshot above its tip, if there is one, and returns that
+/// snapshot's manifest.
+///
+/// Such a snapshot exists if it was downloaded before the last shutdown, or if the log was lost. Damaged
+/// snapshots are deleted and skipped. Blocks below the log's new start are pruned, because the snapshot holds
+/// their state durably (GEN-13). After a crash, the next startup safely repeats the operation.
 ///
 /// # Errors
-/// The disks'. After a crash in here, the next start does the same again.
+/// Fails on a disk error in the snapshot directory or the block log.
 pub fn begin_above<D: Disk, L: Disk>(
     snapshots: &Snapshots<D>,
     log: &mut BlockLog<L>,
@@ -141,13 +144,13 @@ pub fn begin_above<D: Disk, L: Disk>(
     Ok(begun)
 }
 
-/// Why the block log cannot begin at a snapshot.
+/// An error from restarting the block log at a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum BeginError {
-    /// The snapshots failed.
+    /// Accessing the snapshot directory failed.
     #[error("snapshots/: {0}")]
     Snapshot(#[from] SnapshotError),
-    /// The log failed.
+    /// The block log failed.
     #[error("blocks/: {0}")]
     Log(#[from] BlockLogError),
 }

@@ -1,4 +1,5 @@
-//! Snapshots: made, checked, interrupted, damaged, and used for a start.
+//! Tests creating and verifying snapshots, starting from them, and recovering from interrupted or damaged
+//! snapshots.
 
 use std::sync::Arc;
 

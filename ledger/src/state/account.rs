@@ -1,14 +1,14 @@
-//! The parts of the state.
+//! Defines the values in the state: accounts, immature rewards and the system record.
 
 use serde::{Deserialize, Serialize};
 use synod_types::codec::fixed;
 pub use synod_types::proof::account::Account;
 use synod_types::{Address, U256};
 
-/// A block's reward that is not yet credited.
+/// A mining reward that has not matured yet, and therefore cannot be spent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reward {
-    /// The account that gets it at maturity.
+    /// The account that receives the reward when it matures.
     #[serde(with = "fixed")]
     pub recipient: Address,
     /// The amount, in wei.
@@ -16,22 +16,22 @@ pub struct Reward {
     pub amount: U256,
 }
 
-/// The ledger's own record: the fee meter and the totals.
+/// The state's single global record, which tracks the base fee and the coin supply totals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct System {
-    /// The last fee period with a block, counted from the genesis time.
+    /// The number of the latest fee period that contains a block, counted from the genesis time.
     pub period: u64,
-    /// Gas used in that period so far.
+    /// The gas used so far in the current fee period.
     pub period_gas: u64,
-    /// The base fee in that period, in wei for each unit of gas.
+    /// The base fee of the current fee period, in wei per gas.
     pub base_fee: u128,
-    /// Rewards not yet credited, in wei.
+    /// The total of the mining rewards that have not matured yet, in wei.
     #[serde(with = "fixed")]
     pub immature: U256,
-    /// Money that was burnt, in wei.
+    /// The total amount burnt since the genesis, in wei.
     #[serde(with = "fixed")]
     pub burnt: U256,
-    /// All rewards and all minted money since genesis, in wei.
+    /// The total of all mining rewards and minted coins since the genesis, in wei.
     #[serde(with = "fixed")]
     pub issued: U256,
 }

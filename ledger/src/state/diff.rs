@@ -1,4 +1,4 @@
-//! The changes of one block: each changed value, before and after.
+//! Records the state changes of one block, with the old and new value of each changed entry.
 
 use std::collections::BTreeMap;
 
@@ -8,28 +8,28 @@ use synod_types::{Address, B256, Bytes, Height, U256};
 
 use super::{Account, Reward, StateRead, System};
 
-/// A block's changes, sorted by key, each key once. Applied forwards, they turn the state before the block
-/// into the state after it. Applied backwards, they undo that.
+/// A block's state changes, sorted by key, with one old and one new value per key. A diff can be both applied
+/// and undone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Diff {
-    /// Accounts, sorted by address.
+    /// The changed accounts, sorted by address.
     pub accounts: Vec<AccountChange>,
-    /// Storage slots and immature rewards, sorted by key.
+    /// The changed storage slots and immature rewards, sorted by key.
     pub records: Vec<RecordChange>,
-    /// The system record before and after.
+    /// The system record (base fee and supply totals) before and after the block.
     pub system: (System, System),
-    /// New code, by hash. It never changes under its hash.
+    /// The code that the block added, with its hashes. Code is immutable, so there is no old value.
     pub code: Vec<(B256, Bytes)>,
 }
 
-/// One account's change.
+/// The change that a block made to one account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AccountChange {
     /// The account's address.
     pub address: Address,
-    /// Before the block.
+    /// The account before the block.
     pub before: Account,
-    /// After it.
+    /// The account after the block.
     pub after: Account,
 }
 
@@ -42,40 +42,40 @@ pub enum RecordKey {
     Slot(#[serde(with = "fixed")] Address, #[serde(with = "fixed")] B256),
 }
 
-/// The value under a [`RecordKey`].
+/// The value stored under a [`RecordKey`]: an immature reward or a storage slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Record {
-    /// Under [`RecordKey::Reward`].
+    /// An immature mining reward, stored under [`RecordKey::Reward`].
     Reward(Reward),
-    /// Under [`RecordKey::Slot`]; never zero.
+    /// The value of a storage slot, stored under [`RecordKey::Slot`]. Zero values are never stored.
     Slot(#[serde(with = "fixed")] U256),
 }
 
-/// One record's change.
+/// The change that a block made to one storage slot or immature reward.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordChange {
-    /// The record's key.
+    /// The key of the changed storage slot or reward.
     pub key: RecordKey,
-    /// Before the block.
+    /// The value before the block, or `None` if the entry did not exist.
     pub before: Option<Record>,
-    /// After it.
+    /// The value after the block, or `None` if the entry was removed.
     pub after: Option<Record>,
 }
 
 impl Diff {
-    /// The change of an account, if the block touched it.
+    /// Returns the block's change to an account, if any.
     pub fn account(&self, address: &Address) -> Option<&AccountChange> {
         let at = self.accounts.binary_search_by_key(address, |change| change.address).ok()?;
         Some(&self.accounts[at])
     }
 
-    /// The change of a record, if the block touched it.
+    /// Returns the block's change to a storage slot or reward, if any.
     pub fn record(&self, key: &RecordKey) -> Option<&RecordChange> {
         let at = self.records.binary_search_by_key(key, |change| change.key).ok()?;
         Some(&self.records[at])
     }
 
-    /// Its size in memory, roughly, in bytes.
+    /// Returns the approximate memory use of the diff, in bytes.
     pub fn memory_bytes(&self) -> usize {
         self.accounts.len() * size_of::<AccountChange>()
             + self.records.len() * size_of::<RecordChange>()
@@ -83,19 +83,19 @@ impl Diff {
     }
 }
 
-/// Collects changes to the state of a block's parent.
+/// A writable overlay on the parent state that collects a block's changes during execution.
 pub struct DiffBuilder<'a, S: ?Sized> {
     parent: &'a S,
     accounts: BTreeMap<Address, (Account, Account)>,
     records: BTreeMap<RecordKey, (Option<Record>, Option<Record>)>,
     system: (System, System),
     code: BTreeMap<B256, Bytes>,
-    /// The transfers of the last transaction that ran code.
+    /// The value transfers made by the most recent transaction that ran in the VM.
     pub(crate) moved: Vec<synod_vm::Transfer>,
 }
 
 impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
-    /// Without changes.
+    /// Creates an empty set of changes on top of the `parent` state.
     pub fn new(parent: &'a S) -> Self {
         let system = parent.system();
         Self {
@@ -108,7 +108,8 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         }
     }
 
-    /// Loads these accounts together, before anything is changed. Single look-ups would each wait for memory.
+    /// Prefetches the given accounts in one batch, which overlaps their memory latency. Must be called before
+    /// any account is changed.
     pub(crate) fn fetch(&mut self, mut addresses: Vec<Address>) {
         assert!(self.accounts.is_empty(), "nothing is changed yet");
         addresses.sort_unstable();
@@ -118,12 +119,12 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         self.accounts = addresses.into_iter().zip(accounts).map(unchanged).collect();
     }
 
-    /// The state that is being changed.
+    /// Returns the parent state, without the collected changes.
     pub fn parent(&self) -> &'a S {
         self.parent
     }
 
-    /// The account with its current value, to be changed.
+    /// Returns a mutable reference to an account, loading it from the parent state on first use.
     pub fn account(&mut self, address: &Address) -> &mut Account {
         let entry = self.accounts.entry(*address).or_insert_with(|| {
             let before = self.parent.account(address);
@@ -132,7 +133,7 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         &mut entry.1
     }
 
-    /// The account's current value, without adding it to the diff.
+    /// Returns an account's current value, without adding the account to the diff.
     pub fn look(&self, address: &Address) -> Account {
         match self.accounts.get(address) {
             Some((_, after)) => after.clone(),
@@ -140,7 +141,7 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         }
     }
 
-    /// A storage slot's current value. An absent one is zero.
+    /// Returns the current value of a storage slot, or zero if the slot is unset.
     pub fn slot(&self, address: &Address, slot: &B256) -> U256 {
         match self.records.get(&RecordKey::Slot(*address, *slot)) {
             Some((_, Some(Record::Slot(value)))) => *value,
@@ -149,7 +150,7 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         }
     }
 
-    /// Sets a storage slot. Zero removes it.
+    /// Sets a storage slot. A value of zero removes the slot.
     pub fn set_slot(&mut self, address: &Address, slot: B256, value: U256) {
         let parent = self.parent;
         let filled = |value: U256| (!value.is_zero()).then_some(Record::Slot(value));
@@ -160,24 +161,24 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         entry.1 = filled(value);
     }
 
-    /// The code with this hash, from the parent or this block.
+    /// Returns the code with this hash, from either this block or the parent state.
     pub fn code(&self, hash: &B256) -> Option<Bytes> {
         self.code.get(hash).cloned().or_else(|| self.parent.code(hash))
     }
 
-    /// Adds code that the parent may not have.
+    /// Adds code to the diff, unless the parent state already has it.
     pub fn add_code(&mut self, hash: B256, code: Bytes) {
         if self.parent.code(&hash).is_none() {
             self.code.insert(hash, code);
         }
     }
 
-    /// The system record with its current values, to be changed.
+    /// Returns a mutable reference to the system record (base fee and supply totals).
     pub fn system(&mut self) -> &mut System {
         &mut self.system.1
     }
 
-    /// The immature reward of a block.
+    /// Returns the mining reward of the block at `height`, if it has not matured yet.
     pub fn reward(&self, height: Height) -> Option<Reward> {
         match self.records.get(&RecordKey::Reward(height)) {
             Some((_, after)) => after.map(|record| match record {
@@ -198,7 +199,7 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         entry.1 = reward.map(Record::Reward);
     }
 
-    /// The finished diff, without entries whose value did not change.
+    /// Returns the finished diff, omitting entries whose value did not change.
     pub fn finish(self) -> Diff {
         let accounts = self.accounts.into_iter().filter(|(_, (before, after))| before != after);
         let records = self.records.into_iter().filter(|(_, (before, after))| before != after);

@@ -1,4 +1,4 @@
-//! The whole state at one block, to be read in the order of the tree's keys.
+//! Captures the whole state at one block, for iteration in the key order of the state tree.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,12 +10,13 @@ use super::stored::Version;
 use crate::store::StoreError;
 use crate::trie::Leaf;
 
-/// A stored version and the entries that differ from it. Unlike a view, it keeps no later changes in memory, however long
-/// it is read.
+/// An immutable capture of the state at one block, made of a checkpoint and the entries that differ from it.
+/// Unlike a `View`, it can be held for long without keeping later blocks' changes in memory.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Frozen {
-    /// `None` if `newer` has everything.
+    /// The checkpoint that supplies the entries missing from `newer`, or `None` if `newer` holds the whole
+    /// state.
     pub(super) rest: Option<Arc<Version>>,
     pub(super) newer: Changes,
     pub(super) stored: Option<Arc<Version>>,
@@ -23,12 +24,14 @@ pub struct Frozen {
 }
 
 impl Frozen {
-    /// Every leaf, in the order of the keys.
+    /// Iterates over all entries of the state with their tree leaves, in key order.
     pub(crate) fn items(&self) -> impl Iterator<Item = Result<(Leaf, Item), StoreError>> + '_ {
         let mut stored = self.rest.iter().flat_map(|version| version.items()).peekable();
         let mut newer = self.newer.iter().peekable();
         std::iter::from_fn(move || {
             loop {
+                // Merge the two sorted streams. For equal keys, the newer entry replaces or removes the
+                // stored entry.
                 let Some((next, _)) = newer.peek() else { return stored.next() };
                 if let Some(older) =
                     stored.next_if(|older| !matches!(older, Ok((leaf, _)) if leaf.key >= *next))

@@ -1,4 +1,4 @@
-//! One entry of the state, of whatever kind, and its short encoding.
+//! Defines one type for all kinds of state entry, and its compact encoding.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use super::{Account, Diff, Record, RecordKey, Reward, System, leaves};
 use crate::compact::{Input, put_number};
 use crate::trie::Leaf;
 
-/// The key of an entry, before it is hashed.
+/// The key of a state entry, before it is hashed into a tree key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Name {
     Account(Address),
@@ -18,28 +18,29 @@ pub(crate) enum Name {
     System,
 }
 
-/// One leaf's value. Snapshots hold it in the canonical encoding.
+/// A state entry with its unhashed key, which corresponds to one leaf of the state tree. Snapshots store
+/// entries in the canonical encoding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Item {
-    /// An account.
+    /// An account and its address.
     Account(#[serde(with = "fixed")] Address, Account),
     /// A storage slot, or an immature reward.
     Record(RecordKey, Record),
-    /// The books and the fee meter.
+    /// The global record of the base fee and the coin supply totals.
     System(System),
 }
 
-/// New values by hashed key, sorted. `None` removes the entry.
+/// A list of new state values, sorted by tree key. A value of `None` removes the entry.
 pub(crate) type Changes = Vec<(B256, Option<Item>)>;
 
-/// Sorts values by their hashed keys.
+/// Hashes the key of each entry, and returns the entries sorted by the resulting tree key.
 pub(crate) fn sorted(values: impl IntoIterator<Item = (Name, Option<Item>)>) -> Changes {
     let mut changes: Changes = values.into_iter().map(|(name, item)| (name.key(), item)).collect();
     changes.sort_by_cached_key(|(key, _)| *key);
     changes
 }
 
-/// The values after these diffs, of every entry that one of them changed. The newest diff comes first.
+/// Merges diffs, given newest first, into the final value of every entry that they changed.
 pub(crate) fn changed_by<'a>(newest_first: impl Iterator<Item = &'a Diff>) -> Changes {
     let mut accounts = HashMap::new();
     let mut records = HashMap::new();
@@ -59,7 +60,7 @@ pub(crate) fn changed_by<'a>(newest_first: impl Iterator<Item = &'a Diff>) -> Ch
 }
 
 impl Name {
-    /// Its key in the state tree.
+    /// Returns the entry's hashed key in the state tree.
     pub(crate) fn key(&self) -> B256 {
         match self {
             Self::Account(address) => leaves::account_key(address),
@@ -68,7 +69,7 @@ impl Name {
         }
     }
 
-    /// No encoded name is the beginning of another one.
+    /// Appends the encoded key to `out`. The encoding is prefix-free.
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
         let (kind, first, second): (u8, &[u8], &[u8]) = match self {
             Self::Account(address) => (0, address.as_slice(), &[]),
@@ -91,7 +92,7 @@ impl Name {
         })
     }
 
-    /// Reads what [`Item::write_value`] wrote.
+    /// Decodes the value for this key, as encoded by [`Item::write_value`].
     pub(crate) fn read_value(self, input: &mut Input<'_>) -> Option<Item> {
         Some(match self {
             Self::Account(address) => {
@@ -122,7 +123,8 @@ impl Name {
 }
 
 impl Item {
-    /// An account under its name. The empty one has no entry.
+    /// Returns the state key and entry for an account. The entry is `None` for an empty account, which is not
+    /// stored.
     pub(crate) fn account(address: Address, account: &Account) -> (Name, Option<Self>) {
         (Name::Account(address), (!account.is_empty()).then(|| Self::Account(address, account.clone())))
     }
@@ -143,7 +145,7 @@ impl Item {
         }
     }
 
-    /// The hash of its value; `None` for an entry that no state can have.
+    /// Returns the hash of the entry's value, or `None` if the entry cannot occur in a valid state.
     pub(crate) fn value_hash(&self) -> Option<B256> {
         match self {
             Self::Account(_, account) => leaves::account_value(account),
@@ -158,12 +160,12 @@ impl Item {
         }
     }
 
-    /// Its leaf; `None` for an entry that no state can have.
+    /// Returns the entry's leaf in the state tree, or `None` if the entry cannot occur in a valid state.
     pub(crate) fn leaf(&self) -> Option<Leaf> {
         Some(Leaf { key: self.name().key(), value: self.value_hash()? })
     }
 
-    /// Writes its value without its name. That is at least one byte.
+    /// Appends the entry's encoded value, without its key, to `out`. The encoding is never empty.
     pub(crate) fn write_value(&self, out: &mut Vec<u8>) {
         match self {
             Self::Account(_, account) => {

@@ -1,4 +1,5 @@
-//! The state's leaves in the tree: tagged and hashed keys, and hashes of the values.
+//! Maps state entries to leaves of the state tree. A leaf consists of a domain-separated hash of the key and
+//! a hash of the value.
 
 use synod_types::codec;
 use synod_types::hash::{sha256, sha256_each};
@@ -10,52 +11,52 @@ use super::stored::or_stop;
 use super::{Account, AccountChange, Diff, Entries, Record, RecordChange, RecordKey, System, View};
 use crate::trie::{Change, Leaf, Trie};
 
-/// A storage slot's key.
+/// Returns the tree key of a contract's storage slot.
 pub fn slot_key(address: &Address, slot: &B256) -> B256 {
     sha256(&[b"synod/state/slot/v1", address.as_slice(), slot.as_slice()])
 }
 
-/// An immature reward's key.
+/// Returns the tree key of the immature reward of the block at `height`.
 pub fn reward_key(height: Height) -> B256 {
     sha256(&[b"synod/state/reward/v1", &height.0.to_be_bytes()])
 }
 
-/// The system record's key.
+/// Returns the tree key of the system record.
 pub fn system_key() -> B256 {
     sha256(&[b"synod/state/system/v1"])
 }
 
-/// The hash of a record's value.
+/// Returns the value hash of a storage slot or immature reward.
 pub fn record_value(record: &Record) -> B256 {
     sha256(&[&codec::encode(record)])
 }
 
-/// The hash of the system record.
+/// Returns the value hash of the system record.
 pub fn system_value(system: &System) -> B256 {
     sha256(&[&codec::encode(system)])
 }
 
-/// The leaf of an account that is not empty.
+/// Returns the tree leaf of an account, or `None` if the account is empty.
 pub fn account_leaf(address: &Address, account: &Account) -> Option<Leaf> {
     account_value(account).map(|value| Leaf { key: account_key(address), value })
 }
 
-/// The leaf of a record.
+/// Returns the tree leaf of a storage slot or immature reward.
 pub fn record_leaf(key: &RecordKey, record: &Record) -> Leaf {
     Leaf { key: record_key(key), value: record_value(record) }
 }
 
-/// The leaf of the system record.
+/// Returns the tree leaf of the system record.
 pub fn system_leaf(system: &System) -> Leaf {
     Leaf { key: system_key(), value: system_value(system) }
 }
 
-/// The changes of the tree from the state before a block to the state after it.
+/// Returns the state tree updates that apply a block's diff.
 pub fn changes(diff: &Diff) -> Vec<Change> {
     batch(diff, |change| &change.after, |change| change.after, &diff.system.1)
 }
 
-/// The changes of the tree from the state after a block back to the state before it.
+/// Returns the state tree updates that undo a block's diff.
 pub fn changes_back(diff: &Diff) -> Vec<Change> {
     batch(diff, |change| &change.before, |change| change.before, &diff.system.0)
 }
@@ -89,12 +90,12 @@ pub(super) fn record_key(key: &RecordKey) -> B256 {
     }
 }
 
-/// The tree of a whole state.
+/// Builds the complete state tree of `view` in memory.
 pub fn tree(view: &View) -> Trie {
     Trie::from_leaves(view.freeze().items().map(|entry| or_stop(entry).0).collect())
 }
 
-/// Every leaf of a state, to build its tree at once.
+/// Returns the tree leaves of all entries, for building a state tree in one pass.
 pub fn all(entries: &Entries) -> Vec<Leaf> {
     let accounts = entries.accounts.iter().filter_map(|(address, account)| account_leaf(address, account));
     let records = entries.records.iter().map(|(key, record)| record_leaf(key, record));

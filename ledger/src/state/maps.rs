@@ -1,7 +1,8 @@
-//! The values at the tip that are in memory.
+//! Holds the current values of state entries in sharded in-memory maps.
 //!
-//! Without a store these maps are the whole state. With one they are a cache in front of it. Every entry that has changed
-//! since the stored version is here, a removed one as an empty value. So a key that is not here has its stored value.
+//! Without an on-disk store, the maps hold the whole state. With a store, they are a cache in front of it.
+//! Every entry that has changed since the last checkpoint stays in the maps, and a removed entry stays as an
+//! empty value. A key that is not in the maps therefore still has its stored value.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
@@ -15,16 +16,16 @@ use super::item::{Item, Name};
 use super::stored::{Version, or_stop};
 use super::{Account, AccountChange, Diff, Record, RecordKey};
 
-/// The number of shards. Locks are held for one look-up, or for a block's changes to one shard. With this
-/// many shards, two threads rarely need the same lock.
+/// The number of separately locked shards per map. A lock is held only for one lookup or for one block's
+/// changes to that shard, so threads rarely contend.
 pub(super) const SHARDS: usize = 256;
-/// The memory of an entry with the free room of its map, on average.
+/// The average memory use of a cached account in bytes, including the hash map's spare capacity.
 const ACCOUNT_BYTES: usize = 112;
 const RECORD_BYTES: usize = 192;
 
 type Shard<K, V> = RwLock<HashMap<K, V>>;
 
-/// The maps, shared by the owner and all views.
+/// The in-memory maps of the current state, shared between the writer and all read views.
 #[derive(Debug)]
 pub(super) struct Maps {
     accounts: Vec<Shard<Address, Account>>,
@@ -34,13 +35,14 @@ pub(super) struct Maps {
     bytes: AtomicUsize,
 }
 
-/// The store behind the maps.
+/// The on-disk checkpoint that backs the in-memory maps, with the cache's bookkeeping.
 #[derive(Debug)]
 struct Behind {
     version: RwLock<Arc<Version>>,
-    /// Whether the maps have every account and record, so that none needs to be looked for.
+    /// True if the maps hold every account, slot and reward, so that a cache miss needs no disk read.
     is_complete: AtomicBool,
-    /// A value that was read before an eviction may be outdated after it, and must not enter the maps.
+    /// The number of cache evictions so far. A value whose disk read overlapped an eviction may be stale, and
+    /// must not be cached.
     evictions: AtomicU64,
     room_bytes: AtomicUsize,
 }
@@ -56,7 +58,8 @@ impl Maps {
         }
     }
 
-    /// Makes the maps a cache of this size. They are empty, or have the whole version.
+    /// Turns the maps into a cache of `room_bytes` in front of the checkpoint `version`. The maps must be
+    /// empty, or hold the whole checkpoint if `is_complete` is true.
     pub(super) fn before(self, version: Arc<Version>, is_complete: bool, room_bytes: usize) -> Self {
         let version = RwLock::new(version);
         let evictions = AtomicU64::new(0);
@@ -69,7 +72,7 @@ impl Maps {
         Some(Arc::clone(&self.behind.as_ref()?.version.read().expect(UNPOISONED)))
     }
 
-    /// The stored version, if it may have entries that are not here.
+    /// Returns the backing checkpoint, unless the maps are known to hold all of its entries.
     pub(super) fn rest(&self) -> Option<Arc<Version>> {
         self.behind.as_ref().filter(|behind| !behind.is_complete.load(SeqCst)).and_then(|_| self.stored())
     }
@@ -84,7 +87,8 @@ impl Maps {
         self.behind.as_ref().is_some_and(|behind| self.bytes.load(SeqCst) >= behind.room_bytes.load(SeqCst))
     }
 
-    /// Drops everything except the keys of these diffs: the ones since the stored version.
+    /// Evicts all cached entries except those changed by `diffs`, which must cover all blocks since the
+    /// checkpoint.
     pub(super) fn evict(&self, diffs: &[Arc<Diff>], room_bytes: usize) {
         let Some(behind) = &self.behind else { return };
         behind.is_complete.store(false, SeqCst);
@@ -97,7 +101,8 @@ impl Maps {
             + keep(&self.records, &records) * RECORD_BYTES
             + self.code.read().expect(UNPOISONED).values().map(|code| code.len()).sum::<usize>();
         self.bytes.store(bytes, SeqCst);
-        // A cache that is smaller than the changes would be emptied in vain after each block.
+        // Raise the limit if the retained entries nearly fill it. Otherwise every block would trigger a
+        // futile eviction.
         behind.room_bytes.store(room_bytes.max(2 * bytes), SeqCst);
     }
 
@@ -111,7 +116,8 @@ impl Maps {
         .unwrap_or_default()
     }
 
-    /// The accounts of sorted addresses. Each shard is locked once for those that are here.
+    /// Returns the accounts for a sorted list of addresses, locking each shard only once for the cached
+    /// accounts.
     pub(super) fn accounts(&self, sorted: &[Address]) -> Vec<Account> {
         let mut found = Vec::with_capacity(sorted.len());
         for some in sorted.chunk_by(|a, b| account_shard(a) == account_shard(b)) {
@@ -144,7 +150,8 @@ impl Maps {
         })
     }
 
-    /// The value in a shard, or else the one that `load` gives with its size. No lock is held while it loads.
+    /// Returns the cached value of `key`. On a miss, calls `load` for the value and its size without holding
+    /// a lock, and caches the value if there is space.
     fn read<K: Copy + Eq + Hash, V: Clone>(
         &self,
         shard: &Shard<K, V>,
@@ -167,12 +174,12 @@ impl Maps {
         Some(value)
     }
 
-    /// The code that is in memory.
+    /// Returns all code that is in memory, with its hashes.
     pub(super) fn all_code(&self) -> Vec<(B256, Bytes)> {
         self.code.read().expect(UNPOISONED).iter().map(|(hash, code)| (*hash, code.clone())).collect()
     }
 
-    /// A copy of the accounts and the records in one shard.
+    /// Returns a copy of the accounts, slots and rewards in one shard.
     pub(super) fn shard(&self, shard: usize) -> Vec<(Name, Option<Item>)> {
         let accounts = self.accounts[shard].read().expect(UNPOISONED);
         let mut copy: Vec<_> =
@@ -183,7 +190,8 @@ impl Maps {
         copy
     }
 
-    /// Writes the values of sorted changes. Each shard is locked once.
+    /// Stores the account that `value` selects from each change. The changes are sorted by address, so each
+    /// shard is locked only once.
     pub(super) fn set_accounts(&self, sorted: &[AccountChange], value: impl Fn(&AccountChange) -> &Account) {
         let mut added = 0;
         for some in sorted.chunk_by(|a, b| account_shard(&a.address) == account_shard(&b.address)) {
@@ -200,7 +208,7 @@ impl Maps {
         self.bytes.fetch_add(self.put_account(&mut shard, address, account), SeqCst);
     }
 
-    /// Returns by how many bytes the shard grew.
+    /// Stores an account in a locked shard, and returns the estimated memory growth in bytes.
     fn put_account(
         &self,
         shard: &mut HashMap<Address, Account>,
@@ -233,7 +241,7 @@ impl Maps {
     }
 }
 
-/// Keeps only these keys, and returns how many entries are left.
+/// Removes all entries except `keys` from the shards, and returns the number of remaining entries.
 fn keep<K: Eq + Hash, V>(shards: &[Shard<K, V>], keys: &HashSet<&K>) -> usize {
     let keep = |shard: &Shard<K, V>| {
         let mut shard = shard.write().expect(UNPOISONED);
@@ -246,8 +254,8 @@ fn keep<K: Eq + Hash, V>(shards: &[Shard<K, V>], keys: &HashSet<&K>) -> usize {
 
 const UNPOISONED: &str = "no code panics while it holds a shard's lock";
 
-/// Shards go by the first byte, so that sorted addresses come shard by shard. Addresses are mostly hashes. If
-/// somebody chooses them, locks are only used less evenly.
+/// Returns the shard of an account, which is the first address byte, so that sorted addresses are grouped by
+/// shard. Addresses are mostly hashes, and crafted addresses can only make lock use less even.
 fn account_shard(address: &Address) -> usize {
     usize::from(address.0[0])
 }

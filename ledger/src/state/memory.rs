@@ -1,8 +1,8 @@
-//! The state at the tip in memory, and the journal that views use to read older states.
+//! Holds the current state in memory, together with the journal of diffs that lets views read older states.
 //!
-//! One owner changes the state, and any number of views read at the same time. The owner adds a change to the
-//! journal *before* it changes the maps. A view reads the map *before* the journal. So if a view has read a
-//! changed value, it always finds the change with the old value.
+//! One writer changes the state while any number of views read it. The writer appends a change to the journal
+//! *before* it updates the maps, and a view reads the maps *before* the journal. A view that has read a
+//! changed value therefore always finds the old value in the journal.
 
 use std::sync::{Arc, OnceLock};
 
@@ -15,23 +15,24 @@ use super::view::View;
 use super::{Account, Diff, Entries, Record, RecordKey, System};
 use crate::store::StoreError;
 
-/// An entry of the journal: a block that was applied or undone.
+/// An entry in the linked journal of state changes, which records that a block was applied or undone.
 #[derive(Debug)]
 pub(super) struct Step {
-    /// The changes. `None` for the first entry, where the state was loaded.
+    /// The block's state changes, or `None` for the initial entry that represents the loaded state.
     pub(super) diff: Option<Arc<Diff>>,
-    /// Whether the diff was undone.
+    /// True if this entry undid the diff instead of applying it.
     pub(super) reversed: bool,
-    /// The system record after this entry.
+    /// The system record (base fee and supply totals) after this entry.
     pub(super) system: System,
-    /// The entry after this one.
+    /// The next newer journal entry, which is set when the state changes again.
     pub(super) next: OnceLock<Arc<Step>>,
 }
 
-/// A stored state with at most this many leaves is read as a whole at a start, which takes a fifth of a second.
+/// The maximum number of leaves for which the whole stored state is loaded into memory at startup. Loading
+/// that many takes about 200 ms.
 const LOADED_AT_ONCE: u64 = 200_000;
 
-/// The owner's handle.
+/// The writable handle to the current state. Readers use immutable views of it.
 #[derive(Debug)]
 pub struct State {
     maps: Arc<Maps>,
@@ -39,7 +40,7 @@ pub struct State {
 }
 
 impl State {
-    /// The state with these entries.
+    /// Creates an in-memory state that contains `entries`.
     pub fn new(entries: Entries) -> Self {
         let mut loading = Loading::default();
         entries.accounts.into_iter().for_each(|(address, account)| loading.account(address, account));
@@ -48,7 +49,7 @@ impl State {
         loading.finish(entries.system)
     }
 
-    /// The stored state, behind a cache of this size.
+    /// Opens the state of the checkpoint `version`, with an in-memory cache of `room_bytes`.
     pub(crate) fn over(version: Arc<Version>, room_bytes: usize) -> Result<Self, StoreError> {
         let Some(Item::System(system)) = version.item(&Name::System)? else {
             return Err(StoreError::Damaged("the accounts lack the system record"));
@@ -61,17 +62,18 @@ impl State {
         Ok(Loading(loading.0.before(version, is_complete, room_bytes)).finish(system))
     }
 
-    /// The version behind the cache.
+    /// Returns the on-disk checkpoint that backs the cache, if any.
     pub(crate) fn stored(&self) -> Option<Arc<Version>> {
         self.maps.stored()
     }
 
-    /// Whether every account and record is in memory.
+    /// Returns true if every account, slot and reward is in memory.
     pub(crate) fn is_complete(&self) -> bool {
         self.maps.rest().is_none()
     }
 
-    /// Reads from a newer version from now on. If the cache is full, it keeps only what the diffs since then changed.
+    /// Switches the backing store to a newer checkpoint. If the cache is full, evicts everything except the
+    /// entries changed after that checkpoint, whose diffs `since` returns.
     pub(crate) fn follow(
         &self,
         version: Arc<Version>,
@@ -84,7 +86,7 @@ impl State {
         }
     }
 
-    /// The current state. The view never changes.
+    /// Returns an immutable view of the current state, which is unaffected by later changes.
     pub fn view(&self) -> View {
         View { maps: self.maps.clone(), step: self.tip.clone(), earlier: None }
     }
@@ -106,7 +108,8 @@ impl State {
         for change in &diff.records {
             self.maps.set_record(&change.key, change.before);
         }
-        // Another block may deploy the same code. It must be in that block's diff, or no checkpoint would store it.
+        // Remove the code as well. If another block deploys the same code, it must appear in that block's
+        // diff, or no checkpoint would store it.
         diff.code.iter().for_each(|(hash, _)| self.maps.remove_code(hash));
     }
 
@@ -119,7 +122,7 @@ impl State {
     }
 }
 
-/// A state that is being loaded. Later values replace earlier ones.
+/// A builder that loads entries into a new in-memory state. Setting a key again replaces its value.
 #[derive(Debug)]
 pub struct Loading(Maps);
 
@@ -130,22 +133,23 @@ impl Default for Loading {
 }
 
 impl Loading {
-    /// Sets an account. The empty account removes it.
+    /// Sets the account at `address`. An empty account removes the entry.
     pub fn account(&mut self, address: Address, account: Account) {
         self.0.set_account(address, account);
     }
 
-    /// Sets or removes a record.
+    /// Sets a storage slot or immature reward, or removes it if `record` is `None`.
     pub fn record(&mut self, key: RecordKey, record: Option<Record>) {
         self.0.set_record(&key, record);
     }
 
-    /// Adds code.
+    /// Adds contract code under its hash.
     pub fn code(&mut self, hash: B256, code: Bytes) {
         self.0.set_code(hash, code);
     }
 
-    /// Sets an account or a record.
+    /// Adds an account, storage slot or reward. The system record is ignored, because it is passed to
+    /// `finish`.
     pub(crate) fn item(&mut self, item: Item) {
         match item {
             Item::Account(address, account) => self.account(address, account),
@@ -154,7 +158,7 @@ impl Loading {
         }
     }
 
-    /// The finished state.
+    /// Finishes loading, and returns the state with the given system record.
     pub fn finish(self, system: System) -> State {
         let tip = Step { diff: None, reversed: false, system, next: OnceLock::new() };
         State { maps: Arc::new(self.0), tip: Arc::new(tip) }

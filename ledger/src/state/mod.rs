@@ -1,19 +1,19 @@
-//! The state: accounts, storage, code, immature rewards, and the totals that must balance.
+//! The state consists of accounts, storage, code, immature mining rewards and the coin supply totals.
 //!
-//! **One copy and a journal.** Memory holds the state at the tip once, in sharded maps. With an index they are a
-//! bounded cache in front of the accounts in sled (`stored`). Each block's [`Diff`]
-//! stores the values before and after its changes. A [`View`] is a place in the journal of these diffs. It
-//! reads the map, then corrects the value with the first later change of the same key. A read at the tip is
-//! one look-up; a read d blocks below it also searches d diffs.
+//! **One copy and a journal.** Memory holds a single copy of the current state, in sharded maps. If there is
+//! an index, the maps are a bounded cache in front of the accounts in sled (`stored`). Each block's [`Diff`]
+//! holds the old and new values of its changes, and a [`View`] is a position in the journal of these diffs. A
+//! view reads the map, and then substitutes the old value from the first later change of the same key. A read
+//! at the tip is one lookup, and a read d blocks below the tip also searches d diffs.
 //!
-//! This design undoes changes downwards from the tip, instead of merging layers upwards into a base. Merging
-//! would have to copy what readers hold, or make them wait. Here an old diff is dropped with the last reader
-//! that needs it. A reorganisation only adds entries to the journal, so a view of a branch that was left
-//! stays valid.
+//! The alternative would be to stack layers on a base and merge them into it. Merging would have to copy the
+//! data that readers hold, or block the readers. In this design, an old diff is simply freed with the last
+//! reader that needs it. A reorganisation only appends to the journal, so views of an abandoned branch stay
+//! valid.
 //!
-//! **What the state root covers.** Every account, storage slot and immature reward and the [`System`] record
-//! are leaves of the state tree. Their keys are tagged and hashed ([`leaves`]). Code is covered through its
-//! account.
+//! **The state root** covers every account, storage slot and immature reward, and the [`System`] record. Each
+//! is a leaf of the state tree under a domain-separated, hashed key ([`leaves`]). Code is covered through its
+//! account's code hash.
 
 mod account;
 mod diff;
@@ -35,21 +35,21 @@ use synod_types::{Address, B256, Bytes, Height, U256};
 pub(crate) use view::HistoricalValues;
 pub use view::{Entries, View};
 
-/// Reads the state at one block.
+/// Read access to the state at one block.
 pub trait StateRead {
-    /// The account. An absent one is the empty account.
+    /// Returns the account at `address`, or an empty account if it does not exist.
     fn account(&self, address: &Address) -> Account;
-    /// The accounts of these sorted addresses. This is faster than single look-ups, because their waits for
-    /// memory overlap.
+    /// Returns the accounts for a sorted list of addresses. A batch can be faster than single lookups,
+    /// because their memory latencies overlap.
     fn accounts(&self, sorted: &[Address]) -> Vec<Account> {
         sorted.iter().map(|address| self.account(address)).collect()
     }
-    /// A storage slot. An absent one is zero.
+    /// Returns the value of a storage slot, or zero if the slot is unset.
     fn slot(&self, address: &Address, slot: &B256) -> U256;
-    /// The code with this hash.
+    /// Returns the code with this hash, if the state contains it.
     fn code(&self, hash: &B256) -> Option<Bytes>;
-    /// The reward of the block at `height`, while it is immature.
+    /// Returns the mining reward of the block at `height`, if it has not matured yet.
     fn reward(&self, height: Height) -> Option<Reward>;
-    /// The totals and the fee meter.
+    /// Returns the global record of the base fee and the coin supply totals.
     fn system(&self) -> System;
 }

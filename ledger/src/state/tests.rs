@@ -1,4 +1,4 @@
-//! Views never change, whatever the owner does.
+//! Tests that a view of the state is unaffected by any later change.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! The state at one block, readable for as long as somebody holds the view.
+//! Provides immutable views of the state at one block. A view stays readable for as long as it is held.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,30 +12,30 @@ use super::stored::or_stop;
 use super::{Account, Diff, Frozen, Record, RecordKey, Reward, StateRead, System};
 use crate::store::StoreError;
 
-/// [`View::shards`] gives this many entries at a time.
+/// The number of entries that [`View::shards`] passes to its callback at a time.
 const PORTION: usize = 4_096;
 
-/// A place in the journal. It is cheap to clone, usable on any thread, and never changes.
+/// An immutable view of the state at one block. A view is cheap to clone, and can be used on any thread.
 ///
-/// A read may need the disk. If that fails, the ledger's alarm sounds and the thread unwinds.
+/// A read may access the disk. If that fails, the ledger's failure callback is called and the thread unwinds.
 #[derive(Debug, Clone)]
 pub struct View {
     pub(super) maps: Arc<Maps>,
     pub(super) step: Arc<Step>,
-    /// For a block below the journal: the values that have changed since.
+    /// The historical values from the index, if the view is of a block older than the in-memory journal.
     pub(super) earlier: Option<Arc<dyn HistoricalValues>>,
 }
 
-/// Everything in a view, sorted by key.
+/// The complete content of a state, with each list sorted by key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entries {
     /// The accounts that are not empty.
     pub accounts: Vec<(Address, Account)>,
     /// Storage slots and immature rewards.
     pub records: Vec<(RecordKey, Record)>,
-    /// Code by its hash. It may include code that later blocks added.
+    /// The contract code, with its hashes. The list may include code that later blocks added.
     pub code: Vec<(B256, Bytes)>,
-    /// The totals and the fee meter.
+    /// The global record of the base fee and the coin supply totals.
     pub system: System,
 }
 
@@ -53,7 +53,8 @@ pub(crate) trait HistoricalValues: std::fmt::Debug + Send + Sync {
     /// Returns all contract code that later blocks removed from the state, with its hashes.
     fn all_code(&self) -> Result<Vec<(B256, Bytes)>, StoreError>;
 
-    /// Calls `each` with the value before every later change. The changes of one entry come oldest first.
+    /// Calls `each` with the overwritten value of every state change after this height. Changes to the same
+    /// entry are reported oldest first.
     fn each(&self, each: &mut dyn FnMut((Name, Option<Item>))) -> Result<(), StoreError>;
 }
 
@@ -106,7 +107,7 @@ impl StateRead for View {
 }
 
 impl View {
-    /// The record under a key.
+    /// Returns the storage slot or immature reward stored under `key`.
     pub fn record(&self, key: &RecordKey) -> Option<Record> {
         match self.earlier(Name::Record(*key)) {
             Some(Some(Item::Record(_, record))) => return Some(record),
@@ -120,8 +121,8 @@ impl View {
         later.unwrap_or(now)
     }
 
-    /// Everything, sorted. The time and the memory depend on the size of the whole state, but the owner never
-    /// waits for more than the copy of one shard.
+    /// Returns all entries of the state, sorted by key. This takes time and memory proportional to the whole
+    /// state, but blocks the writer only while one shard is copied.
     pub fn entries(&self) -> Entries {
         let mut accounts = Vec::new();
         let mut records = Vec::new();
@@ -136,8 +137,8 @@ impl View {
         Entries { accounts, records, code, system: self.system() }
     }
 
-    /// Everything except code, one portion after another. This gives the same content as [`View::entries`]
-    /// without a copy of the stored state.
+    /// Calls `each` with batches of all accounts, slots and rewards. Unlike [`View::entries`], this omits
+    /// code and does not load the whole stored state into memory.
     pub fn shards(&self, mut each: impl FnMut(Vec<(Address, Account)>, Vec<(RecordKey, Record)>)) {
         let frozen = self.freeze();
         let mut items = frozen.items().map(or_stop).peekable();
@@ -155,7 +156,7 @@ impl View {
         }
     }
 
-    /// All code that is known, including code that later blocks added.
+    /// Returns all known contract code, including code that later blocks added.
     pub fn all_code(&self) -> Vec<(B256, Bytes)> {
         let mut code: HashMap<B256, Bytes> = self.maps.all_code().into_iter().collect();
         code.extend(self.undone_code().cloned());
@@ -166,8 +167,8 @@ impl View {
         code.into_iter().collect()
     }
 
-    /// The whole state, for a reader that takes long. As for a single value, the maps are read first, then the store,
-    /// then the journal.
+    /// Captures the whole state for a long-running reader. To stay consistent with concurrent writes, it
+    /// reads the maps first, then the store, and the journal last.
     #[doc(hidden)]
     pub fn freeze(&self) -> Frozen {
         let copies: Vec<_> = (0..SHARDS).map(|shard| self.maps.shard(shard)).collect();
@@ -175,6 +176,8 @@ impl View {
         let rest = self.maps.rest();
         let stored = self.maps.stored();
         let mut first: HashMap<Name, Option<Item>> = HashMap::from([Item::system(self.system())]);
+        // Later changes are visited oldest first, so the first old value seen for a key is its value in this
+        // view.
         let mut note = |(name, item)| _ = first.entry(name).or_insert(item);
         self.earlier.iter().for_each(|earlier| or_stop(earlier.each(&mut note)));
         for (diff, reversed) in self.later() {
@@ -192,8 +195,8 @@ impl View {
         Frozen { rest, newer, stored, code }
     }
 
-    /// Carries an account's value in `older` forward to this view, without reading the disk. `None` if this view does not
-    /// follow that one in the journal.
+    /// Given an account's value in the `older` view, computes its value in this view from the diffs in
+    /// between, without reading the disk. Returns `None` if `older` does not precede this view.
     #[doc(hidden)]
     pub fn carried_from(&self, older: &Self, address: &Address, mut account: Account) -> Option<Account> {
         let mut step = &older.step;
@@ -206,17 +209,19 @@ impl View {
         Some(account)
     }
 
-    /// The state at an earlier block. `earlier` must have all changes from there up to this view.
+    /// Returns a view of the state at an earlier block. `earlier` must cover all changes between that block
+    /// and this view.
     pub(crate) fn back_to(&self, earlier: impl HistoricalValues + 'static) -> Self {
         Self { earlier: Some(Arc::new(earlier)), ..self.clone() }
     }
 
-    /// The value at the earlier block, if it has changed since.
+    /// Returns an entry's historical value from the index, if this is a historical view and the entry has
+    /// changed since.
     fn earlier(&self, name: Name) -> Option<Option<Item>> {
         or_stop(self.earlier.as_ref()?.value(name))
     }
 
-    /// Turns the map's current value into the value at this view's place.
+    /// Reverts `account` from its current value to its value at this view's block.
     fn undo(&self, address: &Address, account: &mut Account) {
         let later = self.later().find_map(|(diff, reversed)| {
             diff.account(address).map(|change| if reversed { &change.after } else { &change.before })
@@ -226,7 +231,8 @@ impl View {
         }
     }
 
-    /// The code of this view's own blocks that were undone since. Blocks that came later and went again leave none.
+    /// Iterates over the code that this view's chain deployed and a later rewind removed. Blocks that were
+    /// both applied and undone after this view are skipped.
     fn undone_code(&self) -> impl Iterator<Item = &(B256, Bytes)> {
         let mut above = 0_usize;
         let is_own = move |(_, reversed): &(&Diff, bool)| {
@@ -237,7 +243,8 @@ impl View {
         self.later().filter(is_own).flat_map(|(diff, _)| &diff.code)
     }
 
-    /// The journal after this place.
+    /// Iterates over the diffs recorded after this view, oldest first, each with a flag that is true if the
+    /// diff was undone.
     fn later(&self) -> impl Iterator<Item = (&Diff, bool)> {
         let mut step = &self.step;
         std::iter::from_fn(move || {

@@ -1,4 +1,4 @@
-//! The first failure of a part of the index, and who hears of it (STO-5).
+//! Records and reports the first failure of the account store or the index tables (STO-5).
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use synod_types::mutant;
 
 use crate::disk::DiskError;
 
-/// Why the store cannot be used.
+/// An error from the on-disk index, which consists of the account store and the history tables.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// sled or the disk failed.
@@ -17,15 +17,16 @@ pub enum StoreError {
     /// A stored value is damaged.
     #[error("the index is damaged ({0}): restart, and it is rebuilt from the block log")]
     Damaged(&'static str),
-    /// A table of the past is damaged or lost. Only the answers that need it fail, until it is made again.
-    #[error("the index of blocks {first} to {last} is damaged, and is being made again")]
+    /// A history table is damaged or lost. Only the queries that need this table fail, until it has been
+    /// rebuilt.
+    #[error("the index of blocks {first} to {last} is damaged, and is being rebuilt")]
     Table {
-        /// Its first block.
+        /// The height of the first block that the damaged table covers.
         first: u64,
-        /// Its last one.
+        /// The height of the last block that the damaged table covers.
         last: u64,
     },
-    /// The disk has no room. Nothing is damaged.
+    /// The disk is full. No data is damaged.
     #[error("no space left to write the index: free some space, then continue")]
     Full,
 }
@@ -36,12 +37,13 @@ impl From<DiskError> for StoreError {
     }
 }
 
-/// Called at once when the store fails.
+/// A callback that is invoked as soon as the store fails.
 #[derive(Clone)]
 pub struct Alarm(Arc<dyn Fn(&StoreError) + Send + Sync>);
 
 impl Alarm {
-    /// Calls `sound` with the first failure, on the thread where it happened.
+    /// Creates a callback that passes the store's first failure to `sound`, on the thread where the failure
+    /// occurred.
     pub fn new(sound: impl Fn(&StoreError) + Send + Sync + 'static) -> Self {
         Self(Arc::new(sound))
     }
@@ -59,8 +61,10 @@ impl fmt::Debug for Alarm {
     }
 }
 
-/// The first failure ends a store. It is written to a file beside the folder, so that the next start does not trust the
-/// folder. Then the alarm is called, and every later call returns the same failure.
+/// A latch that disables a store after its first failure.
+///
+/// The failure is recorded in a file next to the store's directory, so that the next startup does not trust
+/// the store. Then the failure callback is invoked, and every later operation returns the same error.
 #[derive(Debug, Default)]
 pub(crate) struct FirstFailure {
     note: Option<PathBuf>,
@@ -73,8 +77,8 @@ impl FirstFailure {
         Self { note: Some(note_of(folder)), ..Self::default() }
     }
 
-    /// From now on a failure calls this alarm. An earlier failure calls it at once. (Earlier, while the
-    /// ledger opens, a failure only means that the store is rebuilt.)
+    /// Registers the failure callback, and invokes it at once if the store has already failed. The ledger
+    /// registers it only after opening, because until then a failure just triggers a rebuild.
     pub(crate) fn arm(&self, alarm: Alarm) {
         let alarm = self.alarm.get_or_init(|| alarm);
         if let Some(failure) = self.failure.get() {
@@ -86,7 +90,8 @@ impl FirstFailure {
         self.failure.get()
     }
 
-    /// Calls the store, unless something has failed before.
+    /// Runs a store operation and records its error. If the store has already failed, returns that failure
+    /// instead.
     pub(crate) fn run<T>(&self, call: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
         match self.failure.get().filter(|_| !mutant!("sto-5-go-on")) {
             Some(failure) => Err(failure.clone()),
@@ -94,16 +99,16 @@ impl FirstFailure {
         }
     }
 
-    /// Records the result's error, if it has one.
+    /// Returns `result`, and marks the store as failed if it is an error.
     pub(crate) fn watch<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
         result.map_err(|error| self.fail(error))
     }
 
-    /// Records a failure, and returns the first one.
+    /// Records `error` unless the store has already failed, and returns the store's first failure.
     pub(crate) fn fail(&self, error: StoreError) -> StoreError {
         if self.failure.set(error.clone()).is_ok() {
             if let Some(note) = self.note.as_ref().filter(|_| error != StoreError::Full) {
-                // If the disk cannot even store this, the next start finds the damage itself.
+                // If even this file cannot be written, the next startup has to detect the damage by itself.
                 let _unwritten = std::fs::write(note, error.to_string());
             }
             if let Some(alarm) = self.alarm.get() {
@@ -114,12 +119,12 @@ impl FirstFailure {
     }
 }
 
-/// The failure that an earlier process recorded for the store in this folder.
+/// Returns the failure that an earlier process recorded for the store in `folder`, if any.
 pub(crate) fn noted_failure(folder: &Path) -> Option<StoreError> {
     std::fs::read_to_string(note_of(folder)).ok().map(StoreError::Failed)
 }
 
-/// Removes the recorded failure, because the folder was replaced.
+/// Deletes the recorded failure of the store in `folder`. Call this after the directory has been replaced.
 pub(crate) fn forget_failure(folder: &Path) -> std::io::Result<()> {
     match std::fs::remove_file(note_of(folder)) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),

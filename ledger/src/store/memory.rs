@@ -1,5 +1,7 @@
-//! Pages in memory, with a file on a simulated disk. As with sled, nothing is synced, and a crash leaves the batches up to
-//! some one.
+//! An in-memory stand-in for sled, which logs its write batches to a file on a simulated disk.
+//!
+//! The file is never synced, which models that sled's flush does not guarantee durability. A crash leaves a
+//! prefix of the batches.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -21,9 +23,10 @@ pub(crate) struct MemoryPages {
 #[derive(Default)]
 struct Content {
     pages: BTreeMap<Vec<u8>, Vec<u8>>,
-    /// Where the next batch goes.
+    /// The file offset at which the next batch is written.
     end: u64,
-    /// The checksum of the last batch. The next one covers it, so no batch of an earlier life fits in.
+    /// The checksum of the last batch. The next batch's checksum covers it, so stale batches from before a
+    /// crash are never accepted.
     chain: Vec<u8>,
 }
 

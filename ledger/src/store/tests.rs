@@ -1,4 +1,4 @@
-//! Tests the store's rules on a real folder (STO-3, STO-7, STO-8).
+//! Tests the sled store in a real directory (STO-3, STO-7, STO-8).
 #![allow(clippy::unwrap_used)]
 
 use super::*;

@@ -1,14 +1,13 @@
-//! Applies a batch: finds every key, changes the shape where leaves are added or removed, and hashes the
-//! touched nodes.
+//! Applies a batch of changes to the trie: looks up every key, inserts and removes leaves, and rehashes the
+//! affected nodes.
 //!
-//! **Memory latency** is most of the cost in a large trie, so nothing here waits for one node at a time. The
-//! paths of a batch do not depend on each other: they all advance together, one level at a time, so their
-//! cache misses overlap. On the way each node's hashes are copied into a list. The batch is hashed in that
-//! list, without cache misses, and the result is then written back.
+//! **Memory latency** dominates the cost in a large trie. The paths of a batch are independent, so they are
+//! all followed together, one level at a time, and their cache misses overlap. Each visited node's hashes are
+//! copied into a compact list, rehashed there without cache misses, and finally written back.
 //!
-//! **Two halves.** Nothing changes until both halves of the trie are searched and hashed, so two threads can
-//! work on a large batch, one below each child of the root. If a leaf is added or removed, the shape changes
-//! first, then the trie is searched again and hashed.
+//! **Parallelism.** This lookup and hashing pass (the *survey*) does not modify the trie, so a large batch
+//! uses two threads, one for each child of the root. If leaves are inserted or removed, the structure is
+//! changed first and the survey is repeated.
 
 use synod_types::B256;
 use synod_types::hash::{compress_each, digest_of};
@@ -16,15 +15,16 @@ use synod_types::hash::{compress_each, digest_of};
 use super::{Change, Leaf, Link, Slot, Trie, bit, hash};
 use crate::beside::beside;
 
-/// Below this many changes a thread costs more than it saves. (Small in tests, so that they cover both
-/// cases.)
+/// The minimum batch size for which a second thread pays off. Tests use a small value, so that they cover
+/// both cases.
 const WORTH_A_THREAD: usize = if cfg!(test) { 8 } else { 512 };
 
 impl Trie {
-    /// Applies a batch and returns its inverse, which names the keys that really changed.
+    /// Applies a batch of changes, and returns the batch that undoes it. The result lists only the keys whose
+    /// values actually changed.
     ///
     /// # Panics
-    /// When two changes have the same key.
+    /// Panics if two changes have the same key.
     pub fn apply(&mut self, batch: &[Change]) -> Vec<Change> {
         let mut sorted = batch.to_vec();
         sorted.sort_unstable_by_key(|change| change.key);
@@ -53,7 +53,8 @@ impl Trie {
         }
     }
 
-    /// Finds every key, and computes the new hashes above keys that have a leaf. Changes nothing.
+    /// Looks up every key of the batch, and computes the new hashes along the paths of existing leaves,
+    /// without modifying the trie.
     fn survey(&self, batch: &[Change]) -> Vec<Part> {
         let Some(root) = self.root else {
             return Vec::new();
@@ -73,7 +74,8 @@ impl Trie {
         vec![left, right]
     }
 
-    /// Does the same for some of the changes, below one link.
+    /// Looks up and rehashes the subset `changes` of the batch in the subtree at `root`, without modifying
+    /// the trie.
     fn part(&self, batch: &[Change], mut changes: Vec<u32>, slot: Slot, root: Link) -> Part {
         let mut part = Part::new(slot, changes.len());
         if changes.is_empty() {
@@ -102,7 +104,8 @@ impl Trie {
                     first,
                     last,
                 };
-                // A single key needs no branch, which would wait for the node.
+                // For a single key, avoid a data-dependent branch, which would stall until the node is loaded
+                // from memory.
                 if let [alone] = changes {
                     below.push(down(side(*alone), first, last));
                     continue;
@@ -113,14 +116,15 @@ impl Trie {
             }
             std::mem::swap(&mut level, &mut below);
         }
-        // Otherwise the shape changes first, and everything must be hashed again anyway.
+        // If a leaf is inserted or removed, hashing now would be wasted, because the survey is repeated
+        // afterwards.
         if part.ends.iter().all(|end| end.keeps_shape(batch)) {
             part.rehash(batch);
         }
         part
     }
 
-    /// Writes the results of a survey back.
+    /// Writes the new leaf values, and the hashes computed by `survey`, into the trie.
     fn take_over(&mut self, batch: &[Change], survey: Vec<Part>) {
         let is_split = survey.len() > 1;
         for part in survey {
@@ -151,36 +155,36 @@ impl Trie {
     }
 }
 
-/// The path of some keys as long as they take the same branches.
+/// The current position of a group of keys that share the same path down the trie so far.
 struct Walk {
     link: Link,
     place: Place,
-    /// The keys' range among the part's changes.
+    /// The start of this group's range `first..last` in the list of change indexes.
     first: u32,
     last: u32,
 }
 
-/// A position on a path: below one side of a visited node.
+/// Identifies the left or right child of a node that was visited while looking up a batch.
 #[derive(Clone, Copy)]
 struct Place {
-    /// The node's index among the visited ones.
+    /// The node's index in the list of visited nodes.
     visited: usize,
     side: usize,
 }
 
 impl Place {
-    /// Above all visited nodes.
+    /// The position of the subtree's root, which has no visited parent.
     const TOP: Self = Self { visited: usize::MAX, side: 0 };
 }
 
-/// A survey of the trie below one slot.
+/// The result of looking up and rehashing a batch's keys in one subtree.
 struct Part {
     slot: Slot,
-    /// The new hash for the slot, if anything below it changes.
+    /// The subtree's new root hash, if it was rehashed.
     hash: Option<B256>,
     /// The visited nodes, parents before children.
     nodes: Vec<Visited>,
-    /// The new hashes of their children.
+    /// The new hashes of the two children of each node in `nodes`.
     hashes: Vec<[B256; 2]>,
     ends: Vec<End>,
 }
@@ -191,7 +195,8 @@ struct Visited {
     place: Place,
 }
 
-/// The leaf at the end of a key's path. If the key is present, it is in this leaf.
+/// The leaf at which the lookup of one changed key ended. The leaf has a different key if the changed key is
+/// absent.
 struct End {
     change: u32,
     place: Place,
@@ -207,15 +212,15 @@ impl End {
     }
 }
 
-/// A key's leaf and its current value.
+/// The leaf index and current value hash of a key that exists in the trie.
 #[derive(Clone, Copy)]
 struct Found {
     leaf: usize,
     value: B256,
 }
 
-/// Roughly how many nodes are above one of some thousand keys and above no other of them. (A trie of a
-/// million keys has twenty levels.)
+/// The estimated number of unshared nodes on each key's path, used to presize buffers. It assumes a batch of
+/// a few thousand keys in a trie of a million keys (twenty levels).
 const NODES_FOR_A_KEY: usize = 12;
 
 impl Part {
@@ -226,7 +231,7 @@ impl Part {
         Self { slot, hash: None, nodes, hashes, ends: Vec::with_capacity(changes) }
     }
 
-    /// Adds a node that a path reaches.
+    /// Records a visited node with a copy of its child hashes, and returns its index in the list.
     fn visit(&mut self, node: usize, depth: u8, place: Place, hashes: &[B256; 2]) -> usize {
         self.nodes.push(Visited { node, depth, place });
         self.hashes.push(*hashes);
@@ -246,7 +251,8 @@ impl Part {
         }
         self.put(&mut group);
         for at in (0..self.nodes.len()).rev() {
-            // Nodes were visited in the order of their parents. So the first of a group is needed first.
+            // Flush the group before hashing a node that depends on it. Nodes are ordered by parent, so
+            // checking the group's first member is enough.
             let is_needed = group.places.first().is_some_and(|first| first.visited == at);
             if is_needed || group.places.len() == GROUP {
                 self.put(&mut group);
@@ -258,7 +264,7 @@ impl Part {
         self.put(&mut group);
     }
 
-    /// Computes a group's hashes, and moves them to their places.
+    /// Computes all hashes queued in `group`, and stores each hash in its parent node.
     fn put(&mut self, group: &mut Group) {
         compress_each(&mut group.states, &group.contents);
         group.contents.clear();
@@ -271,10 +277,10 @@ impl Part {
     }
 }
 
-/// The most inner nodes in a group, so that it stays in the fastest cache.
+/// The maximum number of inner nodes that are hashed together, chosen so that the data fits in the L1 cache.
 const GROUP: usize = 64;
 
-/// Hashes that do not depend on each other, to be computed side by side.
+/// A queue of independent SHA-256 compressions that are computed together.
 #[derive(Default)]
 struct Group {
     places: Vec<Place>,
@@ -290,7 +296,7 @@ impl Group {
     }
 }
 
-/// Each change's leaf, if its key has one.
+/// Returns, for each change in the batch, its existing leaf, or `None` if its key is absent.
 fn found(batch: &[Change], survey: &[Part]) -> Vec<Option<Found>> {
     let mut found = vec![None; batch.len()];
     for end in survey.iter().flat_map(|part| &part.ends) {
@@ -301,7 +307,7 @@ fn found(batch: &[Change], survey: &[Part]) -> Vec<Option<Found>> {
     found
 }
 
-/// The batch that undoes the real changes.
+/// Returns the changes that undo `batch`, omitting the keys whose value stays the same.
 fn inverse(batch: &[Change], found: &[Option<Found>]) -> Vec<Change> {
     let all = batch.iter().zip(found).map(|(change, found)| (change, found.map(|found| found.value)));
     let changed = all.filter(|(change, before)| change.value != *before);

@@ -1,15 +1,15 @@
-//! Builds a whole trie from its leaves, as at a start: one pass over sorted keys, with children next to their
-//! parents in memory.
+//! Builds a whole trie from its leaves, for example at startup. A single pass over the sorted keys places
+//! children next to their parents in memory.
 
 use synod_types::B256;
 
 use super::{COLD_BIT, Leaf, Link, Node, Trie, bit, first_difference, hash};
 
 impl Trie {
-    /// The trie of these leaves, in any order.
+    /// Builds a trie from leaves given in any order.
     ///
     /// # Panics
-    /// When two leaves have the same key.
+    /// Panics if two leaves have the same key.
     pub fn from_leaves(mut leaves: Vec<Leaf>) -> Self {
         leaves.sort_unstable_by_key(|leaf| leaf.key);
         assert!(leaves.windows(2).all(|pair| pair[0].key != pair[1].key), "a key is named twice");
@@ -28,7 +28,8 @@ impl Trie {
         trie
     }
 
-    /// Builds the subtree of a range of sorted leaves, whose first has the index `first`.
+    /// Builds the subtree for a slice of sorted leaves that starts at index `first`, and returns its link and
+    /// hash.
     fn build(&mut self, leaves: &[Leaf], first: u32) -> (Link, B256) {
         if let [leaf] = leaves {
             return (Link::leaf(first), leaf.hash());

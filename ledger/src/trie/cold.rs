@@ -1,8 +1,9 @@
-//! A trie of which only a part is in memory.
+//! Supports tries that are only partly loaded into memory.
 //!
-//! A *cold* link stands for all leaves with some prefix, and knows only their hash. It takes the place of a leaf. Before
-//! a batch is applied, [`Trie::warm`] replaces the cold links on its paths, and compares what it loads with their
-//! hashes. So nothing below a cold link has changed since it was stored.
+//! A *cold* link takes the place of a leaf, and represents an unloaded subtree by its key prefix and hash.
+//! Before a batch is applied, [`Trie::warm`] loads the cold links on the batch's paths, and verifies the
+//! loaded data against their hashes. A subtree behind a cold link is therefore always unchanged since it was
+//! stored.
 
 use serde::{Deserialize, Serialize};
 use synod_types::B256;
@@ -11,11 +12,12 @@ use synod_types::codec::fixed;
 use super::proof::{End, Proof, Step};
 use super::{Leaf, Link, Node, Slot, Trie, bit, first_difference, hash};
 
-/// Of so few pieces only the needed path is kept: hashing them again for another key costs less than their memory.
+/// The maximum number of leaves and subtrees in a loaded page for which only the requested path is kept in
+/// memory. Rehashing so few for another key is cheaper than retaining them.
 const FEW_PIECES: usize = 32;
 
-/// The first bits of keys. The other bits are zero. No two keys will ever share 248 bits, so a length fits into the
-/// last byte.
+/// A key prefix of `length` bits, padded with zeros. Hashed keys never share 248 bits, so the last byte is
+/// free to hold the length when a prefix is stored in a leaf.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Prefix {
     #[serde(with = "fixed")]
@@ -38,12 +40,12 @@ impl Prefix {
             && (0..whole).all(|at| key[at] == self.bits[at])
     }
 
-    /// The bytes that hold its bits.
+    /// Returns the leading bytes that contain the prefix's bits.
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.bits[..usize::from(self.length.div_ceil(8))]
     }
 
-    /// Its two halves.
+    /// Returns the two prefixes that extend this prefix by a 0 bit and by a 1 bit.
     pub(crate) fn halves(self) -> [Self; 2] {
         let left = Self { length: self.length + 1, ..self };
         let mut right = left;
@@ -52,11 +54,11 @@ impl Prefix {
     }
 }
 
-/// A part of a tree. Parts do not overlap, and are sorted by key.
+/// A single leaf, or an unloaded subtree of the trie. Lists of pieces are sorted by key and do not overlap.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Piece {
     Leaf(Leaf),
-    /// The leaves with this prefix, and their hash. There is at least one.
+    /// A non-empty, unloaded subtree, given by its key prefix and root hash.
     Cold(Prefix, B256),
 }
 
@@ -76,13 +78,14 @@ impl Piece {
     }
 }
 
-/// The root of the tree of these pieces; `None` without any.
+/// Returns the Merkle root of sorted leaves and subtrees, or `None` if `pieces` is empty.
 pub(crate) fn root_of(pieces: &[Piece]) -> Option<B256> {
     let Some((depth, left, right)) = split(pieces) else { return pieces.first().map(Piece::hash) };
     Some(hash::inner_hash(depth, &root_of(left)?, &root_of(right)?))
 }
 
-/// Divides several pieces at the first bit in which they differ.
+/// Splits sorted pieces at the first bit in which their keys differ. Returns `None` for fewer than two
+/// pieces.
 fn split(pieces: &[Piece]) -> Option<(u8, &[Piece], &[Piece])> {
     let [first, .., last] = pieces else { return None };
     let depth = first_difference(first.key(), last.key());
@@ -90,24 +93,25 @@ fn split(pieces: &[Piece]) -> Option<(u8, &[Piece], &[Piece])> {
     Some((depth, left, right))
 }
 
-/// The stored tree. Its methods return only if they succeed.
+/// The on-disk source of a trie's unloaded subtrees. Its methods unwind on failure instead of returning
+/// errors.
 pub(crate) trait ColdPart {
-    /// The pieces below a prefix, each smaller than it. Those near the key are the smallest.
+    /// Expands the subtree at `prefix` into leaves and smaller subtrees, with the most detail near `key`.
     fn below(&self, prefix: Prefix, key: &B256) -> Vec<Piece>;
 
-    /// Reports that the pieces do not have their known hash.
+    /// Reports that loaded data does not match its expected hash, and unwinds.
     fn differs(&self) -> !;
 }
 
 impl Trie {
-    /// The trie with this root, of which nothing is loaded.
+    /// Creates a trie with the given root hash and no loaded nodes.
     pub(crate) fn cold(root: B256) -> Self {
         let mut trie = Self { root_hash: root, is_partial: true, ..Self::default() };
         trie.root = Some(trie.add(&Piece::Cold(Prefix::default(), root)));
         trie
     }
 
-    /// Loads the paths of these keys.
+    /// Loads the paths to `keys` from `stored` into memory.
     pub(crate) fn warm<'a>(&mut self, keys: impl Iterator<Item = &'a B256>, stored: &dyn ColdPart) {
         let Some(_) = self.root.filter(|_| self.is_partial) else { return };
         for key in keys {
@@ -133,15 +137,15 @@ impl Trie {
         }
     }
 
-    /// A copy in which everything is cold, except the paths of these sorted keys. The stored tree must have every change
-    /// of other keys.
+    /// Returns a copy of the trie in which only the paths to `keys` remain loaded. All other keys must be up
+    /// to date in the stored tree.
     pub(crate) fn cooled(&self, keys: &[B256]) -> Self {
         let mut copy = Self { root_hash: self.root_hash, is_partial: true, ..Self::default() };
         copy.root = self.root.map(|root| copy.take(self, root, self.root_hash, &mut keys.to_vec()));
         copy
     }
 
-    /// As [`Trie::prove`]. Cold parts of the path are loaded, and not kept.
+    /// Returns a proof like [`Trie::prove`], temporarily loading any missing parts of the path from `stored`.
     pub(crate) fn prove_through(&self, key: &B256, stored: &dyn ColdPart) -> Proof {
         let (mut steps, Some(mut link)) = (Vec::new(), self.root) else { return self.prove(key) };
         while !link.is_leaf() {
@@ -175,7 +179,8 @@ impl Trie {
             }
             return self.add(&Piece::Cold(Prefix::of(from.piece(lowest).key(), depth), hash));
         }
-        // A key that was removed may leave the node's prefix, so the keys are not sorted by this bit.
+        // A removed key may not share this node's prefix, so even sorted keys need not be ordered by this
+        // bit.
         keys.sort_unstable_by_key(|key| bit(key, depth));
         let (left, right) = keys.split_at_mut(keys.partition_point(|key| bit(key, depth) == 0));
         let left = self.take(from, children[0], hashes[0], left);
@@ -191,7 +196,8 @@ impl Trie {
         }
     }
 
-    /// Adds the tree of these pieces. With a key, everything beside its path stays cold.
+    /// Builds a subtree from `pieces`, and returns its link and hash. If `key` is given, subtrees off its
+    /// path are kept only as hashes.
     fn graft(&mut self, pieces: &[Piece], key: Option<&B256>) -> Option<(Link, B256)> {
         let Some((depth, left, right)) = split(pieces) else {
             return pieces.first().map(|piece| (self.add(piece), piece.hash()));

@@ -1,21 +1,21 @@
-//! The state tree: a batched binary Merkle trie on SHA-256 over hashed keys, in memory. A large one has
-//! only some paths there (`cold.rs`).
+//! The state tree is an in-memory binary Merkle trie over hashed keys. It uses SHA-256 and is updated in
+//! batches. A large trie keeps only some paths in memory (see `cold.rs`).
 //!
-//! **Shape.** Path-compressed (crit-bit): n leaves and n − 1 inner nodes, each of which splits its keys at
-//! the first bit in which they differ. So the shape and the root depend only on the set of leaves, not on the
-//! order of updates.
+//! **Shape.** The trie is path-compressed (crit-bit). It has n leaves and n − 1 inner nodes, each of which
+//! splits its keys at the first bit in which they differ. The shape and the root thus depend only on the set
+//! of leaves, not on the order of updates.
 //!
 //! **Hashes.** An inner node's hash is one SHA-256 compression of `left ‖ right`, starting from a state that
 //! includes the node's split depth. A leaf's hash covers its whole key and its value's hash (`hash.rs`).
-//! Because the depths are included, a path of hashes proves presence and absence ([`proof`]).
+//! Because depths are included, a path of hashes can prove both presence and absence ([`proof`]).
 //!
-//! **Cost.** A batch hashes each node that it touches once (`batch.rs`), and a large batch uses two threads.
-//! A node stores the hashes of its two children side by side, so hashing it reads one cache line and never a
-//! sibling. Links are in an array of their own, so a search reads twelve bytes per node. A leaf takes 64
-//! bytes, an inner node 76.
+//! **Cost.** A batch hashes each affected node once (`batch.rs`), and a large batch uses two threads. A node
+//! stores the hashes of both children together, so hashing it reads one cache line and never visits a
+//! sibling. Links are kept in a separate array, so a search reads twelve bytes per node. A leaf takes 64
+//! bytes, and an inner node 76.
 //!
-//! **Undo.** [`Trie::apply`] returns the batch that undoes the changes. Blocks are often applied only to
-//! build a template or to check them, and then undone.
+//! **Undo.** [`Trie::apply`] returns the batch that undoes its changes, because blocks are often applied only
+//! temporarily, to build a mining template or to validate them.
 
 mod batch;
 mod bulk;
@@ -33,16 +33,16 @@ use synod_types::B256;
 use synod_types::proof::hash;
 use synod_types::proof::hash::bit;
 
-/// The change of one key: the hash of its new value, or `None` to remove it.
+/// An insertion, update or removal of one key in the trie.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Change {
     /// The hashed key.
     pub key: B256,
-    /// The hash of the value.
+    /// The hash of the new value, or `None` to remove the key.
     pub value: Option<B256>,
 }
 
-/// A key and the hash of its value.
+/// A leaf of the trie, which maps a hashed key to the hash of its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Leaf {
     /// The hashed key.
@@ -52,17 +52,17 @@ pub struct Leaf {
 }
 
 impl Leaf {
-    /// The leaf's hash in the tree.
+    /// Returns the leaf's Merkle hash, which covers its key and value hash.
     fn hash(&self) -> B256 {
         hash::leaf_hash(&self.key, &self.value)
     }
 }
 
-/// The trie.
+/// A path-compressed binary Merkle trie that maps hashed keys to value hashes.
 #[derive(Debug, Clone, Default)]
 pub struct Trie {
     root: Option<Link>,
-    /// The hash of the node or leaf that `root` links to; unused when there is none.
+    /// The Merkle root. The value is meaningless if the trie is empty.
     root_hash: B256,
     nodes: Vec<Node>,
     /// The hashes of each node's children.
@@ -70,19 +70,20 @@ pub struct Trie {
     leaves: Vec<Leaf>,
     free_nodes: Vec<u32>,
     free_leaves: Vec<u32>,
-    /// Whether it may have cold links.
+    /// True if some subtrees may not be loaded, and are represented only by their hashes.
     is_partial: bool,
 }
 
-/// An inner node's links.
+/// An inner node of the trie. Its children's hashes are stored in a separate array.
 #[derive(Debug, Clone, Copy)]
 struct Node {
     children: [Link; 2],
-    /// The bit at which the two sides differ.
+    /// The index of the key bit that selects the left or right child.
     depth: u8,
 }
 
-/// An index into `nodes`, or into `leaves` with the top bit set. The next bit marks a cold link.
+/// A reference to a trie node: an index into `nodes`, or into `leaves` if the top bit is set. The second bit
+/// marks a leaf that stands for an unloaded subtree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Link(u32);
 
@@ -111,7 +112,7 @@ impl Link {
     }
 }
 
-/// The place that holds a link.
+/// The location of a link in the trie: either the root, or one child of an inner node.
 #[derive(Debug, Clone, Copy)]
 enum Slot {
     Root,
@@ -119,22 +120,22 @@ enum Slot {
 }
 
 impl Trie {
-    /// The number of leaves.
+    /// Returns the number of leaves.
     pub fn len(&self) -> usize {
         self.leaves.len() - self.free_leaves.len()
     }
 
-    /// Returns whether there are no leaves.
+    /// Returns true if the trie has no leaves.
     pub fn is_empty(&self) -> bool {
         self.root.is_none()
     }
 
-    /// The root.
+    /// Returns the Merkle root of the trie.
     pub fn root(&self) -> B256 {
         if self.root.is_some() { self.root_hash } else { empty_root() }
     }
 
-    /// The hash of the value under `key`.
+    /// Returns the hash of the value under `key`, or `None` if the key is absent.
     pub fn value(&self, key: &B256) -> Option<B256> {
         let mut link = self.root?;
         while !link.is_leaf() {
@@ -145,13 +146,13 @@ impl Trie {
         (leaf.key == *key).then_some(leaf.value)
     }
 
-    /// The memory that its nodes and leaves fill, in bytes. Room that was never written is not counted.
+    /// Returns the memory occupied by nodes and leaves in bytes, excluding spare capacity.
     pub(crate) fn filled_bytes(&self) -> usize {
         self.nodes.len() * (size_of::<Node>() + size_of::<[B256; 2]>())
             + self.leaves.len() * size_of::<Leaf>()
     }
 
-    /// The memory used by the trie, in bytes.
+    /// Returns the memory allocated by the trie in bytes, including spare capacity.
     pub fn memory_bytes(&self) -> usize {
         self.nodes.capacity() * size_of::<Node>()
             + self.hashes.capacity() * size_of::<[B256; 2]>()
@@ -160,7 +161,7 @@ impl Trie {
     }
 }
 
-/// The first bit in which two different keys differ.
+/// Returns the index of the first bit in which two keys differ. Panics if the keys are equal.
 fn first_difference(a: &B256, b: &B256) -> u8 {
     let byte = a.iter().zip(b.iter()).position(|(a, b)| a != b).expect("the keys differ");
     let bits = (a.0[byte] ^ b.0[byte]).leading_zeros();

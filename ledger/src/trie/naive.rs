@@ -1,12 +1,12 @@
-//! A naive trie for tests only: written from the description in [`super`], with recursion over a map. It
-//! shares only SHA-256 with the real one, and hashes everything each time.
+//! A simple reference implementation of the trie, for tests. It follows the description in [`super`], shares
+//! only SHA-256 with the real trie, and recomputes all hashes recursively each time.
 
 use std::collections::BTreeMap;
 
 use sha2::{Digest, Sha256, block_api::compress256};
 use synod_types::B256;
 
-/// The root of `leaves`, a map from keys to value hashes.
+/// Computes the Merkle root of `leaves`, a map from keys to value hashes.
 pub(super) fn root(leaves: &BTreeMap<B256, B256>) -> B256 {
     let all: Vec<_> = leaves.iter().map(|(key, value)| (bits(key), *key, *value)).collect();
     if all.is_empty() { digest(b"synod/trie/empty/v1") } else { subtree(&all, 0) }
@@ -24,7 +24,7 @@ fn subtree(leaves: &[(Vec<bool>, B256, B256)], depth: usize) -> B256 {
     two_blocks(tag, depth as u8, subtree(&left, depth + 1), subtree(&right, depth + 1))
 }
 
-/// SHA-256 without its padding over a tag block and a content block.
+/// Computes an unpadded SHA-256 over two blocks: the tag and depth, followed by `left` and `right`.
 fn two_blocks(tag: &[u8], depth: u8, left: B256, right: B256) -> B256 {
     let mut first = tag.to_vec();
     first.resize(63, 0);

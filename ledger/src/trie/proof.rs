@@ -1,4 +1,4 @@
-//! Makes the proofs that a key has a value or is absent.
+//! Builds Merkle proofs that a key has a given value or is absent.
 
 use synod_types::B256;
 pub use synod_types::proof::path::{End, PROOF_LIMIT, Proof, ProofError, Step};
@@ -6,7 +6,7 @@ pub use synod_types::proof::path::{End, PROOF_LIMIT, Proof, ProofError, Step};
 use super::{Trie, bit};
 
 impl Trie {
-    /// The path towards `key`. It proves the value of `key` under [`Trie::root`], or its absence.
+    /// Returns a Merkle proof of the value of `key`, or of its absence, against [`Trie::root`].
     pub fn prove(&self, key: &B256) -> Proof {
         let mut steps = Vec::new();
         let Some(mut link) = self.root else {

@@ -1,5 +1,5 @@
-//! Adds and removes leaves, one at a time. The hashes of moved subtrees move with them; the hashes above are
-//! computed later, once for the batch.
+//! Inserts and removes single leaves. Moved subtrees keep their hashes, and the ancestors' hashes are
+//! recomputed later, once per batch.
 
 use synod_types::B256;
 
@@ -22,8 +22,8 @@ impl Trie {
         self.split(leaf, root, depth);
     }
 
-    /// Puts a new inner node above the leaf, at the place where the path from `root` towards it passes bit
-    /// `depth`.
+    /// Inserts `leaf` under a new inner node that splits at bit `depth`, at the matching point on the leaf's
+    /// path from `root`.
     fn split(&mut self, leaf: Leaf, root: Link, depth: u8) {
         let mut slot = Slot::Root;
         let mut link = root;

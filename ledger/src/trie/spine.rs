@@ -1,11 +1,11 @@
-//! Computes a tree's root from leaves that arrive one by one, in the order of their keys.
+//! Computes a trie's root from a stream of leaves in key order, so that each chunk of a large state can be
+//! verified on arrival.
 //!
-//! The path from the root to a leaf divides the tree into three parts: the left of the path, the leaf, and
-//! the right. A reader who has all leaves up to this one can compute the left side of every node on the path.
-//! The hashes on the right, a few for each leaf, are sent along ([`Side`]). If both together give the root,
-//! the leaves so far are exactly the tree's first ones, since a node's hash covers its depth and both sides,
-//! and a leaf's hash covers its whole key and value. So each part of a large state can be checked when it
-//! arrives.
+//! The path from the root to a leaf divides the tree into a left part, the leaf, and a right part. A verifier
+//! that has all leaves up to this leaf can compute the left siblings along the path. The few right siblings
+//! are sent as a proof ([`Side`]). If together they produce the root, the received leaves are exactly the
+//! first leaves of the tree. This holds because a node's hash covers its depth and both children, and a
+//! leaf's hash covers its whole key and value.
 
 use std::ops::Range;
 
@@ -15,26 +15,28 @@ use synod_types::codec::fixed;
 
 use super::{Leaf, first_difference, hash};
 
-/// The other side of a node on a path.
+/// The sibling subtree at one node of a Merkle path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Side {
-    /// The bit at which the node splits.
+    /// The index of the key bit at which the node splits.
     pub depth: u8,
-    /// The hash of that side.
+    /// The root hash of the sibling subtree.
     #[serde(with = "fixed")]
     pub hash: B256,
 }
 
-/// The path to the latest leaf, with the hashes of everything to its left.
+/// A streaming Merkle root calculator for leaves in ascending key order. It keeps only the latest leaf and
+/// the left siblings on its path.
 #[derive(Debug, Clone, Default)]
 pub struct Spine {
-    /// From the root downwards, so the depths increase.
+    /// The left siblings on the path to the latest leaf, ordered from the root downwards.
     left: Vec<Side>,
     last: Option<Leaf>,
 }
 
 impl Spine {
-    /// Adds the next leaf. Returns false, and ignores the leaf, if its key is not above the last one's.
+    /// Adds the next leaf. Returns false, and ignores the leaf, if its key is not greater than the previous
+    /// key.
     pub fn push(&mut self, leaf: Leaf) -> bool {
         let Some(last) = &self.last else {
             self.last = Some(leaf);
@@ -53,8 +55,8 @@ impl Spine {
         true
     }
 
-    /// Computes the root, given the hashes to the right of the path, from the root downwards. After the last
-    /// leaf `right` is empty. `None` before the first leaf.
+    /// Computes the tree's root, or returns `None` if no leaf has been added. `right` holds the right
+    /// siblings on the latest leaf's path, from the root downwards, and is empty for the tree's last leaf.
     pub fn root(&self, right: &[Side]) -> Option<B256> {
         let mut hash = self.last.as_ref()?.hash();
         let mut left = self.left.iter().rev().peekable();
@@ -74,8 +76,7 @@ impl Spine {
     }
 }
 
-/// The same path from the other end: the leaves arrive in descending order, and each one's right side is
-/// known once it has arrived.
+/// Computes the right siblings on each leaf's Merkle path, from a stream of leaves in descending key order.
 #[derive(Debug, Clone, Default)]
 pub struct Backward {
     right: Vec<Side>,
@@ -83,10 +84,10 @@ pub struct Backward {
 }
 
 impl Backward {
-    /// Adds the next lower leaf.
+    /// Adds the next leaf in descending key order.
     ///
     /// # Panics
-    /// When its key is not below the previous one's.
+    /// Panics if the key is not less than the previous key.
     pub fn push(&mut self, leaf: Leaf) {
         if let Some(last) = &self.last {
             assert!(leaf.key < last.key, "leaves arrive in order");
@@ -100,7 +101,7 @@ impl Backward {
         self.last = Some(leaf);
     }
 
-    /// The hashes to the right of the path to the latest leaf, from the root downwards.
+    /// Returns the right siblings on the path to the latest leaf, from the root downwards.
     pub fn right(&self) -> &[Side] {
         &self.right
     }
@@ -119,7 +120,7 @@ mod tests {
         leaves
     }
 
-    /// After each leaf, together with the hashes to its right, the root is the whole tree's.
+    /// Checks that every prefix of the leaves, together with its right siblings, produces the tree's root.
     #[test]
     fn every_beginning_of_the_leaves_is_proven_by_what_lies_right_of_it() {
         for count in 1..=40 {
@@ -142,7 +143,7 @@ mod tests {
         }
     }
 
-    /// The next check finds any leaf that was left out, changed, repeated or added.
+    /// Checks that verification detects an omitted, changed, repeated or added leaf.
     #[test]
     fn a_beginning_that_is_not_the_trees_is_not_proven() {
         let leaves = leaves(24);
@@ -171,14 +172,16 @@ mod tests {
     }
 }
 
-/// Finds the hashes to the right of some marked leaves, while all leaves arrive in ascending order.
+/// Computes the right siblings on the Merkle paths of selected (marked) leaves, in one pass over all leaves
+/// in ascending order.
 #[derive(Debug, Default)]
 pub(crate) struct Marks {
-    /// As in a [`Spine`]. Each side has the marks of its leaves.
+    /// The left siblings on the latest leaf's path, as in a [`Spine`], each with the range of marked leaves
+    /// that it contains.
     left: Vec<(Side, Range<usize>)>,
-    /// The latest leaf, and the number of marks before it.
+    /// The latest leaf, and the number of marked leaves before it.
     last: Option<(Leaf, usize)>,
-    /// For each mark the sides so far, from the leaf upwards.
+    /// For each marked leaf, the right siblings found so far, from the leaf upwards.
     rights: Vec<Vec<Side>>,
 }
 
@@ -194,14 +197,15 @@ impl Marks {
         self.rights.extend(is_marked.then(Vec::new));
     }
 
-    /// The root, and for each mark the sides from the root downwards.
+    /// Returns the tree's root, and the right siblings of each marked leaf from the root downwards.
     pub(crate) fn finish(mut self) -> Option<(B256, Vec<Vec<Side>>)> {
         let (root, _) = self.close(None)?;
         self.rights.iter_mut().for_each(|right| right.reverse());
         Some((root, self.rights))
     }
 
-    /// Completes the nodes below a depth. Returns their hash, and the number of marks before them.
+    /// Hashes the open nodes deeper than `depth`. Returns the resulting subtree's hash, and the number of
+    /// marked leaves before that subtree.
     fn close(&mut self, depth: Option<u8>) -> Option<(B256, usize)> {
         let (mut hash, mut first) = self.last.map(|(leaf, first)| (leaf.hash(), first))?;
         while let Some((side, marks)) = self.left.pop_if(|(side, _)| Some(side.depth) > depth) {

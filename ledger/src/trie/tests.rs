@@ -1,4 +1,5 @@
-//! Compares the trie with the naive one over random histories, and tests proofs and tampered proofs.
+//! Compares the trie with the reference implementation over random updates, and tests valid and tampered
+//! proofs.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Contracts in a ledger with a small window and an index: calls, searches for events, and the state after a restart.
+//! Tests contract calls, event searches and restarts on a ledger with an index and a small in-memory window.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! A committee changes itself: in blocks, over restarts, rewinds and checkpoints.
+//! Tests committee changes in blocks, and across restarts, rewinds and checkpoints.
 
 use synod_ledger::execution::committee::CHANGE_GAS;
 use synod_ledger::execution::{Proposal, intrinsic_gas};

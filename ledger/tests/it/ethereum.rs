@@ -1,4 +1,5 @@
-//! Transactions of Ethereum's tools in blocks: the same fees, nonces and contracts as native ones.
+//! Tests that Ethereum transactions follow the same rules for fees, nonces and contracts as native
+//! transactions.
 
 use synod_ledger::execution::Proposal;
 use synod_ledger::state::StateRead;

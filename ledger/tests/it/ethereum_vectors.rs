@@ -1,4 +1,4 @@
-//! The official transaction tests of Ethereum, read by our decoder and charged by our ledger.
+//! Runs Ethereum's official transaction tests against this project's decoder and gas calculation.
 
 use std::path::{Path, PathBuf};
 

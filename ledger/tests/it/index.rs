@@ -1,4 +1,5 @@
-//! STO-4: whatever is in the index's folder, the ledger starts, reports it, and has the same contents.
+//! Tests that the ledger starts with the same contents whatever the index directory holds, and reports what
+//! it found (STO-4).
 
 use std::path::{Path, PathBuf};
 

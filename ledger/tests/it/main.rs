@@ -1,4 +1,4 @@
-//! The ledger through its public interface.
+//! Tests the ledger through its public interface.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,5 +1,5 @@
-//! The ledger over the real log code: what was committed is there after a restart, what was not may be gone, and
-//! reorganisations survive (STO-1, A14).
+//! Tests the ledger on the real block log. Committed blocks and reorganisations must survive a restart, while
+//! uncommitted blocks may be lost (STO-1, A14).
 
 use synod_ledger::disk::{Disk, RealDisk};
 use synod_ledger::execution::Proposal;

@@ -1,4 +1,5 @@
-//! The rules of new networks in blocks: delegation, the floor for data, the cap on gas, and contracts in the genesis.
+//! Tests the rules of new networks in blocks: EIP-7702 delegation, the calldata floor, the transaction gas
+//! cap, and genesis contracts.
 
 use synod_ledger::execution::{LeftOut, Proposal};
 use synod_ledger::state::StateRead;

@@ -1,7 +1,8 @@
-//! Random chains with faults, contracts, odd times and reorganisations. The ledger must agree with the naive one (A2,
-//! A4), with a chain built without reorganisations (A14), and with itself after a restart (A14).
+//! Tests random chains with invalid transactions, contracts, unusual timestamps and reorganisations. The
+//! ledger must agree with the reference ledger (A2, A4), with a chain built without reorganisations (A14),
+//! and with itself after a restart (A14).
 //!
-//! `SYNOD_CHAINS` sets how many chains are tried (20 by default).
+//! `SYNOD_CHAINS` sets the number of chains (20 by default).
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Readers share the block log with its writer, and do not wait for the writer's sync.
+//! Tests that readers of the block log are not blocked while the writer syncs.
 
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};

@@ -1,4 +1,4 @@
-//! Refused blocks: the reasons, and that they do not change the ledger.
+//! Tests that invalid blocks are rejected with the right reason, and leave the ledger unchanged.
 
 use synod_ledger::execution::{LeftOut, Proposal, Rules};
 use synod_ledger::testing::{account, genesis, key, signed, transfer, unsigned};

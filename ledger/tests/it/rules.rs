@@ -1,5 +1,5 @@
-//! Rules that a committee amends, and the lists of who may send and deploy. No pool stands before the ledger here, so
-//! each payload is one that a lying primary could propose.
+//! Tests rule amendments and the allowlists for sending and deploying. No mempool filters the transactions
+//! here, so the payloads are those that a Byzantine leader could propose.
 
 use synod_ledger::call::Bounds;
 use synod_ledger::execution::lists::{self, Register};

@@ -1,5 +1,5 @@
-//! The result of a transaction if it were sent now: it sees the next block's number and time, and runs after the
-//! sender's own waiting transactions.
+//! Tests the simulation of a transaction in the next block. It must see that block's number and time, and run
+//! after the sender's pending transactions.
 
 use synod_ledger::call::{Bounds, CallError};
 use synod_ledger::overrides::{AccountOverride, BlockOverride, Overrides, Question};

@@ -1,5 +1,5 @@
-//! STO-10: what sled 0.34 pulls in and nobody maintains is excused by name and with a reason, and comes with sled
-//! alone: when sled leaves, so do the excuses.
+//! Checks that each unmaintained dependency of sled 0.34 has a named, justified exception, and is used only
+//! by sled (STO-10). Removing sled would thus remove all of these exceptions.
 
 use std::path::Path;
 

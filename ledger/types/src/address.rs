@@ -1,25 +1,25 @@
-//! Addresses: how they are derived from keys, and how they are written.
+//! Derives account addresses from public keys, and parses and formats them.
 //!
 //! A native account's address is the last 20 bytes of SHA-256("synod/address/v1" ‖ scheme ‖ public key)
-//! (CRY-2). As text it is `0x` and 40 hex digits, and the case of the letters is a checksum (EIP-55). A
-//! mixed-case address with a wrong checksum is refused, because a typing error could lose money.
+//! (CRY-2). Its text form is `0x` and 40 hex digits, in which the case of the letters is a checksum (EIP-55).
+//! A mixed-case address with a wrong checksum is rejected, because a typing error could lose funds.
 
 use alloy_primitives::Address;
 
 use crate::hash::{sha256, sha256_each};
 use crate::keys::PublicKey;
 
-/// The byte for ed25519 in the hashed input of an address.
+/// The signature scheme byte for ed25519, which is hashed with the public key to derive an address.
 pub const SCHEME_ED25519: u8 = 0;
 const TAG: &[u8] = b"synod/address/v1";
 
-/// The address of the account that `key` owns.
+/// Returns the address of the native account that `key` controls.
 pub fn address_of(key: &PublicKey) -> Address {
     let digest = sha256(&[TAG, &[SCHEME_ED25519], &key.0]);
     Address::from_slice(&digest[12..])
 }
 
-/// [`address_of`] for many keys.
+/// Computes [`address_of`] for many keys, hashing them as a batch.
 pub(crate) fn addresses_of(keys: impl Iterator<Item = PublicKey>) -> Vec<Address> {
     let digests = sha256_each(keys, |key, bytes| {
         bytes.extend_from_slice(TAG);
@@ -29,16 +29,16 @@ pub(crate) fn addresses_of(keys: impl Iterator<Item = PublicKey>) -> Vec<Address
     digests.into_iter().map(Address::from_word).collect()
 }
 
-/// Why a text is not an address.
+/// An error from parsing an address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
-    /// It is not `0x` and 40 hex digits.
+    /// The text is not `0x` followed by 40 hex digits.
     #[error("an address is 0x followed by 40 hex digits")]
     Form,
-    /// The case of its letters does not match EIP-55.
+    /// The text is in mixed case, but fails the EIP-55 checksum.
     #[error("the address's checksum is wrong: one of its characters was mistyped; expected {expected}")]
     Checksum {
-        /// The same digits with the right case.
+        /// The address with the correct EIP-55 capitalisation.
         expected: String,
     },
 }

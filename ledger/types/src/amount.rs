@@ -1,34 +1,34 @@
-//! Amounts of money as text.
+//! Parses and formats amounts of the native coin.
 //!
-//! The coin is SYN, which has 10^18 wei. A plain number is in SYN; the suffixes `syn`, `gwei` and `wei`
-//! select a unit. Amounts are exact: an amount with a fraction of a wei is refused, never rounded.
+//! One SYN is 10^18 wei. A plain number is in SYN, and the suffixes `syn`, `gwei` and `wei` select a unit.
+//! Amounts are exact: a fraction of a wei is rejected, never rounded.
 
 use alloy_primitives::U256;
 
-/// Decimal places of SYN.
+/// The number of decimal places of an amount in SYN.
 pub const SYN_DECIMALS: usize = 18;
-/// Decimal places of gwei.
+/// The number of decimal places of an amount in gwei.
 pub const GWEI_DECIMALS: usize = 9;
-/// The wei in one gwei.
+/// The number of wei in one gwei.
 pub const GWEI: u128 = 1_000_000_000;
-/// The wei in one SYN.
+/// The number of wei in one SYN.
 pub const SYN: u128 = 1_000_000_000_000_000_000;
 
-/// Why a text is not an amount.
+/// An error from parsing an amount.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AmountError {
-    /// It is not a plain decimal number with an optional unit.
+    /// The text is not a plain decimal number with an optional unit.
     #[error("{0:?} is not an amount: write 12.5, 12.5syn, 3gwei or 100wei, without commas or exponents")]
     Form(String),
-    /// It has more decimal places than the unit.
+    /// The amount has more decimal places than its unit allows.
     #[error("{text:?} has more than {places} decimal places, and amounts are exact")]
     TooFine {
-        /// The text.
+        /// The rejected input.
         text: String,
         /// The unit's number of decimal places.
         places: usize,
     },
-    /// It is 2^256 wei or more.
+    /// The amount is 2^256 wei or more.
     #[error("{0:?} is more money than an account can hold")]
     TooLarge(String),
 }
@@ -72,7 +72,7 @@ pub fn format_gwei(wei: U256) -> String {
     format_decimal(wei, GWEI_DECIMALS)
 }
 
-/// `amount` divided by 10^`places`, exactly and without trailing zeros: `12.5`.
+/// Formats `amount` divided by 10^`places`, exactly and without trailing zeros, such as `12.5`.
 #[doc(hidden)]
 pub fn format_decimal(amount: impl std::fmt::Display, places: usize) -> String {
     let digits = format!("{:0>width$}", amount.to_string(), width = places + 1);

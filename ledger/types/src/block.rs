@@ -1,10 +1,9 @@
-//! Blocks: an 80-byte header in Bitcoin's layout, a commitment whose hash is in the header, and the
-//! transactions.
+//! Defines blocks. A block consists of an 80-byte header in Bitcoin's layout, a commitment whose hash is in
+//! the header, and the transactions.
 //!
-//! Miners search over the header, and external miners and header-only clients know nothing else. All other
-//! data (heights, roots, fees, the proposer) are in the [`Commitment`]. Its SHA-256 takes the header's field
-//! for the Merkle root. The extra nonce is the commitment's last field, so a miner who changes it rehashes
-//! only the end.
+//! External miners and header-only clients need only the header. All other fields, such as the height, roots,
+//! fees and proposer, are in the [`Commitment`], whose SHA-256 takes the place of Bitcoin's Merkle root. The
+//! extra nonce is the commitment's last field, so a miner that changes it rehashes only the end.
 
 use std::fmt;
 use std::str::FromStr;
@@ -19,7 +18,7 @@ use crate::transaction::Transaction;
 
 /// The current version of [`Commitment::format`].
 pub const FORMAT_VERSION: u32 = 1;
-/// The version of new headers.
+/// The value of the `version` field in new block headers.
 pub const HEADER_VERSION: u32 = 1;
 /// The length of a header, in bytes.
 pub const HEADER_LENGTH: usize = 80;
@@ -31,12 +30,13 @@ pub const HEADER_LENGTH: usize = 80;
 pub struct BlockHash(#[serde(with = "fixed")] pub B256);
 
 impl BlockHash {
-    /// The number that proof of work compares with the target.
+    /// Returns the hash as the integer that proof of work compares with the target.
     pub fn to_number(self) -> U256 {
         U256::from_le_bytes(self.0.0)
     }
 
-    /// The hash whose bytes are in the opposite order. Contracts and Ethereum's tools show a block's hash that way.
+    /// Returns the hash with its bytes reversed. This converts between the printed order and the order that
+    /// contracts and Ethereum tools use.
     #[must_use]
     pub fn reversed(mut self) -> Self {
         self.0.0.reverse();
@@ -69,21 +69,21 @@ impl FromStr for BlockHash {
 pub struct Header {
     /// The header's version.
     pub version: u32,
-    /// The hash of the block below. The genesis block has the genesis hash here.
+    /// The hash of the parent block. In block 0, this is the hash of the genesis document.
     pub parent: BlockHash,
-    /// SHA-256 of the [`Commitment`].
+    /// The SHA-256 hash of the block's [`Commitment`].
     #[serde(with = "fixed")]
     pub commitment: B256,
-    /// Whole seconds since the Unix epoch.
+    /// The block's timestamp, in whole seconds since the Unix epoch.
     pub time: u32,
-    /// The target in compact form; 0 under a committee.
+    /// The proof-of-work target in Bitcoin's compact form, or 0 under a committee.
     pub bits: u32,
-    /// The miner changes it to find a valid hash; 0 under a committee.
+    /// The value that a miner varies to find a valid hash, or 0 under a committee.
     pub nonce: u32,
 }
 
 impl Header {
-    /// The header's 80 bytes.
+    /// Returns the header's 80-byte encoding.
     pub fn to_bytes(&self) -> [u8; HEADER_LENGTH] {
         let mut bytes = [0; HEADER_LENGTH];
         bytes[0..4].copy_from_slice(&self.version.to_le_bytes());
@@ -95,7 +95,7 @@ impl Header {
         bytes
     }
 
-    /// Reads a header. Any 80 bytes are valid.
+    /// Decodes a header. Decoding cannot fail, because any 80 bytes form a header.
     pub fn from_bytes(bytes: &[u8; HEADER_LENGTH]) -> Self {
         let word = |at: usize| u32::from_le_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]]);
         Self {
@@ -108,40 +108,41 @@ impl Header {
         }
     }
 
-    /// The block's hash.
+    /// Returns the block's hash, the double SHA-256 of the header.
     pub fn hash(&self) -> BlockHash {
         BlockHash(sha256d(&self.to_bytes()))
     }
 }
 
-/// The block's data that the header does not hold itself. The header has their hash.
+/// The block fields that do not fit into the 80-byte header, which commits to them by hash.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Commitment {
-    /// The format's version, now [`FORMAT_VERSION`].
+    /// The version of the commitment's format, currently [`FORMAT_VERSION`].
     pub format: u32,
-    /// The block's place in the order.
+    /// The block's consensus position (epoch and slot).
     pub position: Position,
-    /// Its height.
+    /// The block's height.
     pub height: Height,
-    /// The milliseconds within the header's second, 0 to 999.
+    /// The millisecond part of the block's timestamp, from 0 to 999. The seconds are in the header.
     pub millis: u16,
-    /// [`list_root`](crate::hash::list_root) of the transactions' canonical bytes, witnesses included.
+    /// The Merkle root ([`list_root`](crate::hash::list_root)) of the encoded transactions, including their
+    /// signatures.
     #[serde(with = "fixed")]
     pub transactions_root: B256,
     /// The state tree's root after this block.
     #[serde(with = "fixed")]
     pub state_root: B256,
-    /// [`list_root`](crate::hash::list_root) of the receipts' canonical bytes.
+    /// The Merkle root ([`list_root`](crate::hash::list_root)) of the encoded receipts.
     #[serde(with = "fixed")]
     pub receipts_root: B256,
     /// The bloom filter of the receipts' logs.
     #[serde(with = "fixed")]
     pub logs_bloom: Bloom,
-    /// Gas used by all transactions.
+    /// The total gas used by the block's transactions.
     pub gas_used: Gas,
     /// The block's gas limit.
     pub gas_limit: Gas,
-    /// Wei burnt for each unit of gas.
+    /// The block's base fee, which is burnt, in wei per gas.
     pub base_fee: u128,
     /// The proposer's account.
     #[serde(with = "fixed")]
@@ -152,21 +153,22 @@ pub struct Commitment {
     /// The hash of the next epoch's committee record, if this block ends the epoch; otherwise zero.
     #[serde(with = "fixed")]
     pub next_committee: B256,
-    /// A miner changes it when all header nonces are used up.
+    /// An additional nonce, which a miner changes after exhausting the header's 32-bit nonce.
     pub extra_nonce: u64,
 }
 
 impl Commitment {
-    /// The commitment's hash, which the header holds.
+    /// Returns the commitment's hash, as stored in the block header.
     pub fn digest(&self) -> B256 {
         sha256(&[&codec::encode(self)])
     }
 }
 
-/// The input of execution, decided by the consensus protocol. The ledger builds the block from it.
+/// The batch of transactions and metadata that the consensus protocol decides. The ledger executes a payload
+/// to build a block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Payload {
-    /// The block's time.
+    /// The block's timestamp.
     pub time: UnixMillis,
     /// The proposer's account.
     #[serde(with = "fixed")]
@@ -174,53 +176,53 @@ pub struct Payload {
     /// The account that receives the tips and the reward.
     #[serde(with = "fixed")]
     pub fee_recipient: Address,
-    /// In the order of execution.
+    /// The transactions, in execution order.
     pub transactions: Vec<Transaction>,
 }
 
-/// A whole block.
+/// A complete block, with its header, commitment and transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Block {
-    /// Its hash is the block's hash.
+    /// The 80-byte header, whose hash identifies the block.
     pub header: Header,
-    /// The header has its hash.
+    /// The remaining block fields, which the header commits to by hash.
     pub commitment: Commitment,
     /// The transactions, in order.
     pub transactions: Vec<Transaction>,
 }
 
-/// Why a block's parts do not match.
+/// The way in which a block's body is inconsistent with its header.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BodyMismatch {
-    /// The commitment is not the header's.
+    /// The commitment does not match its hash in the header.
     #[error("the commitment does not match the header")]
     Commitment,
-    /// The transactions are not the commitment's.
+    /// The transactions do not match the transactions root in the commitment.
     #[error("the transactions do not match the commitment")]
     Transactions,
-    /// The milliseconds are above 999.
+    /// The millisecond part of the timestamp is above 999.
     #[error("the commitment has {0} milliseconds, but at most 999 are allowed")]
     Millis(u16),
 }
 
 impl Block {
-    /// The block's hash.
+    /// Returns the block's hash.
     pub fn hash(&self) -> BlockHash {
         self.header.hash()
     }
 
-    /// The block's height.
+    /// Returns the block's height.
     pub fn height(&self) -> Height {
         self.commitment.height
     }
 
-    /// The block's time: the header's seconds and the commitment's milliseconds.
+    /// Returns the block's timestamp, which combines the header's seconds and the commitment's milliseconds.
     pub fn time(&self) -> UnixMillis {
         UnixMillis(u64::from(self.header.time) * 1000 + u64::from(self.commitment.millis))
     }
 
-    /// Checks that this body belongs to the header (POW-6). A mismatch does not make the header invalid: the
-    /// sender of the body is to blame, and another body may match.
+    /// Checks that the commitment and transactions match the header (POW-6). A mismatch is the fault of the
+    /// peer that sent the body, and does not make the header invalid.
     pub fn check_body(&self) -> Result<(), BodyMismatch> {
         if self.commitment.digest() != self.header.commitment {
             return Err(BodyMismatch::Commitment);
@@ -234,7 +236,7 @@ impl Block {
         Ok(())
     }
 
-    /// The payload from which the ledger can build this block again.
+    /// Returns the payload from which the ledger can rebuild this block.
     pub fn payload(&self) -> Payload {
         Payload {
             time: self.time(),
@@ -244,20 +246,20 @@ impl Block {
         }
     }
 
-    /// The canonical bytes, as stored and sent.
+    /// Returns the block's canonical encoding, as stored on disk and sent to peers.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(1024 + 256 * self.transactions.len());
         codec::encode_into(&mut bytes, self);
         bytes
     }
 
-    /// Reads canonical bytes, at most [`BLOCK_LIMIT`] of them.
+    /// Decodes a block from its canonical encoding, which is limited to [`BLOCK_LIMIT`] bytes.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         codec::decode::<Self, BLOCK_LIMIT>(bytes)
     }
 }
 
-/// The Merkle root of the transactions' canonical bytes.
+/// Returns the Merkle root of the transactions' canonical encodings.
 pub fn transactions_root(transactions: &[Transaction]) -> B256 {
     encoded_root(transactions)
 }

@@ -1,12 +1,12 @@
-//! The canonical encoding: how values become bytes, and bytes become values.
+//! Implements the canonical binary encoding.
 //!
-//! One bincode configuration is used for everything that is hashed, signed, stored or sent: big-endian
-//! integers of fixed width, so that each value has one encoding. The caller of `decode` sets a size limit.
-//! Trailing bytes are refused. The decoded value is encoded again and compared, so that no value has two
-//! accepted encodings.
+//! Everything that is hashed, signed, stored or sent uses one bincode configuration, with fixed-width
+//! big-endian integers. `decode` enforces a size limit set by the caller, and rejects trailing bytes. It also
+//! re-encodes the value and compares the result with the input, so that each value has exactly one accepted
+//! encoding.
 //!
-//! Hashes, addresses and 256-bit numbers are encoded as plain bytes through [`fixed`] (serde's own form would
-//! put a length before each). In JSON the same adapters write `0x` hex.
+//! Hashes, addresses and 256-bit numbers are encoded as raw bytes through [`fixed`], because serde's default
+//! would add a length prefix. In JSON, the same adapters write `0x`-prefixed hex.
 
 use bincode::config::{BigEndian, Configuration, Fixint, Limit, NoLimit};
 use bincode::enc::write::Writer;
@@ -14,68 +14,69 @@ use bincode::error::EncodeError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The largest encoding of a transaction, in bytes. It bounds what one transaction can take of a pool's
-/// memory.
+/// The maximum encoded size of a transaction, in bytes. It bounds the mempool memory that one transaction can
+/// use.
 pub const TRANSACTION_LIMIT: usize = 128 * 1024;
-/// The largest encoding of a block, in bytes: 4 MiB of transactions, with room for the header and the
+/// The maximum encoded size of a block, in bytes: 4 MiB of transactions, plus space for the header and
 /// commitment.
 pub const BLOCK_LIMIT: usize = 4 * 1024 * 1024 + 64 * 1024;
 
 const ENCODE: Configuration<BigEndian, Fixint, NoLimit> =
     bincode::config::standard().with_big_endian().with_fixed_int_encoding();
 
-/// Why bytes cannot be decoded. The texts are part of receipts
-/// ([`ChangeError`](crate::committee::ChangeError)), so they must never change.
+/// An error from decoding the canonical encoding. The messages can appear in receipts (through
+/// [`ChangeError`](crate::committee::ChangeError)), so they must never change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The bytes do not match the type's layout, or exceed the limit.
     #[error("malformed bytes: {0}")]
     Malformed(String),
-    /// There are bytes after the value.
+    /// The given number of bytes remain after the decoded value.
     #[error("{0} bytes follow the value")]
     Trailing(usize),
-    /// The value has another encoding, which is the canonical one.
+    /// The input decodes to a value, but is not that value's canonical encoding.
     #[error("not the canonical encoding")]
     NotCanonical,
-    /// There are more bytes than the limit allows.
+    /// The input exceeds the size limit.
     #[error("{length} bytes, where at most {limit} are allowed")]
     TooLong {
-        /// The number of bytes.
+        /// The length of the input, in bytes.
         length: usize,
-        /// The limit.
+        /// The maximum allowed length, in bytes.
         limit: usize,
     },
 }
 
-/// The canonical bytes of `value`.
+/// Returns the canonical encoding of `value`.
 ///
 /// # Panics
-/// Only when a type's own `Serialize` fails, which never happens for ours.
+/// Panics if the type's `Serialize` implementation fails, which never happens for this project's types.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(USUAL_LENGTH);
     encode_into(&mut bytes, value);
     bytes
 }
 
-/// Appends the canonical bytes of `value`. Reuse one buffer for many values to avoid allocations.
+/// Appends the canonical encoding of `value` to `bytes`, which lets callers reuse a buffer.
 ///
 /// # Panics
-/// Only when a type's own `Serialize` fails, which never happens for ours.
+/// Panics if the type's `Serialize` implementation fails, which never happens for this project's types.
 pub fn encode_into<T: Serialize + ?Sized>(bytes: &mut Vec<u8>, value: &T) {
     bincode::serde::encode_into_writer(value, Appending(bytes), ENCODE).expect("our types always serialize");
 }
 
-/// The length of the canonical bytes of `value`, without making them.
+/// Returns the length of the canonical encoding of `value`, without allocating a buffer.
 ///
 /// # Panics
-/// Only when a type's own `Serialize` fails, which never happens for ours.
+/// Panics if the type's `Serialize` implementation fails, which never happens for this project's types.
 pub fn encoded_length<T: Serialize + ?Sized>(value: &T) -> usize {
     let mut counter = bincode::enc::write::SizeWriter::default();
     bincode::serde::encode_into_writer(value, &mut counter, ENCODE).expect("our types always serialize");
     counter.bytes_written
 }
 
-/// Enough for a transfer, the most common value.
+/// The initial capacity of encoding buffers, in bytes. It fits a plain transfer, the most commonly encoded
+/// value.
 pub(crate) const USUAL_LENGTH: usize = 256;
 
 struct Appending<'a>(&'a mut Vec<u8>);
@@ -88,7 +89,7 @@ impl Writer for Appending<'_> {
     }
 }
 
-/// The bytes that an encoding must go on with.
+/// A writer that compares its output with the remaining expected bytes, and fails on a mismatch.
 struct Comparing<'a>(&'a [u8]);
 
 impl Writer for Comparing<'_> {
@@ -100,10 +101,11 @@ impl Writer for Comparing<'_> {
     }
 }
 
-/// Decodes a value from its canonical encoding, which may have at most `LIMIT` bytes.
+/// Decodes a value from its canonical encoding. `LIMIT` bounds both the input length and the memory that
+/// decoding allocates.
 ///
 /// # Errors
-/// [`DecodeError`], for any other bytes. Never allocates more than `LIMIT`.
+/// Fails with a [`DecodeError`] if the input is too long, malformed or not canonical.
 pub fn decode<T: Serialize + DeserializeOwned, const LIMIT: usize>(bytes: &[u8]) -> Result<T, DecodeError> {
     if bytes.len() > LIMIT {
         return Err(DecodeError::TooLong { length: bytes.len(), limit: LIMIT });
@@ -121,7 +123,7 @@ pub fn decode<T: Serialize + DeserializeOwned, const LIMIT: usize>(bytes: &[u8])
     Ok(value)
 }
 
-/// A sentence for the most common errors, which bincode reports as Rust debug output.
+/// Returns a readable message for a bincode error, because bincode prints most errors as Rust debug output.
 fn told(error: &bincode::error::DecodeError) -> String {
     match error {
         bincode::error::DecodeError::UnexpectedEnd { .. } => "they end too early".to_owned(),
@@ -143,19 +145,19 @@ pub mod fixed {
     use serde::ser::SerializeTuple;
     use serde::{Deserializer, Serializer};
 
-    /// A value of exactly `N` bytes.
+    /// A value that is encoded as a fixed number of raw bytes.
     pub trait Fixed: Sized {
-        /// The type of its bytes.
+        /// The byte array type that holds the encoded value.
         type Array: AsRef<[u8]> + AsMut<[u8]> + Zeroed;
-        /// The value's bytes.
+        /// Converts the value to its bytes.
         fn to_array(&self) -> Self::Array;
-        /// The value with these bytes.
+        /// Creates a value from its bytes.
         fn from_array(array: Self::Array) -> Self;
     }
 
-    /// An array of zeros.
+    /// A byte array type that can be created filled with zeros.
     pub trait Zeroed {
-        /// An array of zeros.
+        /// Returns an array of zeros.
         fn zeroed() -> Self;
     }
 
@@ -189,7 +191,7 @@ pub mod fixed {
     fixed!([u8; 32], 32, |value| *value, |array| array);
     fixed!([u8; 64], 64, |value| *value, |array| array);
 
-    /// Writes plain bytes, or `0x` hex in formats for people.
+    /// Serialises a value as raw bytes, or as `0x`-prefixed hex in human-readable formats.
     pub fn serialize<T: Fixed, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
         let array = value.to_array();
         if serializer.is_human_readable() {
@@ -203,8 +205,8 @@ pub mod fixed {
         tuple.end()
     }
 
-    /// Splits bytes into big-endian numbers, which the codec writes as those same bytes. A hash then takes
-    /// two steps instead of 32.
+    /// Splits bytes into 16-, 4- and 1-byte pieces, to be serialised as big-endian integers. The output is
+    /// unchanged, but a hash takes two serde calls instead of 32.
     #[inline]
     fn pieces(bytes: &[u8]) -> (&[[u8; 16]], &[[u8; 4]], &[u8]) {
         let (words, rest) = bytes.as_chunks();
@@ -212,7 +214,7 @@ pub mod fixed {
         (words, halves, single)
     }
 
-    /// Reads what [`serialize`] writes.
+    /// Deserialises a value that [`serialize`] wrote.
     pub fn deserialize<'de, T: Fixed, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
         if deserializer.is_human_readable() {
             let text = <std::borrow::Cow<'de, str> as serde::Deserialize>::deserialize(deserializer)?;
@@ -253,7 +255,7 @@ pub mod fixed {
         }
     }
 
-    /// One value with the adapter above, so that containers of it can be written.
+    /// A wrapper that applies the fixed-length encoding to an element of an `Option` or `Vec`.
     struct Bare<T>(T);
 
     impl<T: Fixed> serde::Serialize for Bare<&T> {
@@ -268,12 +270,13 @@ pub mod fixed {
         }
     }
 
-    /// The same adapter for `Option<T>`.
+    /// The fixed-length serde adapter for `Option<T>`.
     pub mod option {
         use super::{Bare, Fixed};
         use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-        /// Writes a one-byte tag and the bytes, or `null` and hex.
+        /// Serialises an optional value as a one-byte tag and raw bytes, or as `null` or hex in
+        /// human-readable formats.
         pub fn serialize<T: Fixed, S: Serializer>(
             value: &Option<T>,
             serializer: S,
@@ -281,7 +284,7 @@ pub mod fixed {
             value.as_ref().map(Bare).serialize(serializer)
         }
 
-        /// Reads what [`serialize`] writes.
+        /// Deserialises an optional value that [`serialize`] wrote.
         pub fn deserialize<'de, T: Fixed, D: Deserializer<'de>>(
             deserializer: D,
         ) -> Result<Option<T>, D::Error> {
@@ -289,17 +292,17 @@ pub mod fixed {
         }
     }
 
-    /// The same adapter for `Vec<T>`.
+    /// The fixed-length serde adapter for `Vec<T>`.
     pub mod list {
         use super::{Bare, Fixed};
         use serde::{Deserialize, Deserializer, Serializer};
 
-        /// Writes the count and each value's bytes.
+        /// Serialises a list as its length, followed by each value's raw bytes.
         pub fn serialize<T: Fixed, S: Serializer>(values: &[T], serializer: S) -> Result<S::Ok, S::Error> {
             serializer.collect_seq(values.iter().map(Bare))
         }
 
-        /// Reads what [`serialize`] writes.
+        /// Deserialises a list that [`serialize`] wrote.
         pub fn deserialize<'de, T: Fixed, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<T>, D::Error> {
             Ok(Vec::<Bare<T>>::deserialize(deserializer)?.into_iter().map(|bare| bare.0).collect())
         }

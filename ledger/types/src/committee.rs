@@ -1,16 +1,17 @@
-//! Committees: their members by epoch, their quorums, and how one committee follows another.
+//! Defines committees (validator sets), their quorums, and the signed changes that lead from one committee to
+//! the next.
 //!
-//! An epoch's [`EpochRecord`] fixes its protocol, its members and their incarnations. A quorum of the members
-//! ends the epoch by signing a [`CommitteeChange`]. The block that executes the change is the epoch's last,
-//! and its header has the hash of the next record. So anyone who knows the genesis can follow the committees
-//! from block to block.
+//! An [`EpochRecord`] fixes an epoch's protocol, its members and their incarnations. A quorum of the members
+//! ends the epoch by signing a [`CommitteeChange`]. The block that executes the change is the epoch's last
+//! block, and commits to the hash of the next record. Anyone who knows the genesis can therefore verify the
+//! whole succession of committees.
 //!
-//! **Quorums** are so large that any two of them share an honest member (PBFT-1). If members may lie, q =
-//! ⌈(n+f+1)/2⌉ for f = ⌊(n−1)/3⌋, and two quorums share at least f+1 members. This is 2f+1 only when n =
-//! 3f+1; six members need four. If members may crash but never lie, a majority is enough.
+//! **Quorums** are large enough that any two share an honest member (PBFT-1). With Byzantine faults, q =
+//! ⌈(n+f+1)/2⌉ for f = ⌊(n−1)/3⌋, so two quorums share at least f+1 members. This equals 2f+1 only when n =
+//! 3f+1; for example, six members need a quorum of four. With crash faults only, a majority is enough.
 //!
-//! A change is the data of an ordinary native transaction to [`COMMITTEE_ADDRESS`]. Any account can send it
-//! and pay for it; only the members' signatures inside count.
+//! A change is sent as the data of an ordinary native transaction to [`COMMITTEE_ADDRESS`]. Any account can
+//! send and pay for it, because only the members' signatures inside it count.
 
 use std::collections::BTreeSet;
 
@@ -26,80 +27,82 @@ use crate::number::{Epoch, Height};
 use crate::rules::{Amendment, Terms};
 use crate::signature::{self, Signature};
 
-/// The recipient of committee changes. Nobody has its key: it stands for the ledger itself.
+/// The reserved address to which committee changes are sent. Nobody has a key for this address.
 pub const COMMITTEE_ADDRESS: Address = address!("0000000000000000000000000053796e6f640001");
-/// The largest committee. A certificate has one 64-bit word for its signers.
+/// The maximum number of committee members. A certificate stores its signers in a 64-bit bitmap.
 pub const MEMBERS_LIMIT: usize = 64;
-/// The largest encoding of an epoch record.
+/// The maximum encoded size of an epoch record, in bytes.
 pub const RECORD_LIMIT: usize = 8 * 1024;
-/// The largest encoding of a signed change.
+/// The maximum encoded size of a signed committee change, in bytes.
 pub const CHANGE_LIMIT: usize = 16 * 1024;
-/// The longest name of a member, in bytes.
+/// The maximum length of a member's name, in bytes.
 pub const NAME_LIMIT: usize = 32;
 /// The domain tag of an epoch record's hash.
 const RECORD_TAG: &[u8] = b"synod/epoch/v1";
-/// The domain tag of an approval.
+/// The domain tag of a member's signature on a committee change.
 const CHANGE_TAG: &[u8] = b"synod/committee-change/v1";
 
-/// One member.
+/// A committee member (validator).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Member {
-    /// Its name, for people.
+    /// The member's display name.
     pub name: String,
-    /// The key that signs its votes and other messages.
+    /// The public key that verifies the member's votes and other messages.
     pub key: PublicKey,
-    /// How often it lost its memory and rejoined (GEN-3).
+    /// A counter that increases each time the member rejoins after losing its vote journal (GEN-3).
     pub incarnation: u32,
 }
 
 impl Member {
-    /// A member that never lost its memory.
+    /// Creates a member with incarnation 0, meaning that it has never rejoined.
     pub fn new(name: impl Into<String>, key: PublicKey) -> Self {
         Self { name: name.into(), key, incarnation: 0 }
     }
 }
 
-/// The description of one epoch. The header of the block before the epoch has its hash.
+/// The committee and consensus protocol of one epoch. The last block of the previous epoch commits to this
+/// record's hash.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochRecord {
-    /// The epoch.
+    /// The epoch's number.
     pub epoch: Epoch,
-    /// The protocol's name.
+    /// The name of the epoch's consensus protocol.
     pub ordering: String,
     /// The faults that the protocol tolerates.
     pub model: FaultModel,
-    /// The height of the block before the epoch: slot s makes the block at `base + s`.
+    /// The height of the last block before the epoch. Consensus slot s produces the block at height `base +
+    /// s`.
     pub base: Height,
-    /// In the order of their indexes.
+    /// The committee's members. A member's index is its position in this list.
     pub members: Vec<Member>,
 }
 
 /// The possible behaviour of faulty members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FaultModel {
-    /// They may do anything.
+    /// Faulty members may behave arbitrarily.
     Byzantine,
-    /// They may stop, and return with everything that they had written.
+    /// Faulty members may only crash, and restart with their durable state intact.
     Crash,
 }
 
 /// The quorum and the tolerated faults of a committee.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quorums {
-    /// n: the number of members.
+    /// The number of committee members (n).
     pub members: usize,
-    /// f: how many of them may be faulty.
+    /// The maximum number of faulty members that is tolerated (f).
     pub faults: usize,
-    /// q: how many members make a quorum.
+    /// The number of members that form a quorum (q).
     pub quorum: usize,
 }
 
-/// Why a committee cannot have this number of members. The texts are part of receipts ([`ChangeError`]), so
-/// they must never change.
+/// The reason why a committee size is invalid. The messages can appear in receipts (through [`ChangeError`]),
+/// so they must never change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QuorumError {
-    /// Such a committee cannot tolerate even one lying member.
+    /// The committee is too small to tolerate even one Byzantine member.
     #[error(
         "{members} members survive f = ⌊({members} − 1) / 3⌋ = 0 liars: add {} more, since one liar needs 3·1 + 1 = 4 members",
         4 - members
@@ -111,7 +114,7 @@ pub enum QuorumError {
     /// There are no members.
     #[error("a committee needs a member")]
     Empty,
-    /// There are more members than a certificate can name.
+    /// The committee has more members than fit into a certificate's signer bitmap.
     #[error("{members} members are more than the {MEMBERS_LIMIT} that a certificate can name")]
     TooMany {
         /// The number of members.
@@ -120,7 +123,8 @@ pub enum QuorumError {
 }
 
 impl FaultModel {
-    /// The condition on faulty members, besides their number; `None` if they may do anything.
+    /// Describes the restriction that the model assumes for faulty members, or returns `None` if they may
+    /// behave arbitrarily.
     pub fn assumption(self) -> Option<&'static str> {
         match self {
             Self::Byzantine => None,
@@ -128,7 +132,7 @@ impl FaultModel {
         }
     }
 
-    /// The smallest committee that tolerates this number of faults.
+    /// Returns the minimum committee size that tolerates `faults` faulty members.
     pub fn least_members(self, faults: usize) -> usize {
         match self {
             Self::Byzantine => 3 * faults + 1,
@@ -138,10 +142,10 @@ impl FaultModel {
 }
 
 impl Quorums {
-    /// The quorums of `members` members under `model`.
+    /// Computes the quorum size and fault tolerance of a committee of `members` under `model`.
     ///
     /// # Errors
-    /// [`QuorumError`], which shows the arithmetic.
+    /// Fails with a [`QuorumError`] if the committee is too small or too large.
     pub fn new(members: usize, model: FaultModel) -> Result<Self, QuorumError> {
         if members > MEMBERS_LIMIT {
             return Err(QuorumError::TooMany { members });
@@ -163,7 +167,8 @@ impl Quorums {
     }
 }
 
-/// Why a record is invalid. The texts are part of receipts ([`ChangeError`]), so they must never change.
+/// The reason why an epoch record is invalid. The messages can appear in receipts (through [`ChangeError`]),
+/// so they must never change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// There are too few or too many members.
@@ -172,9 +177,9 @@ pub enum RecordError {
     /// Two members have the same key, so one voter would have two votes.
     #[error("members {first} and {second} have one key")]
     SameKey {
-        /// The index of the first one.
+        /// The index of the first member with the duplicated key.
         first: usize,
-        /// The index of the other one.
+        /// The index of the second member with the duplicated key.
         second: usize,
     },
     /// A member has a weak key: anyone could make signatures that verify (CRY-2).
@@ -186,7 +191,7 @@ pub enum RecordError {
 }
 
 impl EpochRecord {
-    /// The record of the first epoch; `None` under proof of work.
+    /// Returns the record of the first epoch as defined by the genesis, or `None` under proof of work.
     pub fn first(genesis: &Genesis) -> Option<Self> {
         Some(Self {
             epoch: Epoch(0),
@@ -197,22 +202,22 @@ impl EpochRecord {
         })
     }
 
-    /// The hash that a block's header commits to.
+    /// Returns the record's hash, which the previous epoch's last block commits to.
     pub fn hash(&self) -> B256 {
         sha256(&[RECORD_TAG, &self.to_bytes()])
     }
 
-    /// The canonical bytes.
+    /// Returns the record's canonical encoding.
     pub fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// Reads canonical bytes, at most [`RECORD_LIMIT`] of them.
+    /// Decodes a record from its canonical encoding, which is limited to [`RECORD_LIMIT`] bytes.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         codec::decode::<Self, RECORD_LIMIT>(bytes)
     }
 
-    /// Checks the members and returns their quorums.
+    /// Validates the number, keys and names of the members, and returns the committee's quorum sizes.
     pub fn check(&self) -> Result<Quorums, RecordError> {
         let quorums = Quorums::new(self.members.len(), self.model)?;
         let mut names = BTreeSet::new();
@@ -230,13 +235,13 @@ impl EpochRecord {
         Ok(quorums)
     }
 
-    /// The index of the member with this key.
+    /// Returns the index of the member with this key, if any.
     pub fn find(&self, key: &PublicKey) -> Option<usize> {
         self.members.iter().position(|member| member.key == *key)
     }
 }
 
-/// The faults that a protocol tolerates; `None` for proof of work.
+/// Returns the fault model of a consensus protocol, or `None` for proof of work.
 pub fn fault_model(ordering: Ordering) -> Option<FaultModel> {
     match ordering {
         Ordering::Pow => None,
@@ -245,8 +250,8 @@ pub fn fault_model(ordering: Ordering) -> Option<FaultModel> {
     }
 }
 
-/// The usual number of nodes: the fewest that tolerate one fault. Under Fast Paxos it is one more, so that the others
-/// still decide in one exchange of messages.
+/// Returns the default number of nodes for a protocol, which is the fewest that tolerate one fault. Fast
+/// Paxos gets one more, so that its fast path still works with one node down.
 pub fn usual_members(ordering: Ordering) -> usize {
     match ordering {
         Ordering::FastPaxos => 4,
@@ -254,24 +259,24 @@ pub fn usual_members(ordering: Ordering) -> usize {
     }
 }
 
-/// The bytes that a member signs: `tag ‖ genesis ‖ epoch ‖ content` (CRY-4).
+/// Returns the message that a committee member signs: `tag ‖ genesis ‖ epoch ‖ content` (CRY-4).
 pub fn statement_bytes(tag: &[u8], genesis: B256, epoch: Epoch, content: &[u8]) -> Vec<u8> {
     [tag, genesis.as_slice(), &epoch.0.to_be_bytes(), content].concat()
 }
 
-/// A request to end this epoch and start the next one with these members.
+/// A proposal to end the current epoch, and start the next epoch with the given members, protocol and rules.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CommitteeChange {
     /// The epoch to end.
     pub epoch: Epoch,
-    /// The next epoch's protocol, and after it any amendments of the rules ([`Terms`]).
+    /// The name of the next epoch's consensus protocol, followed by any rule amendments (see [`Terms`]).
     pub ordering: String,
     /// The next epoch's members.
     pub members: Vec<Member>,
 }
 
-/// A member's signature of a change.
+/// A member's signature on a committee change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Approval {
@@ -281,52 +286,53 @@ pub struct Approval {
     pub signature: Signature,
 }
 
-/// A change with its approvals, in the order of the members' indexes.
+/// A committee change, together with the members' signatures that approve it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SignedChange {
-    /// The change.
+    /// The proposed committee change.
     pub change: CommitteeChange,
-    /// The approvals so far.
+    /// The signatures collected so far, sorted by member index.
     pub approvals: Vec<Approval>,
 }
 
-/// Why a change has no effect. The texts are part of receipts, and so of every block's hash: they must never
-/// change.
+/// The reason why a committee change is invalid. The messages are stored in receipts and thus affect block
+/// hashes, so they must never change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    /// The bytes are not a change.
+    /// The transaction's data cannot be decoded as a signed committee change.
     #[error("it is no change of the committee: {0}")]
     Decode(#[from] DecodeError),
-    /// It was signed for another epoch, or this epoch already ended with another change.
+    /// The change was signed for a different epoch, for example because another change has already ended that
+    /// epoch.
     #[error("it ends epoch {theirs}, and this is epoch {ours}: sign it anew")]
     OtherEpoch {
-        /// The change's epoch.
+        /// The epoch that the change was signed for.
         theirs: Epoch,
-        /// The chain's epoch.
+        /// The chain's current epoch.
         ours: Epoch,
     },
-    /// No committee protocol has this name.
+    /// The change names an unknown consensus protocol, or a protocol without a committee.
     #[error("no committee orders by {0:?}")]
     Ordering(String),
-    /// The next members do not make a valid committee.
+    /// The proposed members do not form a valid committee.
     #[error("the next committee: {0}")]
     Record(#[from] RecordError),
-    /// A member would return to an older incarnation, whose memory is lost.
+    /// The change would lower a member's incarnation, reviving an identity whose vote journal is lost.
     #[error("member {0} would go back to an older incarnation")]
     OlderIncarnation(usize),
     /// An approval is out of order, repeated, or not by a member.
     #[error("approval {0} is out of order, or of nobody in the committee")]
     Approval(usize),
-    /// There is no quorum.
+    /// Fewer members than a quorum have approved the change.
     #[error("{approvals} members approve it, where {needed} are needed")]
     TooFew {
         /// The number of approvals.
         approvals: usize,
-        /// The number needed.
+        /// The number of approvals required for a quorum.
         needed: usize,
     },
-    /// A signature is wrong.
+    /// The signature of the member with the given index is invalid.
     #[error("the signature of member {0} is wrong")]
     BadSignature(u8),
     /// A quorum signed amendments that the present rules do not allow.
@@ -335,26 +341,27 @@ pub enum ChangeError {
 }
 
 impl CommitteeChange {
-    /// The bytes that an approval signs.
+    /// Returns the message that members sign to approve this change.
     fn signed_bytes(&self, genesis: B256) -> Vec<u8> {
         statement_bytes(CHANGE_TAG, genesis, self.epoch, &codec::encode(self))
     }
 
-    /// The next epoch's terms. `None` if this release does not know the protocol, or one of the amendments.
+    /// Parses the next epoch's protocol and rule amendments. Returns `None` if this release does not know all
+    /// of them.
     pub fn terms(&self) -> Option<Terms> {
         Terms::parse(&self.ordering).filter(|terms| Ordering::from_name(&terms.ordering).is_some())
     }
 
-    /// The amendments of the rules, if this release knows all of them.
+    /// Returns the change's rule amendments, or an empty list if this release cannot parse them all.
     pub fn amendments(&self) -> Vec<Amendment> {
         self.terms().map(|terms| terms.amendments).unwrap_or_default()
     }
 
-    /// The next epoch's record, if the block at `base` executes the change. This does not check whether the
-    /// change is allowed.
+    /// Returns the epoch record that results if the block at height `base` executes this change, without
+    /// validating the change.
     ///
     /// # Errors
-    /// [`ChangeError::Ordering`].
+    /// Fails with [`ChangeError::Ordering`] if the protocol or an amendment is unknown.
     pub fn record(&self, base: Height) -> Result<EpochRecord, ChangeError> {
         let unknown = || ChangeError::Ordering(self.ordering.clone());
         let ordering = self.terms().ok_or_else(unknown)?.ordering;
@@ -367,8 +374,8 @@ impl CommitteeChange {
         })
     }
 
-    /// The next epoch's record after the block at `base`, if the change may follow `current`. This does not
-    /// check the approvals.
+    /// Validates the change against the `current` epoch, and returns the record of the epoch that would start
+    /// after height `base`. The approvals are not checked.
     pub fn follow(&self, current: &EpochRecord, base: Height) -> Result<EpochRecord, ChangeError> {
         if self.epoch != current.epoch {
             return Err(ChangeError::OtherEpoch { theirs: self.epoch, ours: current.epoch });
@@ -386,12 +393,12 @@ impl CommitteeChange {
 }
 
 impl SignedChange {
-    /// A change without approvals.
+    /// Wraps a committee change that has no approvals yet.
     pub fn new(change: CommitteeChange) -> Self {
         Self { change, approvals: Vec::new() }
     }
 
-    /// Signs the change with `key`. Returns false if the key is not a member's in `current`.
+    /// Adds an approval signed with `key`. Returns false if the key does not belong to a member of `current`.
     pub fn approve(&mut self, current: &EpochRecord, genesis: B256, key: &SecretKey) -> bool {
         let index = current.find(&key.public()).and_then(|index| u8::try_from(index).ok());
         let Some(member) = index else { return false };
@@ -418,12 +425,13 @@ impl SignedChange {
         Ok(())
     }
 
-    /// The next epoch's record after the block at `base`. The change must be allowed after `current` and
-    /// approved by a quorum of it. The number of approvals is checked before any signature.
+    /// Fully validates the change, including its quorum of approvals from `current`, and returns the record
+    /// of the epoch that starts after height `base`. The approvals are counted before any signature is
+    /// verified.
     ///
-    /// Releases that do not know the ordering write one reason into the receipt of every such change. So an invalid
-    /// change with amendments, or to an ordering that the first release lacks, fails with that reason here. Otherwise
-    /// anybody could split a network of old and new releases with an unsigned change.
+    /// If an invalid change has amendments, or switches to an ordering that the first release lacks, it fails
+    /// with the "unknown ordering" error. Older releases put that error in the receipt, so any other error
+    /// would let anyone split a network of mixed releases with an unsigned change.
     pub fn apply(
         &self,
         current: &EpochRecord,
@@ -440,8 +448,8 @@ impl SignedChange {
         })
     }
 
-    /// The terms of the next epoch, if a quorum chose an ordering or a rule that this release does not know. A node must stop
-    /// before the block with such a change: it cannot tell what the block contains.
+    /// Returns the change's terms if a quorum has approved an ordering or rule that this release does not
+    /// know. The node cannot compute the block with such a change, and must stop before it.
     pub fn unknown_ordering(&self, current: &EpochRecord, genesis: B256) -> Option<&str> {
         let is_unknown = self.change.terms().is_none();
         let quorum = current.check().ok()?.quorum;
@@ -463,15 +471,15 @@ impl SignedChange {
         Ok(next)
     }
 
-    /// The canonical bytes, which are a transaction's data.
+    /// Returns the signed change's canonical encoding, which is sent as a transaction's data.
     pub fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// Reads canonical bytes, at most [`CHANGE_LIMIT`] of them.
+    /// Decodes a signed change from its canonical encoding, which is limited to [`CHANGE_LIMIT`] bytes.
     ///
     /// # Errors
-    /// [`ChangeError::Decode`].
+    /// Fails with [`ChangeError::Decode`] if the bytes are invalid.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, ChangeError> {
         Ok(codec::decode::<Self, CHANGE_LIMIT>(bytes)?)
     }
@@ -580,7 +588,8 @@ mod tests {
         assert_eq!(change().follow(&reborn, Height(1)), Err(ChangeError::OlderIncarnation(1)));
     }
 
-    /// Releases without the ordering write this reason for every change to it.
+    /// Checks that an invalid change to a newer ordering yields the same error as in releases that lack that
+    /// ordering.
     #[test]
     fn an_invalid_change_to_a_newer_ordering_fails_as_in_releases_that_lack_it() {
         let newer = |members| CommitteeChange { ordering: "fast-paxos".to_owned(), members, ..change() };

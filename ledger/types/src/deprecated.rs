@@ -1,4 +1,4 @@
-//! Names of the first release (97e80b5), as thin wrappers around what replaced them.
+//! Deprecated items from the first release (97e80b5), kept as thin wrappers around their replacements.
 
 #![allow(deprecated)]
 
@@ -9,25 +9,25 @@ use crate::signature::{Claim, KnownKeys};
 use crate::transaction::{Chain, TransactionError};
 use crate::{B256, NativeTransaction, SignedNative, Transaction, VerifiedTransaction};
 
-/// The leaf of one item of a list.
+/// Returns the Merkle leaf hash of one list item.
 #[deprecated(since = "0.3.0", note = "use `list_root`")]
 pub fn list_leaf(item: &[u8]) -> B256 {
     sha256(&[hash::LEAF_TAG, item])
 }
 
-/// The [`list_root`](hash::list_root) of items whose leaves are known.
+/// Returns the [`list_root`](hash::list_root) of a list, given its leaf hashes.
 #[deprecated(since = "0.3.0", note = "use `list_root`")]
 pub fn root_of_leaves(leaves: Vec<B256>) -> B256 {
     hash::root_above(leaves)
 }
 
-/// The result of each claim.
+/// Verifies a batch of signatures, and returns for each whether it is valid.
 #[deprecated(since = "0.3.0", note = "use `KnownKeys::verify_batch`")]
 pub fn verify_batch<R: CryptoRng>(claims: &[Claim<'_>], randomness: &mut R) -> Vec<bool> {
     KnownKeys::new(0).verify_batch(claims, randomness)
 }
 
-/// A native transaction of which everything but the signature is checked.
+/// A native transaction whose fields have been validated, but whose signature has not.
 #[deprecated(since = "0.3.0", note = "use `verify_transactions`")]
 #[derive(Debug, Clone)]
 pub struct UnverifiedTransaction {
@@ -36,7 +36,7 @@ pub struct UnverifiedTransaction {
 }
 
 impl UnverifiedTransaction {
-    /// The signature that remains to be checked.
+    /// Returns the key, message and signature that remain to be verified.
     pub fn claim(&self) -> Claim<'_> {
         let SignedNative { transaction, signature } = &self.signed;
         Claim { key: transaction.sender, message: &self.signed_bytes, signature: *signature }
@@ -44,10 +44,10 @@ impl UnverifiedTransaction {
 }
 
 impl Transaction {
-    /// The native body.
+    /// Returns the content of a native transaction.
     ///
     /// # Panics
-    /// For an Ethereum transaction. Networks of the first release have none.
+    /// Panics for an Ethereum transaction, which networks of the first release never contain.
     #[deprecated(since = "0.3.0", note = "use `body`, which every kind of transaction has")]
     pub fn native(&self) -> &NativeTransaction {
         match self {
@@ -56,10 +56,11 @@ impl Transaction {
         }
     }
 
-    /// Checks everything but the signature and the state.
+    /// Validates the transaction's fields, without checking its signature or the state.
     ///
     /// # Errors
-    /// [`TransactionError`]. An Ethereum transaction is [`TransactionError::NativeOnly`].
+    /// Fails with a [`TransactionError`], which is [`TransactionError::NativeOnly`] for an Ethereum
+    /// transaction.
     #[deprecated(since = "0.3.0", note = "use `verify` or `verify_transactions`")]
     pub fn check_form(self, chain_id: u64, genesis: B256) -> Result<UnverifiedTransaction, TransactionError> {
         self.check_fields(&Chain::native(chain_id, genesis))?;
@@ -69,10 +70,10 @@ impl Transaction {
 }
 
 impl VerifiedTransaction {
-    /// The native body.
+    /// Returns the content of a native transaction.
     ///
     /// # Panics
-    /// As [`Transaction::native`].
+    /// Panics for an Ethereum transaction, like [`Transaction::native`].
     #[deprecated(since = "0.3.0", note = "use `body`, which every kind of transaction has")]
     pub fn native(&self) -> &NativeTransaction {
         self.transaction().native()

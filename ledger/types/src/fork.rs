@@ -1,4 +1,4 @@
-//! The forks of Ethereum's virtual machine. `synod_vm::fork` has each fork's rules.
+//! Names the supported EVM hard forks. `synod_vm::fork` defines the rules of each fork.
 
 use std::fmt;
 
@@ -6,24 +6,24 @@ use serde::{Deserialize, Serialize};
 
 use crate::number::Height;
 
-/// A fork of Ethereum's virtual machine. The default is the fork of a genesis that names none.
+/// An EVM hard fork. The default applies to a genesis that does not specify a fork.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ForkName {
-    /// Cancun, March 2024.
+    /// The Cancun fork of March 2024.
     #[default]
     Cancun,
-    /// Osaka, December 2025. It includes Prague.
+    /// The Osaka fork of December 2025, which includes the changes of Prague.
     Osaka,
 }
 
 impl ForkName {
     /// All forks, the oldest first.
     pub const ALL: [Self; 2] = [Self::Cancun, Self::Osaka];
-    /// The fork of new networks.
+    /// The newest supported fork, which new networks use by default.
     pub const NEWEST: Self = Self::Osaka;
 
-    /// Its name in a genesis and in flags.
+    /// Returns the fork's name, as used in a genesis and in CLI flags.
     pub fn name(self) -> &'static str {
         match self {
             Self::Cancun => "cancun",
@@ -31,12 +31,12 @@ impl ForkName {
         }
     }
 
-    /// The fork with this name.
+    /// Returns the fork with this name, if it is supported.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|fork| fork.name() == name)
     }
 
-    /// Whether a genesis may leave it out.
+    /// Returns true if this is the default fork, which is omitted when a genesis is serialised.
     pub(crate) fn is_default(&self) -> bool {
         *self == Self::default()
     }
@@ -48,25 +48,26 @@ impl fmt::Display for ForkName {
     }
 }
 
-/// The forks of a chain by height, as long as its committee does not [change](crate::rules) the fork.
+/// The schedule of a chain's EVM forks by height. It applies until the committee [changes](crate::rules) the
+/// fork.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Forks {
     first: ForkName,
 }
 
 impl Forks {
-    /// The forks of a chain that begins with `first`.
+    /// Creates the schedule of a chain that starts with the fork `first`.
     pub fn beginning_with(first: ForkName) -> Self {
         Self { first }
     }
 
-    /// The fork of the block at a height.
+    /// Returns the fork that is active at the given height.
     pub fn at(&self, _height: Height) -> ForkName {
         self.first
     }
 
-    /// Whether any block of the chain may hold authorizations (EIP-7702). Signatures are checked without a height, so
-    /// that check asks this.
+    /// Returns true if EIP-7702 authorizations are allowed at any height. Signature verification uses this
+    /// test, because it does not know the height.
     pub fn take_authorizations(&self) -> bool {
         self.at(Height(u64::MAX)) >= ForkName::Osaka
     }

@@ -1,7 +1,7 @@
-//! The genesis document: everything that all nodes of a network must agree on before the first block.
+//! The genesis document holds everything that a network's nodes must agree on before the first block.
 //!
-//! The document is JSON. Its hash identifies the network and is part of every signature and handshake. The
-//! hash is over the canonical encoding, so spaces and the order of keys do not matter.
+//! The document is JSON. Its hash identifies the network, and is part of every signature and handshake. The
+//! hash is computed over the canonical encoding, so whitespace and key order do not matter.
 
 mod check;
 mod contracts;
@@ -28,25 +28,27 @@ pub use left_out::{LeftOut, Reload};
 
 /// The domain tag of the genesis hash.
 const GENESIS_TAG: &[u8] = b"synod/genesis/v1";
-/// Below this limit, JSON numbers represent chain ids exactly.
+/// The exclusive upper bound for chain ids, which keeps them exactly representable as JSON numbers.
 pub const CHAIN_ID_LIMIT: u64 = 1 << 52;
 
-/// The genesis document.
+/// The genesis document, which defines a network's identity, rules and initial state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Genesis {
     /// The chain's id: random for each network, and below 2^52.
     pub chain_id: u64,
-    /// Random bytes, so that two networks with equal settings differ.
+    /// Random bytes that give networks with identical settings different genesis hashes.
     #[serde(with = "fixed")]
     pub salt: B256,
     /// The genesis block's time, in milliseconds since the Unix epoch.
     pub time: UnixMillis,
     /// The consensus protocol.
     pub ordering: Ordering,
-    /// Whether transactions of Ethereum's tools are valid. Networks of the first release lack the field and accept native
-    /// transactions only. The field is encoded before a length, whose first byte is 0, so no genesis without it has the
-    /// same bytes.
+    /// True if transactions in Ethereum's formats are valid. Networks of the first release lack this field,
+    /// and accept only native transactions.
+    ///
+    /// Omitting the field keeps the binary encoding unambiguous, because it is followed by a length whose
+    /// first byte is 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ethereum_transactions: bool,
     /// The first committee, in the order of its members' indexes. Empty under proof of work, which anyone can
@@ -55,19 +57,19 @@ pub struct Genesis {
     /// The initial balances, in wei.
     #[serde(with = "allocation")]
     pub alloc: BTreeMap<Address, U256>,
-    /// The parameters of the fees.
+    /// The parameters of the base fee.
     pub fees: Fees,
-    /// The limits of a block.
+    /// The gas, size and transaction count limits of a block.
     pub limits: Limits,
     /// The parameters of proof of work; unused under a committee.
     pub pow: ProofOfWork,
-    /// Whether this is a test network. Then well-known keys may be funded, and keys may be in plain files.
+    /// True for a test network, which may fund well-known keys and keep keys in unencrypted files.
     pub testnet: bool,
-    /// The fork of the virtual machine. A genesis without the field has Cancun.
+    /// The EVM fork, which defaults to Cancun if the field is absent.
     #[serde(default, skip_serializing_if = "ForkName::is_default", serialize_with = "named::fork")]
     pub fork: ForkName,
-    /// Whether legacy transactions without a chain id (before EIP-155) are valid. Anybody can repeat such a transaction
-    /// of another chain here, and one of this chain elsewhere.
+    /// True if legacy transactions without a chain id (before EIP-155) are valid. Such transactions can be
+    /// replayed across chains.
     #[serde(
         default,
         skip_serializing_if = "std::ops::Not::not",
@@ -78,10 +80,11 @@ pub struct Genesis {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(serialize_with = "named::contracts", deserialize_with = "contracts::each_key_once")]
     pub contracts: BTreeMap<Address, Contract>,
-    /// Who may take part, and whether money is needed or made. Only a committee has this.
+    /// The permissioning, fee and minting rules of a consortium network. They require a committee.
     #[serde(default, skip_serializing_if = "Consortium::is_default", serialize_with = "named::consortium")]
     pub consortium: Consortium,
-    /// `None`, except in a running node that has dropped a large `alloc` from its memory. It is no part of the document.
+    /// A summary of a large `alloc` that a running node has dropped from memory, or `None` otherwise. This
+    /// field is not part of the document.
     #[serde(skip)]
     pub left_out: Option<LeftOut>,
 }
@@ -90,9 +93,9 @@ pub struct Genesis {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Member {
-    /// Its name, for people.
+    /// The member's display name.
     pub name: String,
-    /// The key that signs its votes.
+    /// The public key that verifies the member's votes.
     pub key: PublicKey,
 }
 
@@ -105,27 +108,27 @@ pub enum Ordering {
     Pow,
     /// Practical Byzantine fault tolerance, with a committee.
     Pbft,
-    /// Multi-Paxos, with a committee whose members may crash but never lie.
+    /// Multi-Paxos, with a committee that tolerates crash faults only.
     Paxos,
-    /// Zab, with such a committee.
+    /// Zab, with a committee that tolerates crash faults only.
     Zab,
-    /// Fast Paxos, with such a committee.
+    /// Fast Paxos, with a committee that tolerates crash faults only.
     #[serde(rename = "fast-paxos")]
     FastPaxos,
-    /// BPCon, with a committee whose members may lie.
+    /// BPCon (Byzantine Paxos), with a committee that tolerates Byzantine faults.
     Bpcon,
-    /// EPaxos, with a committee whose members may crash but never lie.
+    /// EPaxos, with a committee that tolerates crash faults only.
     EPaxos,
 }
 
 impl Ordering {
-    /// All protocols.
+    /// All supported consensus protocols.
     pub const ALL: [Self; 7] =
         [Self::Pow, Self::Pbft, Self::Paxos, Self::Zab, Self::FastPaxos, Self::Bpcon, Self::EPaxos];
-    /// Those that the first release knows.
+    /// The consensus protocols that the first release supports.
     const FIRST: [Self; 4] = [Self::Pow, Self::Pbft, Self::Paxos, Self::Zab];
 
-    /// The protocol's name.
+    /// Returns the protocol's name, as used in a genesis and in CLI flags.
     pub fn name(self) -> &'static str {
         match self {
             Self::Pow => "pow",
@@ -138,7 +141,7 @@ impl Ordering {
         }
     }
 
-    /// The protocol with this name.
+    /// Returns the protocol with this name, if it is supported.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|ordering| ordering.name() == name)
     }
@@ -160,32 +163,33 @@ impl std::fmt::Display for Ordering {
     }
 }
 
-/// The parameters of the base fee, which follows EIP-1559, but by time. The base fee changes once per period
-/// of chain time, however many blocks the period has, and falls in idle periods.
+/// The parameters of the base fee. The fee adjusts as in EIP-1559, but once per time period instead of once
+/// per block, and it also falls while the chain is idle.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fees {
-    /// The first block's base fee, in wei for each unit of gas.
+    /// The first block's base fee, in wei per gas.
     pub initial_base_fee: u64,
-    /// The lowest base fee, in wei for each unit of gas.
+    /// The minimum base fee, in wei per gas.
     pub base_fee_floor: u64,
-    /// The use of gas, per second of chain time, at which the base fee stays the same.
+    /// The gas usage per second of chain time at which the base fee stays constant.
     pub target_gas_per_second: u64,
-    /// The period of the base fee, in milliseconds.
+    /// The interval between adjustments of the base fee, in milliseconds.
     pub period_ms: u64,
 }
 
-/// The limits of a block.
+/// The gas, size and transaction count limits of a block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Limits {
-    /// The limit for the sum of the transactions' gas limits.
+    /// The maximum sum of the gas limits of a block's transactions.
     pub block_gas: Gas,
-    /// The limit for the sum of the transactions' sizes, in bytes.
+    /// The maximum total size of a block's transactions, in bytes.
     pub block_bytes: u32,
-    /// The largest number of transactions.
+    /// The maximum number of transactions in a block.
     pub block_transactions: u32,
-    /// The highest gas limit of one transaction (EIP-7825). Without it, a transaction may have a whole block's gas.
+    /// The maximum gas limit of one transaction (EIP-7825). If `None`, a transaction may use the whole
+    /// block's gas.
     #[serde(default, skip_serializing_if = "Option::is_none", serialize_with = "named::transaction_gas")]
     pub transaction_gas: Option<Gas>,
 }
@@ -194,38 +198,39 @@ pub struct Limits {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProofOfWork {
-    /// The genesis block's target, in compact form. ASERT starts from it.
+    /// The genesis block's target in compact form, which anchors the ASERT difficulty adjustment.
     pub bits: u32,
     /// The easiest target allowed, in compact form.
     pub limit_bits: u32,
     /// The intended time between blocks, in seconds.
     pub spacing_seconds: u32,
-    /// ASERT's half-life, in seconds.
+    /// The half-life of the ASERT difficulty adjustment, in seconds.
     pub half_life_seconds: u32,
-    /// How many seconds a header's time may be ahead of a node's clock.
+    /// The maximum number of seconds by which a header's timestamp may be ahead of the local clock.
     pub future_limit_seconds: u32,
-    /// The reward of the first blocks, in wei.
+    /// The block reward before the first halving, in wei.
     #[serde(with = "decimal")]
     pub reward: u128,
-    /// The reward halves after this many blocks.
+    /// The number of blocks between halvings of the reward.
     pub halving_interval: u64,
     /// The depth at which blocks count as settled and rewards mature.
     pub settled_depth: u64,
-    /// Whether a block's time must not be before its parent's. Networks older than this rule lack the field.
-    /// They use only the median rule, and their hash stays the same.
+    /// True if a block's timestamp must not be earlier than its parent's. Older networks omit this field,
+    /// which preserves their genesis hash, and enforce only the median-time rule.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub monotonic_time: bool,
 }
 
 impl ProofOfWork {
-    /// The parameters of a new network: the defaults, and the rules that older networks lack. A committee
-    /// uses none of these rules. They stay off there, so that members with older releases can read the
-    /// genesis.
+    /// Returns the proof-of-work parameters for a new network: the defaults, plus the rules added since the
+    /// first release. Under a committee the newer rules are unused and stay off, so that older releases can
+    /// read the genesis.
     pub fn of_new_network(ordering: Ordering, bits: u32) -> Self {
         Self { monotonic_time: !ordering.has_committee(), ..Self::testnet(bits) }
     }
 
-    /// The defaults of a test network whose first target is `bits`, with the rules of the first release.
+    /// Returns the default parameters of a test network with the initial target `bits`, using the rules of
+    /// the first release.
     pub fn testnet(bits: u32) -> Self {
         Self {
             bits,
@@ -240,7 +245,7 @@ impl ProofOfWork {
         }
     }
 
-    /// The reward of the block at `height`, in wei. The genesis block has none.
+    /// Returns the reward of the block at `height`, in wei. The genesis block has no reward.
     pub fn reward_at(&self, height: u64) -> U256 {
         if height == 0 {
             return U256::ZERO;
@@ -273,27 +278,27 @@ impl Default for Limits {
     }
 }
 
-/// Why a genesis document is refused.
+/// The reason why a genesis document was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GenesisError {
-    /// It is not JSON, or has wrong fields.
+    /// The document is not valid JSON, or has missing, unknown or mistyped fields.
     #[error("genesis.json: {0}")]
     Json(String),
-    /// A value is not allowed.
+    /// A field has a value that is not allowed.
     #[error("genesis.json: {field}: {problem}")]
     Value {
-        /// The field's path.
+        /// The path of the invalid field, such as `limits.block_gas`.
         field: &'static str,
-        /// The problem, and the allowed values.
+        /// A description of the problem and of the allowed values.
         problem: String,
     },
 }
 
 impl Genesis {
-    /// Parses and checks the JSON document.
+    /// Parses and validates a JSON genesis document.
     ///
     /// # Errors
-    /// [`GenesisError`], which names the field.
+    /// Fails with a [`GenesisError`] that names the invalid field.
     pub fn from_json(text: &str) -> Result<Self, GenesisError> {
         let genesis: Self =
             serde_json::from_str(text).map_err(|error| GenesisError::Json(error.to_string()))?;
@@ -301,30 +306,30 @@ impl Genesis {
         Ok(genesis)
     }
 
-    /// The JSON document, indented.
+    /// Returns the genesis document as indented JSON.
     pub fn to_json(&self) -> String {
         serde_json::to_string_pretty(self).expect("a genesis always serializes")
     }
 
-    /// The hash that identifies the network.
+    /// Returns the genesis hash, which identifies the network.
     pub fn hash(&self) -> B256 {
         self.left_out
             .as_ref()
             .map_or_else(|| sha256(&[GENESIS_TAG, &codec::encode(self)]), |left_out| left_out.hash)
     }
 
-    /// The forks of the virtual machine, by height.
+    /// Returns the schedule of EVM forks.
     pub fn forks(&self) -> Forks {
         Forks::beginning_with(self.fork)
     }
 
-    /// The sum of all initial balances, in wei.
+    /// Returns the sum of all initial balances, in wei.
     pub fn supply(&self) -> U256 {
         let left_out = self.left_out.as_ref().map_or(U256::ZERO, |left_out| left_out.supply);
         self.alloc.values().fold(left_out, |sum, balance| sum.saturating_add(*balance))
     }
 
-    /// The first block's base fee, in wei for each unit of gas.
+    /// Returns the first block's base fee, in wei per gas.
     pub fn initial_base_fee(&self) -> u128 {
         if self.consortium.free { 0 } else { self.fees.initial_base_fee.into() }
     }

@@ -1,11 +1,12 @@
-//! Hostile inputs for tests: valid samples with changes that break careless decoders.
+//! A small mutation fuzzer that derives hostile test inputs from valid samples.
 //!
-//! The changes target lengths, counts, tags and nesting. Besides flipped, cut and moved bytes, they write
-//! extreme numbers where a length may be, splice one sample into another, and insert tokens of text formats
-//! in wrong places. One sample in sixteen stays unchanged, so that valid inputs are tested too. Equal seeds
-//! give equal inputs, and a failure names its seed and number.
+//! The mutations target lengths, counts, tags and nesting. They flip, cut and move bytes, write extreme
+//! numbers over possible length fields, splice samples together, and insert misplaced text tokens. One sample
+//! in sixteen is left unchanged, so that valid inputs are tested too. The inputs are deterministic, and a
+//! failure reports its seed and input number.
 
-/// Numbers to write where a length may be, besides those near the sample's own length.
+/// Boundary values that the fuzzer writes over possible length fields, in addition to values near the
+/// sample's own length.
 const EXTREMES: [u64; 12] =
     [0, 1, 0x7f, 0x80, 0xff, 0xffff, 0x7fff_ffff, 0x8000_0000, 0xffff_ffff, 1 << 32, u64::MAX >> 1, u64::MAX];
 
@@ -37,22 +38,22 @@ const TOKENS: [&str; 24] = [
     "\n",
 ];
 
-/// How many bytes an input may be longer than its sample.
+/// The maximum number of bytes by which mutation may grow a sample.
 const GROWTH: usize = 4096;
 
-/// A generator of hostile inputs.
+/// A deterministic fuzzer that generates hostile inputs by mutating valid samples.
 #[derive(Debug, Clone)]
 pub struct Mutator {
     state: u64,
 }
 
 impl Mutator {
-    /// A generator with this seed.
+    /// Creates a mutator from `seed`.
     pub fn new(seed: u64) -> Self {
         Self { state: seed }
     }
 
-    /// The next number (splitmix64).
+    /// Returns the next pseudo-random number (SplitMix64).
     pub fn roll(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.state;
@@ -61,22 +62,22 @@ impl Mutator {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `bound`, or 0 if `bound` is 0.
+    /// Returns a random number in `0..bound`, or 0 if `bound` is 0.
     pub fn below(&mut self, bound: usize) -> usize {
         if bound == 0 { 0 } else { (self.roll() % bound as u64) as usize }
     }
 
-    /// One of the items.
+    /// Returns a random element of `from`.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
         &from[self.below(from.len())]
     }
 
-    /// Random bytes, at most `up_to` of them.
+    /// Returns between 0 and `up_to` random bytes.
     pub fn noise(&mut self, up_to: usize) -> Vec<u8> {
         (0..self.below(up_to + 1)).map(|_| self.roll() as u8).collect()
     }
 
-    /// A hostile input, made from the samples.
+    /// Returns a hostile input, usually a mutation of one of the `samples`.
     pub fn bytes(&mut self, samples: &[Vec<u8>]) -> Vec<u8> {
         let mut bytes = self.pick(samples).clone();
         match self.below(16) {
@@ -92,7 +93,7 @@ impl Mutator {
         bytes
     }
 
-    /// As [`Mutator::bytes`], but the result is UTF-8 text.
+    /// Returns a hostile input like [`Mutator::bytes`], but as valid UTF-8 text.
     pub fn text(&mut self, samples: &[Vec<u8>]) -> String {
         let mut bytes = self.bytes(samples);
         if self.below(3) == 0 {
@@ -133,7 +134,8 @@ impl Mutator {
         }
     }
 
-    /// Writes a number where a length may be: two, four or eight bytes, in either byte order.
+    /// Overwrites a random position with a boundary value, in case it is a length field. The value has two,
+    /// four or eight bytes, in either byte order.
     fn write_length(&mut self, bytes: &mut [u8]) {
         let width = *self.pick(&[2_usize, 4, 8]);
         if bytes.len() < width {

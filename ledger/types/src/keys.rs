@@ -1,4 +1,4 @@
-//! ed25519 keys: creation, text form and signing. [`crate::signature`] checks signatures.
+//! Defines ed25519 keys, with their text form and signing. Verification is in [`crate::signature`].
 
 use std::fmt;
 
@@ -8,24 +8,24 @@ use serde::{Deserialize, Serialize};
 use crate::codec::fixed;
 use crate::signature::Signature;
 
-/// An ed25519 public key, 32 bytes. They need not be a valid point.
+/// The 32-byte encoding of an ed25519 public key, which is not necessarily a valid curve point.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct PublicKey(#[serde(with = "fixed")] pub [u8; 32]);
 
 impl PublicKey {
-    /// Returns whether this key may own an account. It must be the canonical encoding of a point that is not
-    /// of small order (CRY-2). Under ZIP-215, signatures can verify for other keys too, so such keys are
-    /// refused when an account first appears.
+    /// Returns true if this key may own an account, which requires the canonical encoding of a point that is
+    /// not of small order (CRY-2). ZIP-215 also accepts signatures for other keys, so those keys must be
+    /// rejected explicitly.
     pub fn may_own_account(&self) -> bool {
         let compressed = curve25519_point(&self.0);
         compressed.is_some_and(|point| !point.is_weak() && point.to_bytes() == self.0)
             && !is_non_canonical(&self.0)
     }
 
-    /// Does the part of [`PublicKey::may_own_account`] that needs no curve arithmetic: everything except
-    /// whether there is a point. Without a point no signature verifies, so this is enough together with a
-    /// signature check.
+    /// Performs the cheap checks of [`PublicKey::may_own_account`], without testing that the key is on the
+    /// curve. This is sufficient together with a signature check, which fails for any key that is not on the
+    /// curve.
     pub fn is_encoded_as_an_owner(&self) -> bool {
         !SMALL_ORDER.contains(&self.0) && !is_non_canonical(&self.0)
     }
@@ -55,7 +55,7 @@ const SMALL_ORDER: [[u8; 32]; 8] = {
     ]
 };
 
-/// 32 bytes: the first, the last, and the same byte between them.
+/// Returns 32 bytes that start with `first`, end with `last`, and are otherwise filled with `between`.
 const fn ends(first: u8, between: u8, last: u8) -> [u8; 32] {
     let mut bytes = [between; 32];
     bytes[0] = first;
@@ -63,7 +63,7 @@ const fn ends(first: u8, between: u8, last: u8) -> [u8; 32] {
     bytes
 }
 
-/// The encoding of the point with the opposite sign of x.
+/// Sets the sign bit of x in an encoded curve point.
 const fn negative(mut bytes: [u8; 32]) -> [u8; 32] {
     bytes[31] |= 0x80;
     bytes
@@ -100,17 +100,17 @@ impl fmt::Display for PublicKey {
 pub struct SecretKey(ed25519_dalek::SigningKey);
 
 impl SecretKey {
-    /// The key with this 32-byte seed (RFC 8032's secret key).
+    /// Creates a secret key from its 32-byte seed (the private key of RFC 8032).
     pub fn from_seed(seed: &[u8; 32]) -> Self {
         Self(ed25519_dalek::SigningKey::from_bytes(seed))
     }
 
-    /// The 32-byte seed. Only keystores need it.
+    /// Returns the key's 32-byte seed. Use this only to write keystores.
     pub fn seed(&self) -> zeroize::Zeroizing<[u8; 32]> {
         zeroize::Zeroizing::new(self.0.to_bytes())
     }
 
-    /// The public key.
+    /// Returns the corresponding public key.
     pub fn public(&self) -> PublicKey {
         PublicKey(self.0.verifying_key().to_bytes())
     }
@@ -131,7 +131,7 @@ impl fmt::Debug for SecretKey {
 mod tests {
     use super::*;
 
-    /// Little-endian, as in the encoding.
+    /// Parses a public key from the hex form of its little-endian encoding.
     fn key(hex: &str) -> PublicKey {
         PublicKey(alloy_primitives::hex::decode(hex).expect("hex").try_into().expect("32 bytes"))
     }

@@ -1,21 +1,22 @@
 //! The types that all other crates share: hashes, keys, addresses, amounts, transactions, blocks and the
-//! genesis, with their one canonical encoding.
+//! genesis, together with their canonical encoding.
 //!
-//! This crate does no I/O, reads no clock, uses no randomness of its own and starts no threads.
+//! This crate is deterministic. It does no I/O, reads no clock, generates no randomness and starts no
+//! threads.
 //!
-//! - [`codec`]: the canonical encoding. One bincode configuration, with size limits and without trailing
-//!   bytes.
-//! - [`hash`]: SHA-256, domain tags, and the Merkle root of a list.
-//! - [`keys`], [`signature`]: ed25519 keys, signing, and verification by ZIP-215 only.
-//! - [`address`], [`amount`]: accounts and money as text.
+//! - [`codec`]: the canonical encoding, a single bincode configuration with size limits.
+//! - [`hash`]: SHA-256, and the Merkle root of a list.
+//! - [`keys`], [`signature`]: ed25519 keys, signing, and verification under ZIP-215.
+//! - [`address`], [`amount`]: parsing and formatting of addresses and amounts.
 //! - [`transaction`], [`receipt`], [`block`], [`genesis`]: the ledger's data.
-//! - [`ethereum`]: transactions as Ethereum's tools sign them, and their keys.
-//! - [`fork`]: the forks of the virtual machine, by height.
-//! - [`committee`]: the members by epoch, and how one committee follows another.
-//! - [`rules`]: the rules that a committee can change, and who may take part.
-//! - [`number`]: separate types for heights, slots, epochs, gas and times.
-//! - [`proof`]: proofs against the roots of a block. [`test_accounts`]: the accounts that test networks fund.
-//! - [`hostile`]: hostile inputs for the tests of every crate.
+//! - [`ethereum`]: Ethereum transactions and secp256k1 keys.
+//! - [`fork`]: the EVM forks and their schedule.
+//! - [`committee`]: each epoch's members (validators), and committee changes.
+//! - [`rules`]: the chain rules and permissions that a committee can amend.
+//! - [`number`]: newtypes for heights, slots, epochs, gas and timestamps.
+//! - [`proof`]: Merkle proofs against a block's roots.
+//! - [`test_accounts`]: the accounts that test networks fund.
+//! - [`hostile`]: a mutation fuzzer for the tests of all crates.
 
 pub mod address;
 pub mod amount;

@@ -1,6 +1,8 @@
-//! The median, for measurements. Proof of work has its own for the times of blocks, because that one is a rule.
+//! Computes the median of measurements. Proof of work has a separate median for block times, because that is
+//! a consensus rule.
 
-/// The middle value, or the upper one of the two in the middle. `None` without values.
+/// Returns the median of `values`, or `None` if the slice is empty. For an even count, returns the greater of
+/// the two middle values.
 pub fn median<T: Ord + Copy>(values: &[T]) -> Option<T> {
     let mut sorted = values.to_vec();
     sorted.sort_unstable();

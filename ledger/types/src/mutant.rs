@@ -1,8 +1,8 @@
-//! Mutants: deliberate bugs with names, which the tests must catch.
+//! Supports mutation testing with named mutants, which are deliberate bugs that the tests must detect.
 //!
-//! `mutant!("pow-2-height")` is the constant `false` in every released build, so the wrong branch is not
-//! compiled in. Only a crate built with its feature `mutants` (for tests and the table of mutants) calls
-//! [`active`]. At most one mutant is on in a thread at a time.
+//! In release builds, `mutant!("pow-2-height")` is the constant `false`, so the faulty branch is compiled
+//! out. Only a crate built with its `mutants` feature calls [`active`]. Each thread has at most one active
+//! mutant.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,20 +11,21 @@ thread_local! {
     static ACTIVE: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Returns whether the mutant `id` is on in this thread.
+/// Returns true if the mutant (deliberate bug) `id` is enabled on this thread.
 pub fn active(id: &str) -> bool {
     ACTIVE.with_borrow(|active| active.as_deref() == Some(id))
 }
 
-/// Returns another number at every call in this process. It imitates the hidden seed of an unordered map.
+/// Returns a different number on every call. Mutants use it to imitate nondeterminism, such as a hash map's
+/// random seed.
 pub fn disorder() -> u64 {
     static CALLS: AtomicU64 = AtomicU64::new(0);
     CALLS.fetch_add(1, Ordering::Relaxed)
 }
 
-/// Runs `body` in this thread with the mutant `id` on, then switches the mutant off.
+/// Runs `body` with the mutant (deliberate bug) `id` enabled on this thread.
 pub fn with<R>(id: &str, body: impl FnOnce() -> R) -> R {
-    /// Switches the mutant off even when `body` panics, as it should with a mutant.
+    /// A guard that disables the mutant on drop, because `body` is expected to panic.
     struct Off;
     impl Drop for Off {
         fn drop(&mut self) {
@@ -36,8 +37,8 @@ pub fn with<R>(id: &str, body: impl FnOnce() -> R) -> R {
     body()
 }
 
-/// Returns whether a mutant is on. This is the constant `false` unless the calling crate has its feature
-/// `mutants`.
+/// Evaluates to true if the named mutant (deliberate bug) is enabled. Without the calling crate's `mutants`
+/// feature, this is the constant `false`.
 #[macro_export]
 macro_rules! mutant {
     ($id:literal) => {{

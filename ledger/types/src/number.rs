@@ -1,4 +1,4 @@
-//! Separate types for numbers that must not be confused.
+//! Defines newtypes that keep heights, epochs, slots, gas and timestamps from being confused.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ macro_rules! number {
         }
 
         impl $name {
-            /// The next number, or `None` at the end of the range.
+            /// Returns this number plus one, or `None` on overflow.
             pub fn next(self) -> Option<Self> {
                 self.0.checked_add(1).map(Self)
             }
@@ -27,39 +27,40 @@ macro_rules! number {
 }
 
 number!(
-    /// The number of blocks below a block. The genesis block has height 0.
+    /// A block's height, which is the number of its ancestors. The genesis block has height 0.
     Height(u64)
 );
 number!(
-    /// The term of a committee. The protocol, the committee and the parameters are fixed within one epoch.
+    /// The number of an epoch, a period during which the committee, the consensus protocol and the rules are
+    /// fixed.
     Epoch(u64)
 );
 number!(
-    /// A place in the order within an epoch. Under proof of work the slot is the height.
+    /// A block's sequence number within its epoch. Under proof of work, the slot equals the height.
     Slot(u64)
 );
 number!(
-    /// Units of execution.
+    /// An amount of gas, the unit of execution cost.
     Gas(u64)
 );
 number!(
-    /// Milliseconds since the Unix epoch.
+    /// A timestamp, in milliseconds since the Unix epoch.
     UnixMillis(u64)
 );
 
 impl UnixMillis {
-    /// Whole seconds, rounded down.
+    /// Returns the timestamp in whole seconds, rounded down.
     pub fn seconds(self) -> u64 {
         self.0 / 1000
     }
 }
 
-/// A place in the order of all blocks. Positions compare by epoch, then by slot.
+/// A block's position in the consensus order. Positions are compared by epoch, and then by slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Position {
-    /// The epoch.
+    /// The epoch's number.
     pub epoch: Epoch,
-    /// The slot within it.
+    /// The sequence number within the epoch.
     pub slot: Slot,
 }
 

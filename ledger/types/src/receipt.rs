@@ -1,4 +1,4 @@
-//! Receipts: the results of transactions in their blocks.
+//! Defines receipts, which record the results of executed transactions.
 
 use alloy_primitives::{Address, B256, Bloom, BloomInput, Bytes};
 use serde::{Deserialize, Serialize};
@@ -10,13 +10,13 @@ use crate::transaction::TransactionId;
 /// An event that a contract emitted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Log {
-    /// The contract.
+    /// The address of the contract that emitted the event.
     #[serde(with = "fixed")]
     pub address: Address,
-    /// At most four topics.
+    /// The event's indexed topics, at most four.
     #[serde(with = "fixed::list")]
     pub topics: Vec<B256>,
-    /// The event's other data.
+    /// The event's non-indexed data.
     pub data: Bytes,
 }
 
@@ -25,22 +25,22 @@ pub struct Log {
 pub struct Receipt {
     /// The transaction's id.
     pub transaction: TransactionId,
-    /// Whether the transaction succeeded. A failed one pays for its gas too.
+    /// True if the transaction succeeded. A failed transaction still pays for its gas.
     pub succeeded: bool,
     /// Gas used by this transaction.
     pub gas_used: Gas,
-    /// Wei paid for each unit of gas, base fee and tip together.
+    /// The effective gas price (base fee plus tip), in wei per gas.
     pub effective_fee: u128,
-    /// The address of the contract that it created.
+    /// The address of the contract that the transaction created, if any.
     #[serde(with = "fixed::option")]
     pub created: Option<Address>,
-    /// The returned bytes, or a failed transaction's revert data; at most 1 KiB.
+    /// The transaction's return or revert data, truncated to 1 KiB.
     pub output: Bytes,
-    /// The events. A failed transaction has none.
+    /// The events that the transaction emitted. A failed transaction has no events.
     pub logs: Vec<Log>,
 }
 
-/// The bloom filter of the addresses and topics in the receipts' logs.
+/// Returns the bloom filter of the addresses and topics in the receipts' logs.
 pub fn logs_bloom(receipts: &[Receipt]) -> Bloom {
     let mut bloom = Bloom::ZERO;
     for log in receipts.iter().flat_map(|receipt| &receipt.logs) {

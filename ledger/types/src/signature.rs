@@ -1,7 +1,7 @@
-//! Signature verification by ZIP-215, for single signatures and batches (CRY-1).
+//! Verifies ed25519 signatures under the ZIP-215 rules, singly and in batches (CRY-1).
 //!
-//! ZIP-215 is cofactored, requires S < ℓ and accepts non-canonical encodings of A and R, so a batch and a
-//! single check always agree. `ed25519-dalek` signs but never verifies here: its three verification functions
+//! ZIP-215 is cofactored, requires S < ℓ, and accepts non-canonical encodings of A and R, so batch and single
+//! verification always agree. `ed25519-dalek` is used only for signing. Its three verification functions
 //! disagree on crafted signatures, and a disagreement between nodes would split the chain.
 
 mod batch;
@@ -30,14 +30,14 @@ impl fmt::Debug for Signature {
     }
 }
 
-/// A signature to check: `signature` by `key` of `message`.
+/// A signature to verify, together with its public key and message.
 #[derive(Debug, Clone, Copy)]
 pub struct Claim<'a> {
     /// The key of the claimed signer.
     pub key: PublicKey,
     /// The signed bytes.
     pub message: &'a [u8],
-    /// The signature.
+    /// The signature to verify.
     pub signature: Signature,
 }
 
@@ -46,25 +46,27 @@ pub fn verify(key: &PublicKey, message: &[u8], signature: &Signature) -> bool {
     ReadyKey::new(key).verify(message, signature)
 }
 
-/// A key whose point is already computed, for checking many signatures. If the key's bytes are not a point,
-/// every signature is refused.
+/// A public key that is decompressed once, for verifying many signatures. If the key is not a valid curve
+/// point, every signature is rejected.
 #[derive(Debug, Clone, Copy)]
 pub struct ReadyKey(Option<VerificationKey>);
 
 impl ReadyKey {
-    /// Computes the point.
+    /// Decompresses `key` in preparation for verification.
     pub fn new(key: &PublicKey) -> Self {
         Self(VerificationKey::try_from(key.0).ok())
     }
 
-    /// Gives the same result as [`verify`] with the original key.
+    /// Returns true if `signature` of `message` is valid for this key. The result always equals that of
+    /// [`verify`].
     pub fn verify(&self, message: &[u8], signature: &Signature) -> bool {
         let signature = ed25519_zebra::Signature::from_bytes(&signature.0);
         self.0.is_some_and(|key| key.verify(&signature, message).is_ok())
     }
 }
 
-/// Returns whether all claims are valid, by the library's own batch. It is the yardstick of `synod bench verify`.
+/// Returns true if all signatures are valid according to `ed25519-zebra`'s batch verifier. `synod bench
+/// verify` uses this as its baseline.
 pub fn library_accepts(claims: &[Claim<'_>], randomness: &mut dyn rand_core::CryptoRng) -> bool {
     let mut verifier = ed25519_zebra::batch::Verifier::new();
     for claim in claims {
@@ -93,7 +95,8 @@ mod tests {
         alloy_primitives::hex::decode(value.as_str().expect("hex text")).expect("hex")
     }
 
-    /// Single checks of `claims`, with tables and without, and batches in several random combinations, must agree.
+    /// Asserts that single verification, with and without precomputed tables, agrees with randomly composed
+    /// batches.
     fn assert_one_verdict(claims: &[Claim<'_>], seed: u64) -> Vec<bool> {
         let mut rng = ChaCha20Rng::seed_from_u64(seed);
         let single: Vec<bool> =

@@ -1,7 +1,8 @@
-//! The accounts that every test network funds.
+//! Defines the accounts that every test network funds.
 //!
-//! Their keys are public. `dev0` to `dev9` have ed25519 keys whose seeds are hashes of their numbers. The ten
-//! addresses that Hardhat and anvil fund get money, too. Only a genesis with `testnet: true` may fund these accounts.
+//! Their secret keys are publicly known. `dev0` to `dev9` have ed25519 keys whose seeds are hashes of their
+//! numbers. The ten default accounts of Hardhat and anvil are funded too. Only a genesis with `testnet: true`
+//! may fund these accounts.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -14,7 +15,7 @@ use alloy_primitives::{Address, U256, address};
 
 /// The number of `devN` accounts.
 pub const DEV_ACCOUNTS: u8 = 10;
-/// The first balance of each funded account, in SYN.
+/// The initial balance of each funded test account, in SYN.
 pub const FUNDS_SYN: u128 = 1_000_000;
 
 /// The addresses of Hardhat's and anvil's well-known secp256k1 keys.
@@ -31,28 +32,29 @@ pub const WELL_KNOWN: [Address; 10] = [
     address!("a0Ee7A142d267C1f36714E4a8F75612F20a79720"),
 ];
 
-/// The key of `dev<index>`.
+/// Returns the secret key of the test account `dev<index>`.
 pub fn dev_key(index: u8) -> SecretKey {
     SecretKey::from_seed(&sha256(&[b"synod/testnet/dev/v1", &[index]]).0)
 }
 
-/// Cached, since the ten keys take half a millisecond to derive and `is_public` is called for each account of a
-/// genesis.
+/// The names and addresses of the `devN` accounts. They are cached because deriving them takes half a
+/// millisecond, and `is_public` runs for every genesis account.
 static DEV: LazyLock<Vec<(String, Address)>> = LazyLock::new(|| {
     (0..DEV_ACCOUNTS).map(|index| (format!("dev{index}"), address_of(&dev_key(index).public()))).collect()
 });
 
-/// The name and address of each `devN` account.
+/// Returns the name and address of each `devN` account.
 pub fn dev_accounts() -> Vec<(String, Address)> {
     DEV.clone()
 }
 
-/// Whether the key of `address` is public, so that anybody can take the money there.
+/// Returns true if `address` is a test account whose secret key is publicly known, so that anyone can spend
+/// its funds.
 pub fn is_public(address: &Address) -> bool {
     WELL_KNOWN.contains(address) || DEV.iter().any(|(_, dev)| dev == address)
 }
 
-/// Every funded account with its first balance, in wei.
+/// Returns all funded test accounts with their initial balances, in wei.
 pub fn funded() -> BTreeMap<Address, U256> {
     let funds = U256::from(FUNDS_SYN) * U256::from(SYN);
     let dev = dev_accounts().into_iter().map(|(_, address)| address);

@@ -1,13 +1,13 @@
-//! Transactions: signed requests of an account to the ledger.
+//! Defines transactions, and the validation that does not depend on the state.
 //!
-//! A native transaction is signed with ed25519 over
-//! `"synod/transaction/v1" ‖ genesis hash ‖ canonical bytes`. Its id is the SHA-256 of exactly those bytes.
-//! The signature is not part of the id, so nobody can change an id by changing the signature (CRY-3, CRY-4).
-//! The signed bytes include neither the epoch nor a member, so pending transactions stay valid when the
-//! committee changes.
+//! A native transaction is signed with ed25519 over `"synod/transaction/v1" ‖ genesis hash ‖ canonical
+//! bytes`, and its id is the SHA-256 of exactly those bytes. The id does not cover the signature, so altering
+//! the signature cannot change the id (CRY-3, CRY-4). The signed bytes include neither an epoch nor a member,
+//! so pending transactions stay valid when the committee changes.
 //!
-//! Networks whose genesis allows it also accept the transactions of Ethereum's tools ([`crate::ethereum`]). New variants
-//! of [`Transaction`] are only added at the end, so the format of the native ones never changes.
+//! A network may also accept Ethereum transactions ([`crate::ethereum`]), if its rules allow them. New
+//! variants of [`Transaction`] are only added at the end, so the encoding of native transactions never
+//! changes.
 
 use std::fmt;
 use std::str::FromStr;
@@ -58,10 +58,10 @@ impl FromStr for TransactionId {
 /// An address and those of its storage slots that a transaction will access (EIP-2930).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessListItem {
-    /// The account.
+    /// The address of the account to be accessed.
     #[serde(with = "fixed")]
     pub address: Address,
-    /// Its slots.
+    /// The keys of the storage slots to be accessed.
     #[serde(with = "fixed::list")]
     pub slots: Vec<B256>,
 }
@@ -71,15 +71,15 @@ pub struct AccessListItem {
 pub struct NativeTransaction {
     /// The chain's id. The signature also covers the genesis hash.
     pub chain_id: u64,
-    /// The key that signs; its account pays.
+    /// The public key of the account that signs and pays for the transaction.
     pub sender: PublicKey,
     /// The number of the sender's earlier transactions.
     pub nonce: u64,
-    /// The highest price for a unit of gas, in wei, including the tip.
+    /// The maximum total fee, in wei per gas, including the tip.
     pub max_fee: u128,
-    /// The highest tip for a unit of gas, in wei.
+    /// The maximum tip (priority fee), in wei per gas.
     pub max_tip: u128,
-    /// The most gas that the transaction may use.
+    /// The maximum gas that the transaction may use.
     pub gas_limit: Gas,
     /// The recipient; `None` creates a contract.
     #[serde(with = "fixed::option")]
@@ -89,14 +89,14 @@ pub struct NativeTransaction {
     pub value: U256,
     /// The input of a call, or the code that creates a contract.
     pub data: Bytes,
-    /// The declared accesses.
+    /// The addresses and storage slots that the transaction expects to access (EIP-2930).
     pub access_list: Vec<AccessListItem>,
     /// The last height at which a block may include the transaction; `None` for no limit.
     pub valid_until: Option<Height>,
 }
 
 impl NativeTransaction {
-    /// The signed bytes. Their SHA-256 is the id.
+    /// Returns the message that the sender signs. The transaction id is the SHA-256 of this message.
     pub fn signed_bytes(&self, genesis: B256) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(320 + self.data.len());
         self.append_signed_bytes(genesis, &mut bytes);
@@ -109,18 +109,19 @@ impl NativeTransaction {
         codec::encode_into(bytes, self);
     }
 
-    /// Signs the transaction for the chain of `genesis`. `key` must be the sender's.
+    /// Signs the transaction for the network with the genesis hash `genesis`. `key` must match the `sender`
+    /// field.
     pub fn sign(self, genesis: B256, key: &SecretKey) -> SignedNative {
         let signature = key.sign(&self.signed_bytes(genesis));
         SignedNative { transaction: self, signature }
     }
 
-    /// The sender's account.
+    /// Returns the sender's address, derived from its public key.
     pub fn sender_address(&self) -> Address {
         address_of(&self.sender)
     }
 
-    /// The content that all kinds of transactions share.
+    /// Returns the fields that native and Ethereum transactions have in common.
     #[inline]
     pub fn body(&self) -> Body<'_> {
         Body {
@@ -138,17 +139,17 @@ impl NativeTransaction {
     }
 }
 
-/// The content that transactions of all kinds share. The pool and the ledger use only this, the id and the
-/// sender.
+/// The fields that native and Ethereum transactions have in common. Together with the id and the sender, they
+/// are all that the mempool and the ledger need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Body<'a> {
     /// The number of the sender's earlier transactions.
     pub nonce: u64,
-    /// The highest price for a unit of gas, in wei, including the tip.
+    /// The maximum total fee, in wei per gas, including the tip.
     pub max_fee: u128,
-    /// The highest tip for a unit of gas, in wei.
+    /// The maximum tip (priority fee), in wei per gas.
     pub max_tip: u128,
-    /// The most gas that the transaction may use.
+    /// The maximum gas that the transaction may use.
     pub gas_limit: Gas,
     /// The recipient; `None` creates a contract.
     pub to: Option<Address>,
@@ -156,7 +157,7 @@ pub struct Body<'a> {
     pub value: U256,
     /// The input of a call, or the code that creates a contract.
     pub data: &'a Bytes,
-    /// The declared accesses.
+    /// The addresses and storage slots that the transaction expects to access (EIP-2930).
     pub access_list: &'a [AccessListItem],
     /// The authorizations that set accounts' code (EIP-7702). Native transactions have none.
     pub authorizations: &'a [Authorization],
@@ -167,7 +168,7 @@ pub struct Body<'a> {
 /// A native transaction with its signature.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedNative {
-    /// The transaction.
+    /// The transaction's fields, which the signature covers.
     pub transaction: NativeTransaction,
     /// The sender's signature of [`NativeTransaction::signed_bytes`].
     pub signature: Signature,
@@ -179,36 +180,38 @@ pub struct SignedNative {
 pub enum Transaction {
     /// A native transaction, signed with ed25519.
     Native(SignedNative),
-    /// A transaction of an Ethereum tool, signed with secp256k1.
+    /// A transaction in Ethereum's format, signed with secp256k1.
     Ethereum(EthereumTransaction),
 }
 
-/// The chain that transactions are checked for.
+/// The identity and accepted transaction types of a chain, against which transactions are verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Chain {
-    /// The chain id that transactions name.
+    /// The chain id that transactions must specify.
     pub id: u64,
     /// The genesis hash, which native signatures cover.
     pub genesis: B256,
-    /// Whether it accepts transactions of Ethereum's tools.
+    /// True if the chain accepts Ethereum transactions.
     pub takes_ethereum: bool,
-    /// Whether those may lack a chain id (before EIP-155).
+    /// True if the chain accepts Ethereum transactions without a chain id (before EIP-155).
     pub takes_unprotected: bool,
-    /// Whether those may have authorizations (EIP-7702).
+    /// True if the chain accepts Ethereum transactions with EIP-7702 authorizations.
     pub takes_authorizations: bool,
 }
 
 impl Chain {
-    /// The same chain with every kind of transaction that its committee could come to take.
+    /// Returns a copy of these parameters that accepts every transaction type that a rule amendment could
+    /// enable.
     #[must_use]
     pub const fn at_its_widest(self) -> Self {
         Self { takes_ethereum: true, takes_authorizations: true, ..self }
     }
 
-    /// Checks a transaction's kind again, after its signature was checked for [`Self::at_its_widest`].
+    /// Checks that the chain currently accepts a transaction that was verified against
+    /// [`Self::at_its_widest`].
     ///
     /// # Errors
-    /// [`TransactionError`], as [`Transaction::verify`] would give it.
+    /// Fails with the [`TransactionError`] that [`Transaction::verify`] would return.
     pub fn takes(&self, verified: &VerifiedTransaction) -> Result<(), TransactionError> {
         match verified.transaction() {
             Transaction::Native(_) => Ok(()),
@@ -216,7 +219,7 @@ impl Chain {
         }
     }
 
-    /// A chain that accepts only native transactions.
+    /// Returns the parameters of a chain that accepts only native transactions.
     pub const fn native(id: u64, genesis: B256) -> Self {
         Self { id, genesis, takes_ethereum: false, takes_unprotected: false, takes_authorizations: false }
     }
@@ -234,13 +237,13 @@ impl From<&Genesis> for Chain {
     }
 }
 
-/// Why a transaction is refused without looking at any account.
+/// The reason why a transaction is invalid regardless of the state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransactionError {
-    /// The bytes are not a transaction.
+    /// The bytes cannot be decoded as a transaction.
     #[error("not a transaction: {0}")]
     Decode(#[from] DecodeError),
-    /// It was signed for another chain.
+    /// The transaction was signed for another chain.
     #[error("signed for chain {theirs}, but this is chain {ours}")]
     WrongChain {
         /// The transaction's chain id.
@@ -248,33 +251,34 @@ pub enum TransactionError {
         /// This chain's id.
         ours: u64,
     },
-    /// It was signed without a chain id, so it could be repeated on any chain.
+    /// The transaction was signed without a chain id, so it could be replayed on any chain.
     #[error("signed without a chain id (before EIP-155): sign it for chain {0}")]
     NoChain(u64),
     /// The network accepts native transactions only.
     #[error("this network's rules do not allow Ethereum transactions, only native ones")]
     NativeOnly,
-    /// The bytes are not an Ethereum transaction, or are of a type that the ledger refuses.
+    /// The Ethereum transaction is malformed, or has an unsupported type.
     #[error(transparent)]
     Ethereum(#[from] EthereumError),
-    /// The signature is wrong: another key, another genesis, or changed bytes.
+    /// The signature is invalid. It may have been made with another key or for another genesis, or the
+    /// transaction was altered.
     #[error("the signature does not match the sender, the transaction and this chain")]
     BadSignature,
-    /// The key cannot own an account (CRY-2).
+    /// The sender's public key is of small order or not canonical, so it cannot own an account (CRY-2).
     #[error("the sender's public key is of small order or not canonical")]
     WeakKey,
-    /// The tip is higher than the whole fee.
+    /// The maximum tip exceeds the maximum total fee.
     #[error("the tip {tip} is higher than the whole fee {fee}, which includes it")]
     TipAboveFee {
-        /// The tip for each unit of gas, in wei.
+        /// The transaction's maximum tip, in wei per gas.
         tip: u128,
-        /// The whole fee for each unit of gas, in wei.
+        /// The transaction's maximum total fee, in wei per gas.
         fee: u128,
     },
 }
 
 impl Transaction {
-    /// The content that all kinds of transactions share.
+    /// Returns the fields that native and Ethereum transactions have in common.
     #[inline]
     pub fn body(&self) -> Body<'_> {
         match self {
@@ -283,7 +287,7 @@ impl Transaction {
         }
     }
 
-    /// The name of its kind, for people.
+    /// Returns the name of the transaction's format, either `native` or `ethereum`.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Native(_) => "native",
@@ -291,7 +295,7 @@ impl Transaction {
         }
     }
 
-    /// The key that signed it. Ethereum transactions do not name theirs.
+    /// Returns the signer's ed25519 public key, or `None` for an Ethereum transaction.
     pub fn public_key(&self) -> Option<PublicKey> {
         match self {
             Self::Native(signed) => Some(signed.transaction.sender),
@@ -299,7 +303,7 @@ impl Transaction {
         }
     }
 
-    /// The account that pays, if the signature is valid.
+    /// Returns the claimed sender's address, without verifying the signature.
     pub fn sender(&self) -> Address {
         match self {
             Self::Native(signed) => signed.transaction.sender_address(),
@@ -307,7 +311,7 @@ impl Transaction {
         }
     }
 
-    /// Its id on the chain of `genesis`.
+    /// Returns the transaction's id on the network with the genesis hash `genesis`.
     pub fn id(&self, genesis: B256) -> TransactionId {
         match self {
             Self::Native(signed) => id_of(&signed.transaction.signed_bytes(genesis)),
@@ -315,13 +319,13 @@ impl Transaction {
         }
     }
 
-    /// The canonical bytes, as stored and sent.
+    /// Returns the transaction's canonical encoding, as stored on disk and sent to peers.
     pub fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// The number of canonical bytes, computed from their layout. To encode a transaction only for its length
-    /// would cost as much as running it.
+    /// Returns the length of the transaction's canonical encoding. The length is computed from the layout,
+    /// because encoding a transfer costs as much as executing it.
     pub fn encoded_length(&self) -> usize {
         const KIND: usize = 4;
         const FIXED: usize = 8 + 32 + 8 + 16 + 16 + 8 + 1 + 32 + 8 + 8 + 1 + 64;
@@ -335,10 +339,10 @@ impl Transaction {
         KIND + FIXED + to + valid_until + native.data.len() + access_list
     }
 
-    /// Reads canonical bytes, at most [`TRANSACTION_LIMIT`] of them.
+    /// Decodes a transaction from its canonical encoding, which is limited to [`TRANSACTION_LIMIT`] bytes.
     ///
     /// # Errors
-    /// [`TransactionError::Decode`].
+    /// Fails with [`TransactionError::Decode`] if the bytes are invalid.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, TransactionError> {
         Ok(codec::decode::<Self, TRANSACTION_LIMIT>(bytes)?)
     }
@@ -355,15 +359,15 @@ impl Transaction {
         if holds { Ok(self.accepted_before(chain.genesis)) } else { Err(TransactionError::BadSignature) }
     }
 
-    /// Skips all checks. Use it only for transactions of blocks that this node has already accepted, read
-    /// from its own checksummed log.
+    /// Marks the transaction as verified without any checks. Use this only for transactions from already
+    /// accepted blocks, read from this node's own checksummed log.
     pub fn accepted_before(self, genesis: B256) -> VerifiedTransaction {
         let id = self.id(genesis);
         let sender = self.sender();
         VerifiedTransaction(Arc::new(Checked { transaction: self, id, sender }))
     }
 
-    /// Makes all checks except the signature.
+    /// Performs all stateless checks except signature verification.
     pub(crate) fn check_fields(&self, chain: &Chain) -> Result<(), TransactionError> {
         let signed_for = match self {
             Self::Native(signed) => signed.transaction.chain_id,
@@ -394,8 +398,8 @@ fn id_of(signed_bytes: &[u8]) -> TransactionId {
     TransactionId(sha256(&[signed_bytes]))
 }
 
-/// Verifies many transactions, the native ones in batches (CRY-1). Returns a result for each, in order, equal to that
-/// of [`Transaction::verify`].
+/// Verifies many transactions, batching the ed25519 signatures (CRY-1). Returns one result per transaction,
+/// in order, equal to the result of [`Transaction::verify`].
 pub fn verify_transactions(
     transactions: &[&Transaction],
     chain: &Chain,
@@ -436,8 +440,8 @@ pub fn verify_transactions(
     forms.into_iter().map(verdict).collect()
 }
 
-/// A transaction with a checked signature. The pool and the ledger accept only this type, so that each
-/// transaction is checked once, on arrival. Clones share it.
+/// A transaction whose signature has been verified. The mempool and the ledger accept only this type, so each
+/// transaction is verified once, on arrival. Cloning is cheap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VerifiedTransaction(Arc<Checked>);
 
@@ -449,28 +453,28 @@ struct Checked {
 }
 
 impl VerifiedTransaction {
-    /// The transaction.
+    /// Returns the underlying signed transaction.
     pub fn transaction(&self) -> &Transaction {
         &self.0.transaction
     }
 
-    /// The content that all kinds of transactions share.
+    /// Returns the fields that native and Ethereum transactions have in common.
     #[inline]
     pub fn body(&self) -> Body<'_> {
         self.0.transaction.body()
     }
 
-    /// Its id.
+    /// Returns the transaction's id.
     pub fn id(&self) -> TransactionId {
         self.0.id
     }
 
-    /// The sender's address.
+    /// Returns the sender's address.
     pub fn sender(&self) -> Address {
         self.0.sender
     }
 
-    /// The transaction, without the proof that it was checked.
+    /// Unwraps the signed transaction, discarding its verified status.
     pub fn into_transaction(self) -> Transaction {
         Arc::unwrap_or_clone(self.0).transaction
     }

@@ -1,31 +1,31 @@
-//! The version of this build, as `--version`, the RPC and peers show it.
+//! Provides the version of this build, as shown by `--version`, over RPC and to peers.
 //!
-//! Only the command's build knows the commit, and tells it at its start. If every crate knew it, each commit would
-//! compile them all again.
+//! Only the CLI crate embeds the Git commit, and registers it here at startup. Embedding the commit in this
+//! crate would rebuild the whole workspace after every commit.
 
 use std::sync::OnceLock;
 
-/// The release, such as `0.3.0`.
+/// The release version, such as `0.3.0`.
 pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
 static COMMIT: OnceLock<&'static str> = OnceLock::new();
 
-/// Tells the commit that this program was built from. Only the first call counts.
+/// Registers the Git commit that this program was built from. Later calls have no effect.
 pub fn set_commit(commit: &'static str) {
     COMMIT.get_or_init(|| commit);
 }
 
-/// The commit, if it is known.
+/// Returns the Git commit of this build, if it has been registered.
 pub fn commit() -> Option<&'static str> {
     COMMIT.get().copied()
 }
 
-/// A release with its commit, in the form of semantic versioning: `0.3.0+728a9f0`.
+/// Formats a release with its commit as semver build metadata, such as `0.3.0+728a9f0`.
 pub fn with_commit(release: &str, commit: Option<&str>) -> String {
     commit.map_or_else(|| release.to_owned(), |commit| format!("{release}+{commit}"))
 }
 
-/// This build's release with its commit.
+/// Returns this build's release version, followed by its commit if known.
 pub fn full() -> String {
     with_commit(RELEASE, commit())
 }

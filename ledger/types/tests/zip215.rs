@@ -1,7 +1,8 @@
-//! CRY-1: one verdict. Crafted and mutated signatures in random batches: the batch says of each what the single
-//! check says, and both say what ZIP-215 says, computed here from its equation.
+//! Tests that batch verification, single verification and a direct evaluation of the ZIP-215 equation agree
+//! on crafted and mutated signatures (CRY-1).
 //!
-//! `SYNOD_HOSTILE_INPUTS` says how many signatures; `SYNOD_VECTORS` adds the published edge cases to what is mutated.
+//! `SYNOD_HOSTILE_INPUTS` sets the number of signatures, and `SYNOD_VECTORS` adds the published edge cases to
+//! the samples.
 
 #![allow(clippy::print_stderr, clippy::unwrap_used)]
 

@@ -1,15 +1,17 @@
-//! A small assembler that uses the opcode table. A name is an instruction; a decimal or `0x…` number is the
-//! shortest push of it; `name:` is a jump destination; `@name` pushes its position.
+//! A small EVM assembler for tests and benchmarks.
+//!
+//! A mnemonic becomes its instruction, and a decimal or `0x…` number becomes the shortest push of that value.
+//! `name:` defines a jump destination, and `@name` pushes its offset.
 
 use crate::opcode;
 use alloy_primitives::{Bytes, U256};
 use std::collections::BTreeMap;
 
-/// Assembles a program.
+/// Assembles EVM source text into bytecode, for tests and benchmarks.
 ///
 /// # Panics
 ///
-/// On a word that is not an instruction, a number or a label. Only tests and benchmarks use this.
+/// Panics on a token that is not an instruction, a number or a known label.
 pub fn assemble(source: &str) -> Bytes {
     let mut code = Vec::new();
     let mut labels = BTreeMap::new();
@@ -35,7 +37,7 @@ pub fn assemble(source: &str) -> Bytes {
     code.into()
 }
 
-/// Adds the shortest push of a number.
+/// Appends the shortest `PUSH` instruction for `value` to `code`.
 pub fn push(code: &mut Vec<u8>, value: U256) {
     let bytes = value.to_be_bytes_trimmed_vec();
     code.push(opcode::PUSH0 + bytes.len() as u8);

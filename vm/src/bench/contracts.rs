@@ -1,4 +1,5 @@
-//! Calls of the example contracts: transfers of a token, directly and through a proxy, and two kinds of swap.
+//! Benchmark programs that call the example contracts: direct and proxied token transfers, and two kinds of
+//! swap.
 
 use super::{CALLER, Program, block, call, world};
 use crate::machine::Status;
@@ -6,7 +7,7 @@ use crate::transaction::{Transaction, Vm};
 use crate::world::World;
 use alloy_primitives::{Address, Bytes, U256, keccak256};
 
-/// The artifact of the example token.
+/// The JSON compiler artifact of the example ERC-20 token.
 pub const TOKEN: &str = include_str!("../../contracts/out/Token.json");
 const EXCHANGE: &str = include_str!("../../contracts/out/Exchange.json");
 const PAIR: &str = include_str!("../../contracts/out/Pair.json");
@@ -16,15 +17,16 @@ pub(super) fn programs() -> Vec<Program> {
     vec![transfer(), proxied_transfer(), swap(), pair_swap()]
 }
 
-/// The data to create the example token with this supply, in whole tokens.
+/// Returns the creation data for the example token, with a `supply` given in whole tokens.
 pub fn token_data(supply: u64) -> Bytes {
-    // Two short strings: first their positions, then the length and letters of each.
+    // ABI-encode the name and symbol: their offsets come first, followed by the length and bytes of each
+    // string.
     let text = |text: &str| [word(text.len() as u64).to_vec(), padded(text)].concat();
     let head = [word(96), word(160), word(supply)].concat();
     [creation(TOKEN), head, text("Gold"), text("GLD")].concat().into()
 }
 
-/// The call data of a token's `transfer`.
+/// Returns the call data of an ERC-20 `transfer`.
 pub fn transfer_data(to: Address, value: u64) -> Bytes {
     method("transfer(address,uint256)", &[address(to), word(value)])
 }
@@ -84,7 +86,7 @@ fn pair_swap() -> Program {
     program
 }
 
-/// A world in which one sender prepares the contracts.
+/// An in-memory state and a VM, used to deploy and set up contracts before a benchmark.
 struct Stage {
     world: World,
     vm: Vm,

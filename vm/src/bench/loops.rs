@@ -1,10 +1,11 @@
-//! Loops over one kind of instruction each.
+//! Benchmark programs that each loop over one kind of instruction.
 
 use super::assembler::assemble;
 use super::{CONTRACT, Program, block, call, world};
 use alloy_primitives::{Address, Bytes, U256};
 
-/// The contract that the call loop calls. It returns a word of its input.
+/// The address of the contract that the `call loop` benchmark calls. The contract returns the first word of
+/// its input.
 const CALLEE: Address = Address::with_last_byte(0xdd);
 
 pub(super) fn programs() -> Vec<Program> {
@@ -32,7 +33,8 @@ fn program(name: &str, code: Bytes) -> Program {
     Program { name: name.to_owned(), world, block: block(), transaction: call(CONTRACT, Bytes::new()) }
 }
 
-/// Repeats `body` `times` times. The counter is on top of the stack before and after the body.
+/// Assembles a loop that runs `setup` once and `body` `times` times. The loop counter is on top of the stack
+/// before and after `body`.
 fn looped(times: u64, setup: &str, body: &str) -> Bytes {
     assemble(&format!("{setup} {times} loop: {body} 1 SWAP1 SUB DUP1 @loop JUMPI STOP"))
 }

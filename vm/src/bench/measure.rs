@@ -1,35 +1,34 @@
-//! Measures how fast a program runs here and in revm, in alternating rounds.
+//! Measures a program's speed in this VM and in revm, in alternating rounds.
 
 use super::Program;
 use crate::transaction::Vm;
 use std::time::Duration;
 
-/// The number of rounds for each VM. The result is their median.
+/// The number of measurement rounds per VM, of which the median is reported.
 const ROUNDS: usize = 9;
 
-/// The measurements of a program.
+/// The benchmark results for one program.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Measured {
-    /// The gas of one run.
+    /// The gas used by one run of the program.
     pub gas: u64,
-    /// Seconds for one run in our VM.
+    /// The time for one run in this VM, in seconds.
     pub ours: f64,
-    /// Seconds for one run in revm, if it is compiled in.
+    /// The time for one run in revm in seconds, or `None` if revm is not compiled in.
     pub theirs: Option<f64>,
 }
 
 impl Measured {
-    /// How many times as fast as revm our VM is: above 1 means faster.
+    /// Returns this VM's speed relative to revm. A value above 1 means that this VM is faster.
     pub fn ratio(&self) -> Option<f64> {
         Some(self.theirs? / self.ours)
     }
 }
 
-/// Runs a program repeatedly, for about `round` in each round. `clock` returns the time since any fixed
-/// moment.
+/// Benchmarks a program in several rounds that each last about `round`. `clock` must return a monotonic time.
 ///
 /// # Panics
-/// When the program is refused, or revm uses another amount of gas, which makes the comparison invalid.
+/// Panics if the program's transaction is invalid, or if revm uses a different amount of gas.
 pub fn measure(program: &Program, round: Duration, clock: &dyn Fn() -> Duration) -> Measured {
     let Program { name, world, block, transaction } = program;
     let mut vm = Vm::new();
@@ -57,13 +56,13 @@ pub fn measure(program: &Program, round: Duration, clock: &dyn Fn() -> Duration)
     Measured { gas, ours: seconds(&ours).unwrap_or(f64::NAN), theirs: seconds(&theirs) }
 }
 
-/// The geometric mean of ratios: twice as fast and half as fast cancel out.
+/// Returns the geometric mean of speed ratios, in which twice as fast and half as fast cancel out.
 pub fn geometric_mean(ratios: &[f64]) -> Option<f64> {
     let logarithms: f64 = ratios.iter().map(|ratio| ratio.ln()).sum();
     (!ratios.is_empty()).then(|| (logarithms / ratios.len() as f64).exp())
 }
 
-/// How long a round took, and how many runs it had.
+/// Calls `run` repeatedly for at least `round`, and returns the elapsed time and the number of calls.
 pub(super) fn time(round: Duration, clock: &dyn Fn() -> Duration, mut run: impl FnMut()) -> (Duration, u32) {
     let begin = clock();
     let mut count = 0u32;
@@ -77,7 +76,7 @@ pub(super) fn time(round: Duration, clock: &dyn Fn() -> Duration, mut run: impl 
     }
 }
 
-/// The median of the rounds, in seconds for one run.
+/// Returns the median time per run across all rounds, in seconds.
 pub(super) fn seconds(rounds: &[(Duration, u32)]) -> Option<f64> {
     let picoseconds = rounds.iter().map(|(spent, runs)| spent.as_nanos() * 1_000 / u128::from(*runs));
     synod_types::median(&picoseconds.collect::<Vec<_>>()).map(|picoseconds| picoseconds as f64 / 1e12)
@@ -109,7 +108,7 @@ mod tests {
         assert_eq!(geometric_mean(&[]), None);
     }
 
-    /// Every program succeeds: a revert would measure little.
+    /// Checks that every benchmark program succeeds, because a revert would measure almost nothing.
     #[test]
     fn our_programs_succeed() {
         for program in super::super::programs() {

@@ -1,7 +1,8 @@
-//! Programs for benchmarks of the VM, and revm for comparison.
+//! Provides the programs for benchmarking the VM, optionally against revm.
 //!
-//! Nothing here reads a clock; the caller does. The feature `beside-revm` adds the module `revm`, which runs
-//! the same code and inputs. It is a reference for tests and benchmarks, and is never in a released build.
+//! This module reads no clock; the caller supplies one. The `beside-revm` feature adds the `revm` module,
+//! which runs the same code and inputs as a reference for tests and benchmarks. Release builds never include
+//! it.
 
 #![allow(clippy::unwrap_used, reason = "the programs are constant, so a panic here is a bug in this folder")]
 
@@ -24,30 +25,30 @@ pub use contracts::{TOKEN, token_data, transfer_data};
 pub use measure::{Measured, geometric_mean, measure};
 pub use precompiles::{SlowCalls, precompiles};
 
-/// A program with its inputs.
+/// A benchmark case: a transaction, with the state and block in which it runs.
 #[derive(Debug, Clone)]
 pub struct Program {
-    /// Its name.
+    /// The benchmark's display name.
     pub name: String,
     /// The state before the transaction.
     pub world: World,
-    /// The block.
+    /// The block environment in which the transaction runs.
     pub block: Block,
     /// The transaction to measure.
     pub transaction: Transaction,
 }
 
-/// Our own programs: loops over one kind of instruction each, and calls of the example contracts.
+/// Returns the built-in benchmark programs: instruction loops, and calls of the example contracts.
 pub fn programs() -> Vec<Program> {
     let mut all = loops::programs();
     all.extend(contracts::programs());
     all
 }
 
-/// The programs in a file of state tests. Their fork does not matter: only code and inputs count.
+/// Converts a file of Ethereum state tests into benchmark programs. The tests' forks are ignored.
 ///
 /// # Errors
-/// A [`FixtureError`] when the text is not a state test.
+/// Fails with a [`FixtureError`] if `text` is not a state test.
 pub fn official(stem: &str, text: &str) -> Result<Vec<Program>, FixtureError> {
     let mut json: Value = serde_json::from_str(text).unwrap_or_default();
     for test in json.as_object_mut().into_iter().flat_map(|tests| tests.values_mut()) {

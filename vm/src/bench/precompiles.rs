@@ -1,4 +1,5 @@
-//! Inputs on which the precompiled contracts take the most time for their gas. They bound the time of the worst block.
+//! Benchmarks the precompiles on the inputs that take the most time per gas, which bound the execution time
+//! of a worst-case block.
 
 use super::measure::{seconds, time};
 use crate::precompile::{CANCUN, OSAKA, P256_VERIFY, Precompile};
@@ -9,21 +10,22 @@ use ark_serialize::CanonicalSerialize;
 use sha2::{Digest, Sha256};
 use std::time::Duration;
 
-/// The gas of the instructions around each call.
+/// The gas for the instructions that a contract needs to make one precompile call.
 const CALL_GAS: u64 = 117;
 const ROUNDS: usize = 3;
 
 /// A precompiled contract with its slowest known inputs.
 #[derive(Debug, Clone)]
 pub struct SlowCalls {
-    /// Its name.
+    /// The precompile's display name.
     pub name: &'static str,
     contract: Precompile,
     inputs: Vec<Vec<u8>>,
 }
 
 impl SlowCalls {
-    /// The gas a second on the slowest of the inputs. Each runs three times for about `round`.
+    /// Measures the precompile's throughput on its slowest input, in gas per second. Each input runs for
+    /// three rounds of about `round`.
     pub fn gas_per_second(&self, round: Duration, clock: &dyn Fn() -> Duration) -> f64 {
         let speed = |input: &Vec<u8>| {
             let call = || drop(std::hint::black_box(run(self.contract, input)));
@@ -34,7 +36,7 @@ impl SlowCalls {
     }
 }
 
-/// All precompiled contracts.
+/// Returns the worst-case benchmark of every precompile.
 pub fn precompiles() -> Vec<SlowCalls> {
     let scalar = &keccak256("scalar")[..];
     let hashed = vec![vec![], vec![7; 64], vec![7; 8_192]];
@@ -74,13 +76,14 @@ pub fn precompiles() -> Vec<SlowCalls> {
         SlowCalls {
             name: "p256",
             contract: P256_VERIFY.1,
-            // A wrong signature takes as long as a right one.
+            // An invalid signature takes as long to verify as a valid one.
             inputs: vec![[scalar, &[7; 32], &keccak256(scalar)[..], &bytes(x), &bytes(y)].concat()],
         },
     ]
 }
 
-/// Long exponents with short numbers and the reverse, each with an odd and an even modulus.
+/// Returns worst-case `modexp` inputs: long exponents with short operands and vice versa, each with an odd
+/// and an even modulus.
 fn powers() -> Vec<Vec<u8>> {
     let input = |(number, exponent): (usize, usize), last: u8| {
         let lengths = [number, exponent, number].map(word).concat();
@@ -90,7 +93,8 @@ fn powers() -> Vec<Vec<u8>> {
     shapes.into_iter().flat_map(|shape| [input(shape, 0xff), input(shape, 0)]).collect()
 }
 
-/// A valid proof for a constant polynomial. Another one adds a second pair to the pairing.
+/// Returns a valid KZG point evaluation input for a constant polynomial. A non-constant polynomial would add
+/// a second pair to the pairing.
 fn evaluation() -> Vec<u8> {
     let value = ark_bls12_381::Fr::from_be_bytes_mod_order(&keccak256("value")[..]);
     let mut points = Vec::new();
@@ -100,7 +104,7 @@ fn evaluation() -> Vec<u8> {
     [&[1][..], &hash[1..], &bytes(value).repeat(2), &points].concat()
 }
 
-/// The gas that a call uses, and its output.
+/// Runs a precompile, and returns the gas used and the output.
 fn run(contract: Precompile, input: &[u8]) -> (u64, Vec<u8>) {
     let mut output = Vec::new();
     (u64::MAX - contract(input, u64::MAX, &mut output).unwrap(), output)

@@ -1,4 +1,4 @@
-//! Runs revm 43 on the same worlds, blocks and transactions, with the block's fork.
+//! Runs this crate's states, blocks and transactions in revm 43, as a reference for tests and benchmarks.
 
 use crate::fork::ForkName;
 use crate::host::Account;
@@ -18,37 +18,37 @@ use ::revm::{Context, ExecuteEvm, Journal, MainBuilder, MainContext};
 use alloy_primitives::{Address, Bytes, Log, U256};
 use synod_types::ethereum::Authorization;
 
-/// The state, converted for revm.
+/// The in-memory database that holds a state for revm.
 pub type Database = CacheDB<EmptyDB>;
-/// revm with a state.
+/// A revm instance with an in-memory database.
 pub type Evm = MainnetEvm<Context<BlockEnv, TxEnv, CfgEnv, Database, Journal<Database>>>;
 
-/// How revm's transaction ended. It leaves out the reason of a halt, because the two VMs order their checks
-/// differently.
+/// The status of a transaction in revm. The reason for a halt is omitted, because the two VMs order their
+/// checks differently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
-    /// It succeeded.
+    /// The transaction succeeded.
     Success,
-    /// It reverted its changes.
+    /// The transaction reverted.
     Revert,
-    /// It failed.
+    /// The transaction ended with an exceptional halt.
     Halt,
 }
 
 /// The result of a transaction in revm.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// How it ended.
+    /// Whether the transaction succeeded, reverted or halted.
     pub ending: Ending,
-    /// The gas that is paid for.
+    /// The gas that the sender paid for.
     pub gas_used: u64,
-    /// The output; empty after a halt.
+    /// The return or revert data, which is empty after a halt.
     pub output: Bytes,
-    /// The logs; none unless the transaction succeeded.
+    /// The emitted logs, which are empty unless the transaction succeeded.
     pub logs: Vec<Log>,
 }
 
-/// revm with a world and a block.
+/// Creates a revm instance with the given state and block environment.
 pub fn evm(world: &World, block: &Block) -> Evm {
     let environment = BlockEnv {
         number: U256::from(block.number),
@@ -99,7 +99,7 @@ fn database(world: &World, block: &Block) -> Database {
     database
 }
 
-/// The transaction, converted for revm.
+/// Converts a transaction to revm's representation.
 pub fn transaction(transaction: &Transaction, chain_id: u64) -> TxEnv {
     let list =
         transaction.access_list.iter().map(|(address, slots)| ::revm::context::transaction::AccessListItem {
@@ -127,10 +127,11 @@ pub fn transaction(transaction: &Transaction, chain_id: u64) -> TxEnv {
     }
 }
 
-/// Executes a transaction with revm. Returns the result and the new world, or `None` if it was refused.
+/// Executes a transaction with revm. Returns the result and the new state, or `None` if the transaction is
+/// invalid.
 ///
 /// # Panics
-/// When revm fails in any other way.
+/// Panics on any other revm error.
 pub fn execute(world: &World, block: &Block, tx: &Transaction) -> Option<(Outcome, World)> {
     let result = evm(world, block).transact(transaction(tx, block.chain_id));
     let ResultAndState { result, state } = match result {
@@ -156,7 +157,7 @@ fn outcome(result: ExecutionResult) -> Outcome {
     }
 }
 
-/// The world with revm's changes.
+/// Returns a copy of `world` with revm's state changes applied.
 fn after(world: &World, state: &EvmState) -> World {
     let mut world = world.clone();
     for (address, account) in state.iter().filter(|(_, account)| account.is_touched()) {

@@ -3,75 +3,76 @@
 use alloy_primitives::{U256, U512};
 use synod_types::{Gas, Height};
 
-/// Why a transaction is left out of a block. The transaction pays no fee and uses no nonce.
+/// The reason why a transaction is excluded from a block. An excluded transaction pays no fee and uses no
+/// nonce.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LeftOut {
-    /// The block has too little gas left for its gas limit.
+    /// The transaction's gas limit exceeds the block's remaining gas.
     #[error("its gas limit is {wanted}, and the block has only {left} gas left")]
     BlockGas {
-        /// The transaction's limit.
+        /// The transaction's gas limit.
         wanted: Gas,
         /// The gas that the block has left.
         left: Gas,
     },
-    /// The block has too few bytes left.
+    /// The transaction is larger than the block's remaining space.
     #[error("it has {wanted} bytes, and the block has only {left} bytes left")]
     BlockBytes {
-        /// The length of its canonical encoding.
+        /// The encoded size of the transaction, in bytes.
         wanted: usize,
-        /// The bytes that the block has left.
+        /// The block's remaining space, in bytes.
         left: usize,
     },
-    /// The block has the highest allowed number of transactions.
+    /// The block already has the maximum number of transactions.
     #[error("the block already has {0} transactions, the highest allowed number")]
     BlockCount(u32),
-    /// Its last valid height has passed.
+    /// The block is above the transaction's `valid_until` height.
     #[error(
         "it was valid until height {valid_until}, and this is height {height}: sign it again with a later \
          height"
     )]
     Expired {
-        /// The last height at which it was valid.
+        /// The last height at which the transaction was valid.
         valid_until: Height,
         /// This block's height.
         height: Height,
     },
-    /// It creates a contract with too much code (EIP-3860).
+    /// The transaction's init code exceeds the size limit (EIP-3860).
     #[error("its init code of {length} bytes is above the limit of {limit}: split the contract")]
     InitCodeTooLong {
-        /// Its length.
+        /// The size of the init code, in bytes.
         length: usize,
-        /// The limit.
+        /// The maximum size of init code, in bytes.
         limit: usize,
     },
-    /// Its gas limit is below its lowest possible cost.
+    /// The transaction's gas limit does not cover its intrinsic gas or its calldata floor.
     #[error("it needs at least {needed} gas, but its gas limit is {limit}: raise the limit")]
     GasTooLow {
-        /// The lowest possible cost.
+        /// The minimum gas that the transaction needs.
         needed: Gas,
-        /// Its gas limit.
+        /// The transaction's gas limit.
         limit: Gas,
     },
-    /// Its gas limit is above the network's cap (EIP-7825).
+    /// The transaction's gas limit exceeds the network's per-transaction cap (EIP-7825).
     #[error("its gas limit is {limit}, and one transaction may have at most {cap}: lower the limit")]
     GasAboveCap {
-        /// Its gas limit.
+        /// The transaction's gas limit.
         limit: Gas,
-        /// The cap.
+        /// The network's per-transaction gas cap.
         cap: Gas,
     },
-    /// It has authorizations (EIP-7702), and the block's fork does not know them.
+    /// The transaction has EIP-7702 authorizations, which the block's fork does not support.
     #[error("it sets an account's code (EIP-7702), which this block's fork does not allow")]
     NoDelegation,
-    /// Its highest fee is below the base fee.
+    /// The transaction's maximum fee is below the block's base fee.
     #[error("it pays at most {max_fee} wei for a unit of gas, and the base fee is {base_fee}: raise its fee")]
     FeeTooLow {
-        /// The highest fee that it pays.
+        /// The transaction's maximum fee, in wei per gas.
         max_fee: u128,
-        /// The block's base fee.
+        /// The block's base fee, in wei per gas.
         base_fee: u128,
     },
-    /// Its nonce was used before.
+    /// The transaction's nonce has already been used.
     #[error("its nonce {found} was used already; the next one is {expected}")]
     NonceTooLow {
         /// The sender's next nonce.
@@ -79,7 +80,7 @@ pub enum LeftOut {
         /// The transaction's nonce.
         found: u64,
     },
-    /// An earlier transaction of its sender is missing.
+    /// The transaction's nonce is higher than the sender's next nonce.
     #[error("its nonce {found} is ahead of the next one, {expected}: send the missing ones first")]
     NonceTooHigh {
         /// The sender's next nonce.
@@ -93,24 +94,24 @@ pub enum LeftOut {
     /// The sender's balance is too low.
     #[error("it may cost {needed} wei including its value, and its sender has {balance}")]
     Unaffordable {
-        /// Its highest possible cost, including its value.
+        /// The transaction's maximum cost in wei, including its value.
         needed: U512,
         /// The sender's balance.
         balance: U256,
     },
-    /// It is signed as Ethereum's tools sign, and the block's rules take native transactions only.
+    /// The transaction is an Ethereum transaction, but the block's rules accept only native transactions.
     #[error("it is an Ethereum transaction, and this network takes native ones only")]
     NativeOnly,
-    /// Only listed accounts may send.
+    /// The sender is not on the network's allowlist.
     #[error("its sender is not among the accounts that may send")]
     MayNotSend,
-    /// It creates a contract, and only listed accounts may do that.
+    /// The transaction creates a contract, but its sender lacks permission to deploy.
     #[error("its sender is not among the accounts that may deploy")]
     MayNotDeploy,
 }
 
 impl LeftOut {
-    /// A stable name for programs.
+    /// Returns the stable, machine-readable code of this reason.
     pub fn code(&self) -> &'static str {
         match self {
             Self::BlockGas { .. } => "block_gas_full",
@@ -131,7 +132,7 @@ impl LeftOut {
         }
     }
 
-    /// Whether a later block may include the transaction unchanged.
+    /// Returns true if the reason is temporary, so that a later block may include the transaction unchanged.
     pub fn may_pass_later(&self) -> bool {
         match self {
             Self::BlockGas { .. } | Self::BlockBytes { .. } | Self::BlockCount(_) => true,

@@ -1,8 +1,9 @@
-//! Decides whether a block can include a signed transaction and charge its sender.
+//! Decides whether a block can include a signed transaction and charge its sender. These checks are part of
+//! block validity.
 //!
-//! The ledger calls [`validate`] for the block that it builds. The mempool calls it for the most favourable block that
-//! could come next. So the mempool admits nothing that every block would leave out, and that would be ordered for free.
-//! These checks are part of block validity.
+//! The ledger calls [`validate`] for the block that it builds, and the mempool calls it for the most
+//! favourable possible next block. The mempool thus never admits a transaction that every block would
+//! exclude, which would use consensus capacity without paying a fee.
 
 mod left_out;
 
@@ -14,7 +15,8 @@ use synod_types::{Gas, Height, VerifiedTransaction};
 use crate::fork::Fork;
 pub use left_out::LeftOut;
 
-/// The gas of a committee change, in addition to that of its transaction. It pays for 64 signatures and the record.
+/// The gas that a committee change costs on top of the intrinsic gas. It covers verifying 64 signatures and
+/// storing the epoch record.
 pub const CHANGE_GAS: u64 = 500_000;
 
 /// The rules and the remaining capacity of the block that would include a transaction.
@@ -22,21 +24,21 @@ pub const CHANGE_GAS: u64 = 500_000;
 pub struct BlockTerms {
     /// The block's height.
     pub height: Height,
-    /// The fork at that height.
+    /// The EVM fork that applies to the block.
     pub fork: &'static Fork,
-    /// The base fee, in wei for each unit of gas.
+    /// The block's base fee, in wei per gas.
     pub base_fee: u128,
     /// Whether the network has no fees.
     pub free: bool,
-    /// Whether a committee orders the chain.
+    /// True if the chain is run by a committee, and false under proof of work.
     pub has_committee: bool,
     /// Whether Ethereum transactions are enabled.
     pub takes_ethereum: bool,
-    /// The highest gas limit of one transaction (EIP-7825).
+    /// The maximum gas limit of one transaction, if the network has such a cap (EIP-7825).
     pub transaction_gas: Option<Gas>,
     /// The gas that the block has left.
     pub gas_left: Gas,
-    /// The bytes that the block has left.
+    /// The block's remaining space, in bytes.
     pub bytes_left: usize,
     /// Computes the gas that a transaction costs before any code runs.
     pub intrinsic_gas: fn(&Body<'_>) -> Gas,
@@ -49,14 +51,16 @@ pub struct Sender {
     pub nonce: u64,
     /// The account's balance, in wei.
     pub balance: U256,
-    /// Whether the account has code that [forbids it to sign](forbids_signing).
+    /// True if the account has code that [prevents it from sending transactions](forbids_signing) (EIP-3607).
     pub is_contract: bool,
 }
 
-/// Checks that the block can charge the transaction in full. Returns the gas that it uses if no code runs.
+/// Checks that the block can include the transaction and charge it in full. Returns the gas that the
+/// transaction uses if it runs no code.
 ///
 /// # Errors
-/// The first failed check: the block's capacity, the transaction's own fields, the sender's nonce, code and balance.
+/// Fails at the first violated check. The order is the block's capacity, the transaction's fields, and the
+/// sender's nonce, code and balance.
 pub fn validate(
     transaction: &VerifiedTransaction,
     block: &BlockTerms,
@@ -78,21 +82,24 @@ pub fn validate(
     Ok(gas)
 }
 
-/// The most that a transaction can cost its sender, in wei: the gas limit at the highest fee, plus the value.
+/// Returns the maximum that a transaction can cost its sender, in wei: the gas limit times the maximum fee,
+/// plus the value.
 pub fn highest_cost(body: &Body<'_>, is_free: bool) -> U512 {
     let price = if is_free { 0 } else { body.max_fee };
     let fee = U256::from(body.gas_limit.0) * U256::from(price);
     U512::from(fee) + U512::from(body.value)
 }
 
-/// Whether a transaction is a committee change, on a chain that has a committee. A transaction with authorizations is
-/// not, because only the VM applies those.
+/// Returns true if the transaction counts as a committee change on a chain with a committee. Transactions
+/// with EIP-7702 authorizations never count, because they must run in the VM.
 pub fn is_change(body: &Body<'_>) -> bool {
     body.to == Some(COMMITTEE_ADDRESS) && body.authorizations.is_empty()
 }
 
-/// Whether the sender's `code` forbids it to sign (EIP-3607). An Ethereum account may delegate (EIP-7702). A native
-/// account can get such code only from a genesis, and then counts as a contract.
+/// Returns true if the sender's `code` prevents it from sending this transaction (EIP-3607).
+///
+/// An EIP-7702 delegation is exempt for Ethereum accounts. A native account can get such code only from the
+/// genesis, and then counts as a contract.
 pub fn forbids_signing(code: &[u8], fork: &Fork, transaction: &VerifiedTransaction) -> bool {
     fork.delegate(code).is_none() || transaction.transaction().public_key().is_some()
 }

@@ -1,12 +1,12 @@
-//! Arithmetic on 256-bit words, where the Yellow Paper differs from plain wrapping operations (EVM-13).
+//! Implements the 256-bit EVM operations that differ from plain wrapping arithmetic (EVM-13).
 //!
-//! Division by zero gives zero, and signed words are in two's complement. In real programs most operands fit
-//! in one limb, so the divisions check for that first.
+//! Division by zero yields zero, and signed words use two's complement. Most real operands fit in one 64-bit
+//! limb, so the divisions have a fast path for that case.
 
 use alloy_primitives::U256;
 use std::cmp::Ordering;
 
-/// The value, if it fits in one limb.
+/// Returns the word as a `u64`, if it fits.
 #[inline(always)]
 fn one_limb(value: &U256) -> Option<u64> {
     match value.as_limbs() {
@@ -20,13 +20,13 @@ fn from_limb(value: u64) -> U256 {
     U256::from_limbs([value, 0, 0, 0])
 }
 
-/// A truth value as a word.
+/// Converts a boolean to the word 1 or 0.
 #[inline(always)]
 pub(super) fn truth(value: bool) -> U256 {
     from_limb(u64::from(value))
 }
 
-/// `DIV`
+/// Implements `DIV`: unsigned division, which yields zero for a zero divisor.
 #[inline(always)]
 pub(super) fn div(a: &U256, b: &U256) -> U256 {
     match (one_limb(a), one_limb(b)) {
@@ -44,15 +44,15 @@ fn wide_div(a: &U256, b: &U256) -> U256 {
     }
 }
 
-/// The exponent, if the value is a power of two. Compilers write shifts and masks as divisions by such
-/// numbers.
+/// Returns the base-2 logarithm of a non-zero `value` if it is a power of two. Compilers often express shifts
+/// and masks as divisions by such values.
 #[inline(always)]
 fn exponent_of_two(value: &U256) -> Option<u64> {
     let is_power = (*value & value.wrapping_sub(U256::ONE)).is_zero();
     is_power.then(|| value.trailing_zeros() as u64)
 }
 
-/// `MOD`
+/// Implements `MOD`: the unsigned remainder, which is zero for a zero divisor.
 #[inline(always)]
 pub(super) fn rem(a: &U256, b: &U256) -> U256 {
     match (one_limb(a), one_limb(b)) {
@@ -85,20 +85,21 @@ fn with_sign(magnitude: U256, negative: bool) -> U256 {
     if negative { magnitude.wrapping_neg() } else { magnitude }
 }
 
-/// `SDIV`: rounds towards zero. The lowest number divided by −1 wraps to itself.
+/// Implements `SDIV`: signed division, rounding towards zero. The minimum value divided by −1 wraps to
+/// itself.
 #[inline(always)]
 pub(super) fn sdiv(a: &U256, b: &U256) -> U256 {
     let quotient = div(&magnitude(a), &magnitude(b));
     with_sign(quotient, is_negative(a) != is_negative(b))
 }
 
-/// `SMOD`: the result has the dividend's sign.
+/// Implements `SMOD`: the signed remainder, which has the dividend's sign.
 #[inline(always)]
 pub(super) fn smod(a: &U256, b: &U256) -> U256 {
     with_sign(rem(&magnitude(a), &magnitude(b)), is_negative(a))
 }
 
-/// `ADDMOD`: the sum does not wrap.
+/// Implements `ADDMOD`: modular addition, without truncating the intermediate sum.
 #[inline]
 pub(super) fn addmod(a: &U256, b: &U256, modulus: &U256) -> U256 {
     if modulus.is_zero() {
@@ -115,13 +116,13 @@ fn reduced(value: &U256, modulus: &U256) -> U256 {
     if value < modulus { *value } else { rem(value, modulus) }
 }
 
-/// `MULMOD`: the product has 512 bits.
+/// Implements `MULMOD`: modular multiplication with a 512-bit intermediate product.
 #[inline]
 pub(super) fn mulmod(a: &U256, b: &U256, modulus: &U256) -> U256 {
     a.mul_mod(*b, *modulus)
 }
 
-/// `EXP`
+/// Implements `EXP`: exponentiation modulo 2^256.
 #[inline]
 pub(super) fn exp(base: &U256, exponent: &U256) -> U256 {
     if let (true, Some(exponent)) = (*base == from_limb(2), one_limb(exponent)) {
@@ -130,7 +131,8 @@ pub(super) fn exp(base: &U256, exponent: &U256) -> U256 {
     base.wrapping_pow(*exponent)
 }
 
-/// `SIGNEXTEND`: `at` is the index of the byte with the sign, counted from the lowest one.
+/// Implements `SIGNEXTEND`. `at` is the index of the byte with the sign bit, counted from the least
+/// significant byte.
 #[inline]
 pub(super) fn signextend(at: &U256, value: &U256) -> U256 {
     let Some(at @ 0..31) = one_limb(at) else { return *value };
@@ -139,7 +141,7 @@ pub(super) fn signextend(at: &U256, value: &U256) -> U256 {
     if value.bit(sign) { *value | !mask } else { *value & mask }
 }
 
-/// The order of two signed words, for `SLT` and `SGT`.
+/// Compares two words as signed integers, for `SLT` and `SGT`.
 #[inline(always)]
 pub(super) fn signed_cmp(a: &U256, b: &U256) -> Ordering {
     match (is_negative(a), is_negative(b)) {
@@ -149,7 +151,7 @@ pub(super) fn signed_cmp(a: &U256, b: &U256) -> Ordering {
     }
 }
 
-/// `BYTE`: the index counts from the highest byte.
+/// Implements `BYTE`: returns byte `at` of `value`, counted from the most significant byte.
 #[inline(always)]
 pub(super) fn byte(at: &U256, value: &U256) -> U256 {
     let Some(at @ 0..32) = one_limb(at) else { return U256::ZERO };
@@ -158,7 +160,7 @@ pub(super) fn byte(at: &U256, value: &U256) -> U256 {
     from_limb(limb >> (from_low % 8 * 8) & 0xff)
 }
 
-/// `SHL`: a shift by 256 or more gives zero.
+/// Implements `SHL`: a left shift, which yields zero for a shift of 256 or more.
 #[inline(always)]
 pub(super) fn shl(shift: &U256, value: &U256) -> U256 {
     let Some(shift @ 0..256) = one_limb(shift) else { return U256::ZERO };
@@ -175,7 +177,7 @@ pub(super) fn shl(shift: &U256, value: &U256) -> U256 {
     U256::from_limbs([a << up, b << up | a >> 1 >> down, c << up | b >> 1 >> down, d << up | c >> 1 >> down])
 }
 
-/// `SHR`
+/// Implements `SHR`: a logical right shift, which yields zero for a shift of 256 or more.
 #[inline(always)]
 pub(super) fn shr(shift: &U256, value: &U256) -> U256 {
     let Some(shift @ 0..256) = one_limb(shift) else { return U256::ZERO };
@@ -196,7 +198,7 @@ pub(super) fn shr(shift: &U256, value: &U256) -> U256 {
     ])
 }
 
-/// `SAR`: copies of the sign bit move in from above.
+/// Implements `SAR`: an arithmetic right shift, which preserves the sign.
 #[inline]
 pub(super) fn sar(shift: &U256, value: &U256) -> U256 {
     if !is_negative(value) {
@@ -219,7 +221,7 @@ mod tests {
 
     const MIN: U256 = U256::from_limbs([0, 0, 0, 1 << 63]);
 
-    /// EVM-13: the special cases that the Yellow Paper defines.
+    /// Checks the edge cases of signed division that the Yellow Paper defines (EVM-13).
     #[test]
     fn evm_13_the_corners_of_signed_division() {
         assert_eq!(sdiv(&MIN, &word(-1)), MIN);
@@ -242,7 +244,7 @@ mod tests {
         assert_eq!(mulmod(&U256::from(1), &U256::from(1), &U256::ZERO), U256::ZERO);
     }
 
-    /// EVM-13: shifts by 256 and more.
+    /// Checks shifts by 256 bits or more (EVM-13).
     #[test]
     fn evm_13_shifts_beyond_the_word() {
         for shift in [U256::from(256), U256::from(1) << 64usize, U256::MAX] {
@@ -272,8 +274,8 @@ mod tests {
     }
 
     proptest! {
-        /// Compares with a bit-by-bit version, because the shifts are the only arithmetic that is entirely
-        /// our own.
+        /// Compares the shifts with a bit-by-bit reference, because they are the only operations that do not
+        /// rely on the integer library.
         #[test]
         fn shifts_agree_with_a_bit_by_bit_oracle(value in any_word(), shift in 0usize..300) {
             let amount = U256::from(shift);
@@ -290,7 +292,7 @@ mod tests {
             prop_assert_eq!(sar(&amount, &value), signed);
         }
 
-        /// Division by a power of two has its own code path. The library is the reference.
+        /// Compares the fast path for division by a power of two with the integer library's division.
         #[test]
         fn powers_of_two_divide_as_others(a in any_word(), exponent in 0usize..256) {
             let b = U256::from(1) << exponent;
@@ -298,7 +300,7 @@ mod tests {
             prop_assert_eq!(rem(&a, &b), a.wrapping_rem(b));
         }
 
-        /// The law of division: a = q·b + r with r below b, and the signs of the Yellow Paper.
+        /// Checks that a = q·b + r with r below b, and that signs follow the Yellow Paper.
         #[test]
         fn divisions_obey_their_law(a in any_word(), b in any_word(), m in any_word()) {
             if b != U256::ZERO {

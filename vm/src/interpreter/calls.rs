@@ -1,9 +1,9 @@
-//! The call family: `CALL`, `CALLCODE`, `DELEGATECALL`, `STATICCALL`.
+//! Implements `CALL`, `CALLCODE`, `DELEGATECALL` and `STATICCALL`.
 //!
-//! An instruction charges for the call and describes it. Then [`crate::machine`] runs it and pushes the
-//! result. The charges are, in order: memory for input and output, a cold account (EIP-2929), the account to which
-//! it delegates (EIP-7702), value, a new account, and the forwarded gas, which is at most all but a 64th of the rest
-//! (EIP-150, EVM-2).
+//! Each instruction charges gas and builds a call request. [`crate::machine`] then runs the call and pushes
+//! its result. Gas is charged in this order: memory for input and output, a cold account (EIP-2929), its
+//! delegation target (EIP-7702), a value transfer, a new account, and finally the forwarded gas. At most all
+//! but one 64th of the remaining gas is forwarded (EIP-150, EVM-2).
 
 use super::data::range;
 use super::environment::address;
@@ -14,44 +14,45 @@ use crate::journal::AccountId;
 use crate::tracer::CallKind;
 use alloy_primitives::{Address, U256};
 
-/// A call that is paid for and ready to run.
+/// The parameters of a call whose gas has been charged, and that is ready to run.
 pub(crate) struct CallRequest {
     pub(crate) kind: CallKind,
-    /// The account that the call names for its code.
+    /// The call's target address, before any EIP-7702 delegation is resolved.
     pub(crate) code_address: Address,
-    /// The account whose code runs: the named one, or the one to which it delegates.
+    /// The account whose code runs: the call's target, or the account that the target delegates to.
     pub(crate) code_account: AccountId,
-    /// The account that pays the value.
+    /// The account from which the call's value is transferred.
     pub(crate) payer: AccountId,
-    /// The account whose storage the code uses. It is also the code's own address.
+    /// The account whose storage the called code uses, and whose address `ADDRESS` returns.
     pub(crate) account: AccountId,
-    /// The caller as seen by the code.
+    /// The address that `CALLER` returns in the called code.
     pub(crate) caller: Address,
-    /// The value as seen by the code, in wei.
+    /// The amount that `CALLVALUE` returns in the called code, in wei.
     pub(crate) value: U256,
-    /// Whether the value is really transferred.
+    /// True if `value` is transferred. `DELEGATECALL` only passes the value on as context.
     pub(crate) transfers: bool,
     pub(crate) is_static: bool,
     /// Gas for the callee, including the stipend.
     pub(crate) gas: u64,
     pub(crate) input: Input,
-    /// The place for the output in the caller's memory: (offset, length).
+    /// The offset and length of the region in the caller's memory that receives the output.
     pub(crate) output: (usize, usize),
 }
 
-/// The operands that all four instructions share.
+/// The stack operands of a call instruction, in a form common to all four call opcodes.
 struct Operands<'a> {
     gas: &'a U256,
     address: Address,
     value: U256,
-    /// Input offset and length, output offset and length.
+    /// The call's memory ranges: input offset, input length, output offset and output length.
     ranges: [&'a U256; 4],
 }
 
-/// The caller's gas left, and the call.
+/// The result of preparing a call: the caller's remaining gas and the call request.
 type Prepared = Result<(u64, CallRequest), Halt>;
 
-/// `CALL`: (gas, address, value, input offset, input length, output offset, output length).
+/// Prepares a `CALL`. The operands are gas, address, value, input offset, input length, output offset and
+/// output length.
 #[inline(never)]
 pub(super) fn call<T>(
     scope: &mut Scope<'_, '_, T>,
@@ -70,8 +71,8 @@ pub(super) fn call<T>(
     forward(gas, &operands, request)
 }
 
-/// `CALLCODE`: runs another account's code on the caller's own storage. The value is sent to the caller
-/// itself.
+/// Prepares a `CALLCODE`, which runs another account's code on the caller's storage. The caller sends the
+/// value to itself.
 #[inline(never)]
 pub(super) fn callcode<T>(
     scope: &mut Scope<'_, '_, T>,
@@ -85,8 +86,8 @@ pub(super) fn callcode<T>(
     forward(gas, &operands, request)
 }
 
-/// `DELEGATECALL` (EIP-7): runs another account's code in place of the caller's own, with the same caller and
-/// value.
+/// Prepares a `DELEGATECALL` (EIP-7), which runs another account's code with the current frame's storage,
+/// caller and value.
 #[inline(never)]
 pub(super) fn delegatecall<T>(
     scope: &mut Scope<'_, '_, T>,
@@ -108,7 +109,8 @@ pub(super) fn delegatecall<T>(
     forward(gas, &operands, request)
 }
 
-/// `STATICCALL` (EIP-214): the callee and its inner calls must not change the state (EVM-7).
+/// Prepares a `STATICCALL` (EIP-214), in which the callee and its nested calls must not change the state
+/// (EVM-7).
 #[inline(never)]
 pub(super) fn staticcall<T>(
     scope: &mut Scope<'_, '_, T>,
@@ -134,8 +136,8 @@ impl<'a> Operands<'a> {
     }
 }
 
-/// Charges for memory, a cold account and value (the warm price is already charged), and describes the call
-/// as a `CALL`. The other three instructions change a few fields. The call's gas is set later.
+/// Charges a call's dynamic gas for memory, cold accounts and value, and builds the request as for a plain
+/// `CALL`. The other call opcodes then adjust its fields, and `forward` sets its gas.
 fn price<T>(scope: &mut Scope<'_, '_, T>, frame: &Frame, gas: u64, operands: &Operands<'_>) -> Prepared {
     let [input_offset, input_len, output_offset, output_len] = operands.ranges;
     let (gas, input_offset, input_len) = range(scope.memory, gas, input_offset, input_len)?;
@@ -166,7 +168,8 @@ fn price<T>(scope: &mut Scope<'_, '_, T>, frame: &Frame, gas: u64, operands: &Op
     Ok((gas, request))
 }
 
-/// Takes the forwarded gas from the caller. A call with value gets the stipend for free.
+/// Moves the forwarded gas from the caller into `request`, adding the free stipend if the call transfers
+/// value.
 fn forward(gas: u64, operands: &Operands<'_>, mut request: CallRequest) -> Prepared {
     let asked = operands.gas.saturating_to::<u64>();
     let forwarded = asked.min(gas::forwardable(gas));

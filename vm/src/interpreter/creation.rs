@@ -1,4 +1,4 @@
-//! Creation and destruction of contracts: `CREATE`, `CREATE2`, `SELFDESTRUCT`.
+//! Implements `CREATE`, `CREATE2` and `SELFDESTRUCT`.
 
 use super::data::range;
 use super::environment::address;
@@ -8,21 +8,22 @@ use crate::halt::Halt;
 use crate::tracer::{CallKind, Tracer};
 use alloy_primitives::{Address, B256, U256, keccak256};
 
-/// A creation that is paid for and ready to run.
+/// The parameters of a contract creation whose gas has been charged, and that is ready to run.
 pub(crate) struct CreateRequest {
     pub(crate) kind: CallKind,
     pub(crate) address: Address,
     pub(crate) value: U256,
     /// Gas for the init code, already taken from the creator.
     pub(crate) gas: u64,
-    /// The init code, in the creator's memory.
+    /// The location of the init code, in the creator's memory or in the transaction's data.
     pub(crate) init_code: Input,
 }
 
-/// The creator's gas left, and the creation.
+/// The result of preparing a creation: the creator's remaining gas and the creation request.
 type Prepared = Result<(u64, CreateRequest), Halt>;
 
-/// `CREATE`: (value, offset, length). The address depends on the creator and its nonce.
+/// Prepares a `CREATE`, whose operands are value, offset and length. The new address is derived from the
+/// creator and its nonce.
 #[inline(never)]
 pub(super) fn create<T>(
     scope: &mut Scope<'_, '_, T>,
@@ -36,8 +37,8 @@ pub(super) fn create<T>(
     Ok(forward(gas, CreateRequest { kind: CallKind::Create, address, value, gas: 0, init_code }))
 }
 
-/// `CREATE2` (EIP-1014): (value, offset, length, salt). The address depends on the creator, the salt and the
-/// hash of the init code, which is charged for.
+/// Prepares a `CREATE2` (EIP-1014), whose operands are value, offset, length and salt. The new address is
+/// derived from the creator, the salt and the init code's hash, and the hashing costs gas.
 #[inline(never)]
 pub(super) fn create2<T>(
     scope: &mut Scope<'_, '_, T>,
@@ -53,8 +54,8 @@ pub(super) fn create2<T>(
     Ok(forward(gas, CreateRequest { kind: CallKind::Create2, address, value, gas: 0, init_code }))
 }
 
-/// The address of a contract that `creator` creates at `nonce`: the hash of the RLP list of both (Yellow
-/// Paper, section 7).
+/// Returns the address of the contract that `creator` creates at `nonce`, derived from the hash of their RLP
+/// list (Yellow Paper, section 7).
 pub fn create_address(creator: &Address, nonce: u64) -> Address {
     let bytes = nonce.to_be_bytes();
     let nonce = &bytes[nonce.leading_zeros() as usize / 8..];
@@ -87,14 +88,14 @@ fn init_code<T>(
     Ok((gas, Input { source: Source::CallerMemory, start: scope.memory.base() + offset, len }))
 }
 
-/// Takes all but a 64th of the gas from the creator (EIP-150).
+/// Moves all but one 64th of the creator's gas into `request` (EIP-150).
 fn forward(gas: u64, mut request: CreateRequest) -> (u64, CreateRequest) {
     request.gas = gas::forwardable(gas);
     (gas - request.gas, request)
 }
 
-/// `SELFDESTRUCT` (EVM-10): charges for a cold beneficiary and for a new account. The journal does the rest
-/// by EIP-6780.
+/// Implements `SELFDESTRUCT` (EVM-10). This function charges for a cold or new beneficiary, and the journal
+/// applies the rules of EIP-6780.
 #[inline(never)]
 pub(super) fn self_destruct<T: Tracer>(
     scope: &mut Scope<'_, '_, T>,
@@ -119,7 +120,7 @@ mod tests {
     use super::*;
     use alloy_primitives::address;
 
-    /// Known addresses from mainnet: the first contracts of one sender.
+    /// Checks address derivation against the known mainnet addresses of one sender's first contracts.
     #[test]
     fn created_addresses_come_from_sender_and_nonce() {
         let sender = address!("6ac7ea33f8831ea9dcc53393aaa88b25a785dbf0");

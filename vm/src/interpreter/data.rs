@@ -1,6 +1,7 @@
-//! Instructions that move bytes: push data, call data, code, returned data, memory copies, hashing and logs.
+//! Implements the instructions that read or copy bytes: push data, call data, code, return data, memory
+//! copies, hashing and logs.
 //!
-//! Copies of call data and code read zeros past the end. A copy of returned data past its end halts the frame
+//! Call data and code read as zeros past their end. Reading past the end of the return data halts the frame
 //! (EVM-8).
 
 use crate::frame::{Frame, Scope, Source};
@@ -10,15 +11,15 @@ use crate::memory::{Memory, saturated, small};
 use crate::tracer::Tracer;
 use alloy_primitives::{Log, LogData, U256, keccak256 as keccak};
 
-/// The `length` bytes of push data at `pc`, as a word.
+/// Returns the `length` bytes of push data at `pc` as a word.
 #[inline(always)]
 pub(super) fn push_data(code: &[u8], pc: usize, length: usize) -> U256 {
     let window = code[pc..].first_chunk::<32>().expect("the code is padded");
     super::arithmetic::shr(&U256::from(256 - 8 * length), &U256::from_be_bytes(*window))
 }
 
-/// Charges for a range of memory from two stack items. Returns (gas left, offset, length). An empty range is
-/// free at any offset (EVM-1).
+/// Expands memory to cover the range given by two stack items, and returns (remaining gas, offset, length).
+/// An empty range is free at any offset (EVM-1).
 #[inline(always)]
 pub(super) fn range(
     memory: &mut Memory,
@@ -34,7 +35,7 @@ pub(super) fn range(
     Ok((memory.expand(gas, offset, len)?, offset, len))
 }
 
-/// Charges for copying into memory. Returns (gas left, offset, length).
+/// Charges for expanding memory and copying `len` bytes into it. Returns (remaining gas, offset, length).
 #[inline(always)]
 fn copy_target(
     memory: &mut Memory,
@@ -46,7 +47,8 @@ fn copy_target(
     Ok((gas::charge(gas, gas::per_word(len, gas::COPY_WORD))?, offset, len))
 }
 
-/// `CODECOPY` and similar instructions. The operands are (memory offset, source offset, length).
+/// Copies from `source` into memory, for `CODECOPY` and similar instructions. The operands are memory offset,
+/// source offset and length.
 #[inline(never)]
 pub(super) fn copy(memory: &mut Memory, gas: u64, operands: [&U256; 3], source: &[u8]) -> Result<u64, Halt> {
     let [offset, from, len] = operands;
@@ -55,7 +57,7 @@ pub(super) fn copy(memory: &mut Memory, gas: u64, operands: [&U256; 3], source: 
     Ok(gas)
 }
 
-/// `KECCAK256`. Returns (gas left, hash).
+/// Implements `KECCAK256`, and returns the remaining gas and the hash.
 #[inline(never)]
 pub(super) fn keccak256(
     memory: &mut Memory,
@@ -68,7 +70,7 @@ pub(super) fn keccak256(
     Ok((gas, keccak(memory.slice(offset, len)).into()))
 }
 
-/// `CALLDATALOAD`: the word at an offset, with zeros past the end.
+/// Implements `CALLDATALOAD`: returns the call data word at offset `at`, padded with zeros past the end.
 #[inline(always)]
 pub(super) fn call_data_word<T>(scope: &Scope<'_, '_, T>, frame: &Frame, at: &U256) -> U256 {
     let Some(rest) = small(at).and_then(|at| scope.input(frame).get(at..)) else { return U256::ZERO };
@@ -82,7 +84,7 @@ pub(super) fn call_data_word<T>(scope: &Scope<'_, '_, T>, frame: &Frame, at: &U2
     }
 }
 
-/// `CALLDATACOPY`. The operands are (memory offset, data offset, length).
+/// Implements `CALLDATACOPY`, whose operands are memory offset, data offset and length.
 #[inline(never)]
 pub(super) fn call_data_copy<T>(
     scope: &mut Scope<'_, '_, T>,
@@ -101,7 +103,7 @@ pub(super) fn call_data_copy<T>(
     Ok(gas)
 }
 
-/// `RETURNDATACOPY`: reading past the end halts the frame (EIP-211, EVM-8).
+/// Implements `RETURNDATACOPY`. Reading past the end of the return data halts the frame (EIP-211, EVM-8).
 #[inline(never)]
 pub(super) fn return_data_copy<T>(
     scope: &mut Scope<'_, '_, T>,
@@ -116,8 +118,8 @@ pub(super) fn return_data_copy<T>(
     copy(scope.memory, gas, [offset, from, len], scope.return_data)
 }
 
-/// `MCOPY` (EIP-5656). The operands are (to, from, length). Memory grows to cover the higher of both ranges
-/// (EVM-11).
+/// Implements `MCOPY` (EIP-5656), whose operands are destination, source and length. Memory expands to cover
+/// both ranges (EVM-11).
 #[inline(never)]
 pub(super) fn mcopy(memory: &mut Memory, gas: u64, operands: [&U256; 3]) -> Result<u64, Halt> {
     let [to, from, len] = operands;
@@ -128,7 +130,7 @@ pub(super) fn mcopy(memory: &mut Memory, gas: u64, operands: [&U256; 3]) -> Resu
     Ok(gas)
 }
 
-/// `LOG0` to `LOG4`.
+/// Implements `LOG0` to `LOG4`, which emit an event with the given topics.
 #[inline(never)]
 pub(super) fn log<T: Tracer>(
     scope: &mut Scope<'_, '_, T>,

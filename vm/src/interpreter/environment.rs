@@ -1,4 +1,4 @@
-//! Instructions that read other accounts, blocks and blobs.
+//! Implements the instructions that read other accounts, block hashes and blob hashes.
 
 use super::data;
 use crate::frame::Scope;
@@ -8,20 +8,21 @@ use crate::journal::AccountId;
 use crate::memory::small;
 use alloy_primitives::{Address, B256, U256};
 
-/// Finds and warms the account in a stack item. A cold one costs extra; the warm price is already charged.
+/// Loads and warms the account whose address is in `item`, and charges the extra gas if it was cold. The warm
+/// cost is part of the base gas.
 fn access<T>(scope: &mut Scope<'_, '_, T>, gas: u64, item: &U256) -> Result<(u64, AccountId), Halt> {
     let (account, was_cold) = scope.journal.access(&address(item));
     let gas = if was_cold { gas::charge(gas, gas::COLD_ACCOUNT)? } else { gas };
     Ok((gas, account))
 }
 
-/// The address in the low 20 bytes of a stack item.
+/// Returns the address in the low 20 bytes of a stack item.
 #[inline(always)]
 pub(super) fn address(item: &U256) -> Address {
     Address::from_word(B256::from(*item))
 }
 
-/// `BALANCE`: replaces an address with its balance.
+/// Implements `BALANCE`: replaces the address in `item` with the account's balance.
 #[inline(never)]
 pub(super) fn balance<T>(scope: &mut Scope<'_, '_, T>, gas: u64, item: &mut U256) -> Result<u64, Halt> {
     let (gas, account) = access(scope, gas, item)?;
@@ -29,7 +30,7 @@ pub(super) fn balance<T>(scope: &mut Scope<'_, '_, T>, gas: u64, item: &mut U256
     Ok(gas)
 }
 
-/// `EXTCODESIZE`: replaces an address with the length of its code.
+/// Implements `EXTCODESIZE`: replaces the address in `item` with the length of the account's code.
 #[inline(never)]
 pub(super) fn extcodesize<T>(scope: &mut Scope<'_, '_, T>, gas: u64, item: &mut U256) -> Result<u64, Halt> {
     let (gas, account) = access(scope, gas, item)?;
@@ -37,8 +38,8 @@ pub(super) fn extcodesize<T>(scope: &mut Scope<'_, '_, T>, gas: u64, item: &mut 
     Ok(gas)
 }
 
-/// `EXTCODEHASH`: replaces an address with the hash of its code, or with zero if the account is empty
-/// (EIP-1052).
+/// Implements `EXTCODEHASH`: replaces the address in `item` with the account's code hash, or with zero if the
+/// account is empty (EIP-1052).
 #[inline(never)]
 pub(super) fn extcodehash<T>(scope: &mut Scope<'_, '_, T>, gas: u64, item: &mut U256) -> Result<u64, Halt> {
     let (gas, account) = access(scope, gas, item)?;
@@ -47,7 +48,8 @@ pub(super) fn extcodehash<T>(scope: &mut Scope<'_, '_, T>, gas: u64, item: &mut 
     Ok(gas)
 }
 
-/// `EXTCODECOPY`: copies the code of another account. The operands are (memory offset, code offset, length).
+/// Implements `EXTCODECOPY`: copies another account's code into memory. The operands are memory offset, code
+/// offset and length.
 #[inline(never)]
 pub(super) fn extcodecopy<T>(
     scope: &mut Scope<'_, '_, T>,
@@ -60,7 +62,8 @@ pub(super) fn extcodecopy<T>(
     data::copy(scope.memory, gas, operands, code.bytes())
 }
 
-/// `BLOCKHASH`: the hash of one of the last 256 blocks, or zero for any other (EVM-15).
+/// Implements `BLOCKHASH`: returns the hash of one of the last 256 blocks, or zero for any other block
+/// (EVM-15).
 #[inline(never)]
 pub(super) fn blockhash<T>(scope: &Scope<'_, '_, T>, number: &U256) -> U256 {
     let present = scope.environment.block.number;
@@ -73,7 +76,8 @@ pub(super) fn blockhash<T>(scope: &Scope<'_, '_, T>, number: &U256) -> U256 {
     }
 }
 
-/// `BLOBHASH`: the versioned hash of one of the transaction's blobs, or zero (EIP-4844).
+/// Implements `BLOBHASH`: returns the versioned hash of the transaction's blob at index `at`, or zero if
+/// there is none (EIP-4844).
 pub(super) fn blobhash<T>(scope: &Scope<'_, '_, T>, at: &U256) -> U256 {
     let hash = small(at).and_then(|at| scope.environment.blob_hashes.get(at));
     hash.map_or(U256::ZERO, |hash| (*hash).into())

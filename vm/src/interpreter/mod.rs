@@ -1,13 +1,13 @@
-//! The interpreter: runs one frame's code until it ends, halts, or calls another frame.
+//! The interpreter runs one frame's code until the frame ends, halts, or starts another frame.
 //!
-//! [`run`] is the fetch, decode and execute loop. Each arm is one instruction or family, mostly in the order of the opcode
-//! table. Short instructions are here; the others are in the files of this folder, grouped as in the Yellow
-//! Paper ([`storage`] has `SSTORE`, [`calls`] has `CALL`). Stack limits, base gas and the static rule come
-//! from the opcode table, so no arm repeats them.
+//! [`run`] is the fetch-decode-execute loop. Each match arm handles one instruction or family, mostly in
+//! opcode order. Short instructions are implemented inline, and longer ones in submodules that follow the
+//! Yellow Paper's grouping ([`storage`] has `SSTORE`, and [`calls`] has `CALL`). Stack limits, base gas and
+//! the static-call check are driven by the opcode table, so no arm repeats them.
 //!
-//! Program counter, gas and stack height are local variables in the loop, so that the compiler keeps them in
-//! registers; this makes the loop fast. An instruction that needs more than the stack is a function that
-//! takes the gas and returns what is left. Code that runs often is handed to [`segment`].
+//! For speed, the program counter, gas and stack height are local variables that the compiler can keep in
+//! registers. Helper functions therefore take the gas by value and return the remainder. Frequently executed
+//! code is translated and run by [`segment`].
 
 mod arithmetic;
 mod calls;
@@ -31,23 +31,23 @@ use crate::tracer::{Step, Tracer};
 use alloy_primitives::{Address, U256};
 use arithmetic::truth;
 
-/// The most items on a frame's stack.
+/// The maximum number of items on a frame's stack.
 pub(crate) const STACK_LIMIT: usize = 1024;
-/// Stack indexes are masked, so the compiler can drop the bounds checks.
+/// The bit mask applied to stack indexes, which lets the compiler omit bounds checks.
 const MASK: usize = STACK_LIMIT - 1;
-/// A full stack, and a segment's registers above it.
+/// The number of words allocated per stack: a full EVM stack, plus scratch registers for translated code.
 pub(crate) const STACK_ROOM: usize = STACK_LIMIT + segment::REGISTERS;
 
-/// A frame's stack.
+/// The buffer that holds a frame's operand stack.
 pub(crate) type Stack = [U256; STACK_ROOM];
 
-/// Why [`run`] returned.
+/// The reason why the interpreter loop ([`run`]) stopped executing a frame.
 pub(crate) enum Exit {
     /// The frame succeeded. Its output is a range of its memory.
     Return { offset: usize, len: usize },
     /// The frame reverted its changes. Its output is a range of its memory.
     Revert { offset: usize, len: usize },
-    /// The frame failed.
+    /// The frame ended with an exceptional halt.
     Halt(Halt),
     /// The frame makes a call and waits for the result.
     Call(CallRequest),
@@ -55,7 +55,7 @@ pub(crate) enum Exit {
     Create(CreateRequest),
 }
 
-/// Runs a frame from its current position.
+/// Executes a frame from its current program counter until the frame ends, or starts a call or creation.
 pub(crate) fn run<T: Tracer>(
     frame: &mut Frame,
     stack: &mut Stack,
@@ -67,10 +67,11 @@ pub(crate) fn run<T: Tracer>(
     let mut pc = frame.pc;
     let mut gas = frame.gas;
     let mut height = frame.stack_height;
-    // Segments skip steps and jumps, which these tracers must see.
+    // Translated segments do not report single steps or jumps, so they are disabled for tracers that need
+    // those.
     let uses_segments = !T::STEPS && !T::STOPS;
 
-    // The `$n`th stack item from the top, starting with 1. 0 is the free place above the top.
+    // The `$n`th stack item, counting from 1 at the top. Item 0 is the free slot above the top.
     macro_rules! item {
         ($n:expr) => {
             stack[height.wrapping_sub($n) & MASK]
@@ -91,7 +92,7 @@ pub(crate) fn run<T: Tracer>(
                 }
             };
         }
-        // The checks and charges from the table: stack limits, the static rule, base gas.
+        // Applies the opcode table's stack limits, static-call check and base gas.
         macro_rules! begin {
             ($name:ident) => {
                 const ROW: Opcode = op::row(op::$name);
@@ -109,8 +110,8 @@ pub(crate) fn run<T: Tracer>(
                 gas = attempt!(gas::charge(gas, ROW.gas as u64));
             };
         }
-        // An instruction. Its body reads the inputs from `item!(1)` upwards, and writes the output, if there
-        // is one, in place of the last input.
+        // Runs an instruction. The body reads its inputs from `item!(1)` onwards, and writes any output over
+        // the last input.
         macro_rules! instruction {
             ($name:ident, $body:expr) => {{
                 begin!($name);
@@ -147,7 +148,7 @@ pub(crate) fn run<T: Tracer>(
                 })
             };
         }
-        // Jumps to the place on top of the stack. Without a step tracer it also executes the `JUMPDEST`
+        // Jumps to the offset on top of the stack. Unless steps are traced, this also executes the `JUMPDEST`
         // there.
         macro_rules! jump {
             () => {
@@ -191,7 +192,8 @@ pub(crate) fn run<T: Tracer>(
             }};
         }
 
-        // A segment can start here: where a frame goes on, after a jump, or after an instruction that none contains.
+        // A translated segment can start wherever a frame resumes, after a jump, or after an untranslatable
+        // instruction.
         if uses_segments && segments.find(&analysed, pc).is_some() {
             frame.pc = pc;
             frame.gas = gas;
@@ -214,8 +216,8 @@ pub(crate) fn run<T: Tracer>(
             pc = pc.wrapping_add(1);
 
             match opcode {
-                // These come first, because a comparison is predicted better than a jump through a table. Apart from
-                // its depth, each has the row of the first in its family.
+                // `DUP` and `SWAP` come first, because a range comparison is predicted better than a jump
+                // table. After the depth check, each can use the table row of `DUP1` or `SWAP1`.
                 op::DUP1..=op::DUP16 => {
                     let Some(index) = height.checked_sub(usize::from(opcode - op::DUP1) + 1) else {
                         halt!(Halt::StackUnderflow)
@@ -396,7 +398,7 @@ pub(crate) fn run<T: Tracer>(
     exit
 }
 
-/// An address as a word.
+/// Converts an address to a stack word.
 #[inline(always)]
 fn word(address: &Address) -> U256 {
     address.into_word().into()

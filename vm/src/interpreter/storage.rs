@@ -1,11 +1,13 @@
-//! Storage: `SLOAD` and `SSTORE`. (`TLOAD` and `TSTORE` have a fixed price and are in the loop itself.)
+//! Implements `SLOAD` and `SSTORE`. `TLOAD` and `TSTORE` have a fixed cost, and are handled in the
+//! interpreter loop.
 
 use crate::frame::{Frame, Scope};
 use crate::gas;
 use crate::halt::Halt;
 use alloy_primitives::U256;
 
-/// `SLOAD`: replaces the key with the value. The warm price is already charged (EIP-2929).
+/// Implements `SLOAD`: replaces the key in `item` with the stored value. Only the extra cold cost is charged
+/// here, because the base gas covers a warm access (EIP-2929).
 #[inline(never)]
 pub(super) fn sload<T>(
     scope: &mut Scope<'_, '_, T>,
@@ -18,8 +20,8 @@ pub(super) fn sload<T>(
     if was_cold { gas::charge(gas, gas::COLD_SLOT - gas::WARM) } else { Ok(gas) }
 }
 
-/// `SSTORE` (EVM-6): checks the minimum gas of EIP-2200, then charges for a cold slot (EIP-2929) and by the
-/// table in [`gas::sstore`], with its refund (EIP-3529).
+/// Implements `SSTORE` (EVM-6). Checks the minimum gas of EIP-2200, charges for a cold slot (EIP-2929), and
+/// applies the cost and refund from [`gas::sstore`] (EIP-3529).
 #[inline(never)]
 pub(super) fn sstore<T>(
     scope: &mut Scope<'_, '_, T>,

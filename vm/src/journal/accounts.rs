@@ -1,4 +1,5 @@
-//! Accounts in the journal: loading, warming, balances, nonces, code, creation and self-destruction.
+//! Implements the journal's account operations: loading, warming, balances, nonces, code, creation and
+//! self-destruction.
 
 use super::undo::Undo;
 use super::{AccountId, Entry, Journal};
@@ -47,17 +48,17 @@ impl Journal<'_> {
         was_cold
     }
 
-    /// The account in its current state.
+    /// Returns the account's current state.
     pub(crate) fn account(&self, id: AccountId) -> &Account {
         &self.entry(id).current
     }
 
-    /// The account's address.
+    /// Returns the account's address.
     pub(crate) fn address(&self, id: AccountId) -> Address {
         self.entry(id).address
     }
 
-    /// The account's code, analysed.
+    /// Returns the account's analysed code, loading it on first use.
     pub(crate) fn code(&mut self, id: AccountId) -> Arc<Code> {
         let hash = match self.entry(id) {
             Entry { code: Some(code), .. } => return code.clone(),
@@ -83,18 +84,18 @@ impl Journal<'_> {
         }
     }
 
-    /// Sets a balance, in wei.
+    /// Sets an account's balance in wei, and marks the account as touched.
     pub(crate) fn set_balance(&mut self, id: AccountId, balance: U256) {
         self.touch(id);
         let before = std::mem::replace(&mut self.entry_mut(id).current.balance, balance);
         self.tables.undo.push(Undo::Balance(id, before));
     }
 
-    /// Transfers wei. The caller has checked that `from` has enough.
+    /// Transfers `value` wei between two accounts.
     ///
     /// # Panics
     ///
-    /// When `from` has too little, because that would create money.
+    /// Panics if the balance of `from` is too low, which the caller must check first.
     pub(crate) fn transfer(&mut self, from: AccountId, to: AccountId, value: U256) {
         if value.is_zero() || from == to {
             return self.touch(to);
@@ -107,8 +108,8 @@ impl Journal<'_> {
         self.tables.transfers.push(Transfer { from, to, value });
     }
 
-    /// Adds wei to a balance. An excess over 256 bits is burnt and counted. The supply of a chain is far
-    /// below that, but a simulated call may start from any balance.
+    /// Adds `value` wei to a balance. Any overflow beyond 256 bits is counted as burnt. A real chain's supply
+    /// is far smaller, but a simulated call may start from any balance.
     pub(crate) fn credit(&mut self, id: AccountId, value: U256) {
         let before = self.account(id).balance;
         let sum = before.saturating_add(value);
@@ -117,7 +118,7 @@ impl Journal<'_> {
         self.set_balance(id, sum);
     }
 
-    /// Increments a nonce. The caller has checked that it is not the last one.
+    /// Increments an account's nonce. The caller must check that the nonce is not at its maximum.
     pub(crate) fn increment_nonce(&mut self, id: AccountId) {
         let nonce = self.account(id).nonce.checked_add(1).expect("the nonce was checked");
         self.set_nonce(id, nonce);
@@ -129,15 +130,15 @@ impl Journal<'_> {
         self.tables.undo.push(Undo::Nonce(id, before));
     }
 
-    /// Returns whether a contract may be created here: the account has no nonce, no code and no storage
-    /// (EVM-9).
+    /// Returns true if a contract may be created at this account, which requires a zero nonce, no code and no
+    /// storage (EVM-9).
     pub(crate) fn is_free(&self, id: AccountId) -> bool {
         let entry = self.entry(id);
         let used = entry.current.nonce != 0 || entry.current.has_code();
         !used && (entry.original.is_none() || !self.host.has_storage(&entry.address))
     }
 
-    /// Turns a free account into a contract that is being created, with nonce 1 (EIP-161).
+    /// Marks an unused account as a newly created contract, and sets its nonce to 1 (EIP-161).
     pub(crate) fn create(&mut self, id: AccountId) {
         self.entry_mut(id).created = true;
         self.tables.undo.push(Undo::Created(id));
@@ -164,8 +165,9 @@ impl Journal<'_> {
         entry.code = None;
     }
 
-    /// `SELFDESTRUCT` by EIP-6780 (EVM-10). The balance always moves. The contract is removed only if this
-    /// transaction created it; then wei that it sent to itself are burnt.
+    /// Applies `SELFDESTRUCT` under EIP-6780 (EVM-10). The balance is always transferred, but the contract is
+    /// deleted only if this transaction created it. In that case, a balance sent to the contract itself is
+    /// burnt.
     pub(crate) fn self_destruct(&mut self, id: AccountId, beneficiary: AccountId) {
         let goes = self.is_created(id) || synod_types::mutant!("evm-selfdestruct-always-deletes");
         let balance = self.account(id).balance;
@@ -181,7 +183,7 @@ impl Journal<'_> {
         }
     }
 
-    /// Burns an account's balance and counts it.
+    /// Sets an account's balance to zero, and adds the amount to the burnt total.
     pub(super) fn burn_balance(&mut self, id: AccountId) {
         let balance = self.account(id).balance;
         self.tables.burnt = self.tables.burnt.saturating_add(balance);

@@ -1,4 +1,5 @@
-//! Delegation (EIP-7702): an account's code points to another account, whose code runs in its place.
+//! Implements EIP-7702 delegation, in which an account's code points to another account whose code runs
+//! instead.
 
 use super::{AccountId, Journal};
 use crate::code::{Code, code_hash};
@@ -9,7 +10,8 @@ use std::sync::Arc;
 use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::ethereum::Authorization;
 
-/// An account that may not send delegates here, whatever its code says. This address never has code.
+/// An address that never has code. It replaces the delegation target of any account that lacks permission to
+/// send, which disables the delegation.
 const NOWHERE: Address = COMMITTEE_ADDRESS;
 
 impl Journal<'_> {
@@ -40,13 +42,14 @@ impl Journal<'_> {
         self.increment_nonce(id);
     }
 
-    /// Returns whether the account has code that is no delegation. Such an account cannot sign (EIP-3607).
+    /// Returns true if the account has code other than an EIP-7702 delegation. Such an account cannot send
+    /// transactions (EIP-3607).
     pub(crate) fn is_contract(&mut self, id: AccountId) -> bool {
         self.account(id).has_code() && self.delegate(id).is_none()
     }
 
-    /// Loads and warms the account to which this one delegates. Returns its index, and whether it was cold. A
-    /// delegation of that account is not followed.
+    /// Loads and warms the delegation target of account `id`, if it has one. Returns the target's index and
+    /// whether it was cold. Only one level of delegation is followed.
     #[inline]
     pub(crate) fn access_delegate(&mut self, id: AccountId) -> Option<(AccountId, bool)> {
         let delegate = self.delegate(id)?;

@@ -1,4 +1,5 @@
-//! The end of a transaction: applies self-destructs and EIP-158 removals, and builds the diff.
+//! Finalises a transaction's journal: removes self-destructed and empty accounts (EIP-158), and builds the
+//! state diff.
 
 use super::{AccountId, Entry, Journal, SlotId};
 use crate::diff::{AccountDiff, StateDiff};
@@ -8,17 +9,17 @@ use crate::transaction::Transfer;
 use alloy_primitives::{Address, Log, U256};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The result of a journal.
+/// The effects of a completed transaction: its state changes, logs, transfers and burnt value.
 pub(crate) struct Finished {
     pub(crate) diff: StateDiff,
     pub(crate) logs: Vec<Log>,
     pub(crate) transfers: Vec<Transfer>,
-    /// Wei burnt by self-destructs.
+    /// The amount burnt by self-destructs, in wei.
     pub(crate) burnt: U256,
 }
 
 impl Journal<'_> {
-    /// Ends the transaction.
+    /// Finalises the transaction, and returns its state changes, logs and transfers.
     pub(crate) fn finish(mut self) -> Finished {
         for id in self.ids() {
             // Wei that a contract received after its self-destruct are burnt with it.
@@ -37,8 +38,8 @@ impl Journal<'_> {
         Finished { diff, logs: std::mem::take(&mut self.tables.logs), transfers, burnt }
     }
 
-    /// All accounts and slots that the transaction has loaded, as they were before it. `warm` are the accounts that
-    /// were warm from its start, apart from its access list.
+    /// Returns the original values of all accounts and slots that the transaction loaded. `warm` lists the
+    /// accounts that start warm without being in the access list.
     pub(crate) fn accessed(&mut self, warm: &BTreeSet<Address>) -> Accessed {
         let mut accounts = BTreeMap::new();
         for id in self.ids() {
@@ -58,7 +59,7 @@ impl Journal<'_> {
         (0..self.tables.accounts.len() as u32).map(AccountId)
     }
 
-    /// The slots whose value differs from the one before the transaction, by account.
+    /// Returns the original and current value of each changed storage slot, grouped by account.
     fn changed_slots(&self) -> BTreeMap<AccountId, BTreeMap<U256, (U256, U256)>> {
         let mut changed: BTreeMap<AccountId, BTreeMap<_, _>> = BTreeMap::new();
         for (&(account, key), &SlotId(id)) in &self.tables.slot_index {
@@ -95,7 +96,7 @@ impl Journal<'_> {
     }
 }
 
-/// The account after the transaction.
+/// Returns an account's final state, or `None` if the account does not exist after the transaction.
 fn after(entry: &Entry) -> Option<Account> {
     if entry.destroyed || (entry.touched && entry.current.is_empty()) {
         return None;

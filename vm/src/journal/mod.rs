@@ -1,10 +1,10 @@
-//! The journal: all state that a transaction touches, with an undo list so that a frame can be reverted.
+//! The journal holds all state that a transaction touches, with an undo list for reverting frames.
 //!
-//! Accounts and slots are loaded from the [`Host`] once and kept in vectors. Frames hold their indexes, so a
-//! contract needs no lookup by address for its own storage. Every change adds its inverse to the undo list.
-//! [`Journal::revert`] undoes the changes back to a checkpoint. That restores balances, nonces, code,
-//! storage, transient storage, logs, the sets of warm, created, destroyed and touched accounts, and the
-//! refund (EVM-4, EVM-5). The maps are ordered, so nothing depends on hashing.
+//! Accounts and slots are loaded from the [`Host`] once, and kept in vectors. Frames refer to them by index,
+//! so a contract accesses its own storage without an address lookup. Every change appends its inverse to the
+//! undo list, and [`Journal::revert`] rolls back to a checkpoint. A revert restores balances, nonces, code,
+//! storage, transient storage, logs, the refund counter, and the sets of warm, created, destroyed and touched
+//! accounts (EVM-4, EVM-5). All maps are ordered, so iteration is deterministic.
 
 mod accounts;
 mod delegation;
@@ -23,15 +23,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use undo::Undo;
 
-/// The number of an account within one transaction.
+/// The index of a loaded account in the current transaction's journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct AccountId(u32);
 
-/// The number of a storage slot within one transaction.
+/// The index of a loaded storage slot in the current transaction's journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct SlotId(u32);
 
-/// The state of one transaction over a host.
+/// The revertible working state of one transaction, layered over the host's read-only state.
 pub(crate) struct Journal<'h> {
     host: &'h dyn Host,
     fork: &'static Fork,
@@ -46,37 +46,39 @@ pub(crate) struct Tables {
     account_index: BTreeMap<Address, AccountId>,
     slots: Vec<Slot>,
     slot_index: BTreeMap<(AccountId, U256), SlotId>,
-    /// Guesses for `slot_index`, by the lowest byte of the key. They are checked, so old ones do no harm.
+    /// A direct-mapped cache in front of `slot_index`, indexed by the key's lowest byte. Hits are verified,
+    /// so stale entries are harmless.
     recent_slots: Vec<SlotId>,
-    /// Transient storage (EIP-1153), by slot number.
+    /// The values in transient storage (EIP-1153), at the indexes given by `transient_index`.
     transient: Vec<U256>,
     transient_index: BTreeMap<(AccountId, U256), u32>,
     undo: Vec<Undo>,
     logs: Vec<Log>,
     transfers: Vec<Transfer>,
     refund: i64,
-    /// Wei burnt by self-destructs so far. A revert restores this too.
+    /// The amount burnt by self-destructs so far, in wei. A revert rolls this total back.
     burnt: U256,
 }
 
-/// An account as seen by this transaction.
+/// An account's original state, current state and status flags within one transaction.
 #[derive(Debug)]
 struct Entry {
     address: Address,
-    /// As loaded from the host.
+    /// The account before the transaction, or `None` if it did not exist.
     original: Option<Account>,
     current: Account,
-    /// Loaded at the first use, or deployed by this transaction.
+    /// The account's analysed code, once it has been loaded or deployed.
     code: Option<Arc<Code>>,
-    /// Accessed before in this transaction (EIP-2929).
+    /// True if the account has already been accessed in this transaction (EIP-2929).
     warm: bool,
-    /// Touched (EIP-161): the account is removed at the end if it is empty.
+    /// True if the account was touched (EIP-161), so that it is removed if it is empty at the end of the
+    /// transaction.
     touched: bool,
     created: bool,
     destroyed: bool,
 }
 
-/// A storage slot as seen by this transaction.
+/// A storage slot's original value, current value and warm flag within one transaction.
 #[derive(Debug)]
 struct Slot {
     account: AccountId,
@@ -98,13 +100,13 @@ impl<'h> Journal<'h> {
         Self { host, fork, code_cache, tables }
     }
 
-    /// The rules of the transaction's block.
+    /// Returns the fork rules that apply to the transaction.
     #[inline(always)]
     pub(crate) fn fork(&self) -> &'static Fork {
         self.fork
     }
 
-    /// As [`Host::may_deploy`].
+    /// Returns true if `sender` is permitted to create contracts (see [`Host::may_deploy`]).
     pub(crate) fn may_deploy(&self, sender: &Address) -> bool {
         self.host.may_deploy(sender)
     }
@@ -114,28 +116,29 @@ impl<'h> Journal<'h> {
         self.tables.refund += refund;
     }
 
-    /// The refund counter. At the end of a valid transaction it is never negative.
+    /// Returns the gas refund counter, clamped at zero. The counter is never negative at the end of a
+    /// transaction.
     pub(crate) fn refund(&self) -> u64 {
         u64::try_from(self.tables.refund).unwrap_or(0)
     }
 
-    /// Appends a log.
+    /// Records an event emitted by a `LOG` instruction.
     pub(crate) fn log(&mut self, log: Log) {
         self.tables.logs.push(log);
     }
 
-    /// The hash of one of the last 256 blocks.
+    /// Returns the hash of block `number`, which must be among the last 256 blocks.
     pub(crate) fn block_hash(&self, number: u64) -> alloy_primitives::B256 {
         self.host.block_hash(number)
     }
 }
 
 impl Tables {
-    /// How many entries each table may keep allocated between transactions.
+    /// The capacity, in entries, that each table retains between transactions.
     const KEPT_ENTRIES: usize = 1 << 14;
 
-    /// Clears the last transaction's data, including transient storage (EVM-11), and frees the memory that
-    /// only a large one needed.
+    /// Clears the previous transaction's data, including transient storage (EVM-11), and releases excess
+    /// capacity.
     fn reset(&mut self) {
         self.transfers.clear();
         self.accounts.clear();

@@ -1,4 +1,4 @@
-//! Storage and transient storage in the journal.
+//! Implements the journal's operations on storage and transient storage.
 
 use super::undo::Undo;
 use super::{AccountId, Journal, Slot, SlotId};
@@ -6,9 +6,9 @@ use alloy_primitives::U256;
 
 /// The data that `SSTORE` needs to price a write to a slot.
 pub(crate) struct SlotView {
-    /// The value at the start of the transaction.
+    /// The slot's value at the start of the transaction.
     pub(crate) original: U256,
-    /// The value now.
+    /// The slot's current value.
     pub(crate) current: U256,
     /// Whether this was the slot's first access in the transaction. The slot is now warm.
     pub(crate) was_cold: bool,
@@ -28,7 +28,7 @@ impl Journal<'_> {
         (self.slot_mut(id).current, was_cold)
     }
 
-    /// Writes a slot.
+    /// Writes a storage slot, and records the old value for a possible revert.
     pub(crate) fn write_slot(&mut self, account: AccountId, key: U256, value: U256) {
         let id = self.load_slot(account, key);
         let before = std::mem::replace(&mut self.slot_mut(id).current, value);
@@ -69,7 +69,8 @@ impl Journal<'_> {
         id
     }
 
-    /// The slot's value in the host. A contract that this transaction created starts with empty storage.
+    /// Returns a slot's value from before the transaction. The value is zero for a contract that this
+    /// transaction created.
     fn stored(&self, account: AccountId, key: &U256) -> U256 {
         let entry = self.entry(account);
         if entry.created || entry.original.is_none() {
@@ -82,13 +83,13 @@ impl Journal<'_> {
         &mut self.tables.slots[id.0 as usize]
     }
 
-    /// `TLOAD` (EIP-1153).
+    /// Reads a transient storage slot, for `TLOAD` (EIP-1153).
     pub(crate) fn transient(&self, account: AccountId, key: U256) -> U256 {
         let slot = self.tables.transient_index.get(&(account, key));
         slot.map_or(U256::ZERO, |&slot| self.tables.transient[slot as usize])
     }
 
-    /// `TSTORE` (EIP-1153).
+    /// Writes a transient storage slot, for `TSTORE` (EIP-1153).
     pub(crate) fn set_transient(&mut self, account: AccountId, key: U256, value: U256) {
         let next = self.tables.transient.len() as u32;
         let slot = *self.tables.transient_index.entry((account, key)).or_insert(next);

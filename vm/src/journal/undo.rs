@@ -1,14 +1,14 @@
-//! Checkpoints and the undo list.
+//! Implements the journal's checkpoints, and the undo list that reverts to them.
 
 use super::{AccountId, Journal, SlotId};
 use alloy_primitives::U256;
 
-/// The inverse of one change.
+/// An entry of the undo list, which holds the data needed to revert one state change.
 #[derive(Debug)]
 pub(super) enum Undo {
     Balance(AccountId, U256),
     Nonce(AccountId, u64),
-    /// Code is only set on accounts without code.
+    /// Undoes a code deployment. No old value is needed, because the account had no code before.
     Code(AccountId),
     Warmed(AccountId),
     Touched(AccountId),

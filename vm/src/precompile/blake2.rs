@@ -1,12 +1,14 @@
-//! 9: the compression function F of BLAKE2b, with a chosen number of rounds (EIP-152, RFC 7693).
+//! Implements precompile 9, the BLAKE2b compression function F with a caller-chosen number of rounds
+//! (EIP-152, RFC 7693).
 
 use crate::gas::charge;
 use crate::halt::Halt;
 
-/// Rounds, state (8 words), message (16 words), offset counters (2 words), final flag.
+/// The exact input size in bytes: the round count, state (8 words), message (16 words), offset counters (2
+/// words) and final flag.
 const INPUT_BYTES: usize = 4 + 64 + 128 + 16 + 1;
 
-/// RFC 7693, section 2.6.
+/// The BLAKE2b initialisation vector (RFC 7693, section 2.6).
 const IV: [u64; 8] = [
     0x6a09_e667_f3bc_c908,
     0xbb67_ae85_84ca_a73b,
@@ -18,7 +20,7 @@ const IV: [u64; 8] = [
     0x5be0_cd19_137e_2179,
 ];
 
-/// RFC 7693, section 2.7.
+/// The BLAKE2b message schedule permutations (RFC 7693, section 2.7).
 const SIGMA: [[usize; 16]; 10] = [
     [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15],
     [14, 10, 4, 8, 9, 15, 13, 6, 1, 12, 0, 2, 11, 7, 5, 3],
@@ -32,7 +34,8 @@ const SIGMA: [[usize; 16]; 10] = [
     [10, 2, 8, 4, 7, 6, 1, 5, 15, 11, 9, 14, 3, 12, 13, 0],
 ];
 
-/// Costs one gas for each round. An input with another length or flag is refused.
+/// Runs the BLAKE2 F precompile, at one gas per round. Fails if the input has the wrong length or an invalid
+/// final flag.
 pub(super) fn compress(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let input: &[u8; INPUT_BYTES] = input.try_into().map_err(|_| Halt::PrecompileFailed)?;
     let (rounds, rest) = input.split_first_chunk::<4>().expect("the length is fixed");
@@ -55,7 +58,7 @@ fn little_endian(bytes: &[u8]) -> u64 {
     u64::from_le_bytes(*bytes.first_chunk().expect("the length is fixed"))
 }
 
-/// RFC 7693, section 3.2.
+/// Applies the BLAKE2b compression function F to the state `h` (RFC 7693, section 3.2).
 fn f(rounds: u32, h: &mut [u64; 8], m: &[u64; 16], t: [u64; 2], is_final: bool) {
     let mut v: [u64; 16] = std::array::from_fn(|n| if n < 8 { h[n] } else { IV[n - 8] });
     v[12] ^= t[0];
@@ -79,7 +82,7 @@ fn f(rounds: u32, h: &mut [u64; 8], m: &[u64; 16], t: [u64; 2], is_final: bool) 
     }
 }
 
-/// RFC 7693, section 3.1.
+/// Applies the BLAKE2b mixing function G to four words of `v` (RFC 7693, section 3.1).
 #[inline(always)]
 fn g(v: &mut [u64; 16], [a, b, c, d]: [usize; 4], x: u64, y: u64) {
     v[a] = v[a].wrapping_add(v[b]).wrapping_add(x);

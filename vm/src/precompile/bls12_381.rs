@@ -1,8 +1,8 @@
-//! 11 to 17: the curve BLS12-381 (EIP-2537).
+//! Implements precompiles 11 to 17, the operations on the BLS12-381 curve (EIP-2537).
 //!
-//! An element of the base field has 64 bytes, big-endian, and must be below the modulus. An element of its extension is
-//! two of those, the real part first. A point is x and y, and infinity is all zeros. Every input must have its exact
-//! length.
+//! A base field element is encoded as 64 big-endian bytes, and must be below the modulus. An extension field
+//! element is two base elements, with the real part first. A point is x followed by y, and the point at
+//! infinity is all zeros. Inputs must have exactly the required length.
 
 use crate::gas::charge;
 use crate::halt::Halt;
@@ -18,20 +18,21 @@ pub(super) type G1 = ark_bls12_381::g1::Config;
 pub(super) type G2 = ark_bls12_381::g2::Config;
 
 const ELEMENT_BYTES: usize = 64;
-/// The zeros before the 48 bytes of an element.
+/// The number of leading zero bytes that pad a 48-byte field element to 64 bytes.
 const PADDING_BYTES: usize = 16;
 const SCALAR_BYTES: usize = 32;
 const PAIRING_GAS: u64 = 37_700;
 const PAIR_GAS: u64 = 32_600;
 
-/// One of the two groups, with the EIP's prices.
+/// A BLS12-381 group (G1 or G2), with its encoded sizes and its gas costs from EIP-2537.
 pub(super) trait Group: WBConfig<ScalarField = Fr, BaseField: Field<BasePrimeField = Fq>> {
     const COORDINATE_BYTES: usize;
     const POINT_BYTES: usize = 2 * Self::COORDINATE_BYTES;
     const ADD_GAS: u64;
     const MULTIPLY_GAS: u64;
     const MAP_GAS: u64;
-    /// The price of a multiplication in thousandths, by their number. The last one holds for all higher numbers.
+    /// The discount factors for multi-scalar multiplication in thousandths, indexed by the number of terms
+    /// minus one. The last factor also applies to larger inputs.
     const DISCOUNTS: [u16; 128];
 }
 
@@ -67,7 +68,7 @@ impl Group for G2 {
     ];
 }
 
-/// Adds two points of the curve. They need not be in the subgroup.
+/// Runs the point addition precompile. The points must be on the curve, but need not be in the subgroup.
 pub(super) fn add<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, G::ADD_GAS)?;
     if input.len() != 2 * G::POINT_BYTES {
@@ -78,7 +79,7 @@ pub(super) fn add<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Res
     Ok(left)
 }
 
-/// Multiplies each point by its number, which may exceed the group's order, and adds the results.
+/// Runs the multi-scalar multiplication precompile. The scalars may exceed the group order.
 pub(super) fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let terms = pieces(input, G::POINT_BYTES + SCALAR_BYTES)?;
     let discount = u64::from(G::DISCOUNTS[terms.len().min(G::DISCOUNTS.len()) - 1]);
@@ -98,7 +99,7 @@ pub(super) fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Ve
     Ok(left)
 }
 
-/// Checks whether the product of the pairings is one.
+/// Runs the BLS12-381 pairing check, which outputs 1 if the product of the pairings is one, and 0 otherwise.
 pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let pairs = pieces(input, G1::POINT_BYTES + G2::POINT_BYTES)?;
     let left = charge(gas, PAIRING_GAS + PAIR_GAS * pairs.len() as u64)?;
@@ -131,7 +132,8 @@ pub(super) fn map<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Res
     Ok(left)
 }
 
-/// The input as one or more pieces of this length.
+/// Splits the input into chunks of `length` bytes. Fails if the input is empty, or is not a multiple of that
+/// length.
 fn pieces(input: &[u8], length: usize) -> Result<std::slice::ChunksExact<'_, u8>, Halt> {
     let fits = !input.is_empty() && input.len().is_multiple_of(length);
     if fits { Ok(input.chunks_exact(length)) } else { Err(Halt::PrecompileFailed) }

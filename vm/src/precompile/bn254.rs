@@ -1,7 +1,8 @@
-//! 6, 7 and 8: the curve alt_bn128 (EIP-196, EIP-197), at EIP-1108's prices.
+//! Implements precompiles 6, 7 and 8, the operations on the alt_bn128 curve (EIP-196, EIP-197), with the gas
+//! costs of EIP-1108.
 //!
-//! Coordinates are 32-byte big-endian numbers below the field's modulus. The point at infinity is written as
-//! zeros. A point that is not on the curve, or not in the right subgroup, is refused.
+//! Coordinates are 32-byte big-endian numbers below the field modulus, and the point at infinity is all
+//! zeros. A point that is not on the curve, or not in the correct subgroup, is rejected.
 
 use super::padded;
 use crate::gas::charge;
@@ -15,10 +16,10 @@ const ADD_GAS: u64 = 150;
 const MULTIPLY_GAS: u64 = 6_000;
 const PAIRING_GAS: u64 = 45_000;
 const PAIR_GAS: u64 = 34_000;
-/// One point of each group.
+/// The size of one pairing input, a G1 point and a G2 point, in bytes.
 const PAIR_BYTES: usize = 192;
 
-/// Adds two points.
+/// Runs the `ecAdd` precompile, which adds two G1 points.
 pub(super) fn add(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, ADD_GAS)?;
     let [a, b] = [g1(&padded(input, 0))?, g1(&padded(input, 64))?];
@@ -26,7 +27,8 @@ pub(super) fn add(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, H
     Ok(left)
 }
 
-/// Multiplies a point by a number, which may exceed the group's order.
+/// Runs the `ecMul` precompile, which multiplies a G1 point by a scalar. The scalar may exceed the group
+/// order.
 pub(super) fn multiply(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, MULTIPLY_GAS)?;
     let point = g1(&padded(input, 0))?;
@@ -36,7 +38,7 @@ pub(super) fn multiply(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u
     Ok(left)
 }
 
-/// Checks whether the product of the pairings is one.
+/// Runs the `ecPairing` precompile, which outputs 1 if the product of the pairings is one, and 0 otherwise.
 pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let pairs = input.len() / PAIR_BYTES;
     let left = charge(gas, PAIRING_GAS + PAIR_GAS * pairs as u64)?;
@@ -60,7 +62,7 @@ pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u6
     Ok(left)
 }
 
-/// Reads a field element. Numbers equal to or above the modulus are refused.
+/// Decodes a big-endian field element. Fails unless the value is below the modulus.
 fn field(bytes: &[u8]) -> Result<Fq, Halt> {
     let mut limbs = [0u64; 4];
     for (limb, chunk) in limbs.iter_mut().rev().zip(bytes.chunks_exact(8)) {
@@ -80,7 +82,8 @@ fn g1(bytes: &[u8; 64]) -> Result<G1Affine, Halt> {
     if point.is_on_curve() { Ok(point) } else { Err(Halt::PrecompileFailed) }
 }
 
-/// The imaginary parts come first in the input.
+/// Decodes a G2 point, and checks that it is in the subgroup. Each coordinate is encoded with its imaginary
+/// part first.
 fn g2(bytes: &[u8; 128]) -> Result<G2Affine, Halt> {
     let x = Fq2::new(field(&bytes[32..64])?, field(&bytes[..32])?);
     let y = Fq2::new(field(&bytes[96..])?, field(&bytes[64..96])?);
@@ -112,7 +115,7 @@ mod tests {
         words.iter().flat_map(|word| word.parse::<U256>().unwrap().to_be_bytes::<32>()).collect()
     }
 
-    /// The generator is (1, 2). Doubling it in both ways gives the same point.
+    /// Checks that doubling the generator (1, 2) by addition and by multiplication gives the same point.
     #[test]
     fn adding_and_multiplying_agree() {
         let mut sum = Vec::new();
@@ -125,7 +128,7 @@ mod tests {
         assert_eq!(hex::encode(sum), doubled);
     }
 
-    /// The empty product is one. Points off the curve and wrong lengths are refused.
+    /// Checks that an empty pairing input yields one, and that invalid points and lengths are rejected.
     #[test]
     fn pairing_corners() {
         let mut output = Vec::new();

@@ -1,7 +1,8 @@
-//! The precompiled contracts, addresses 1 to 10 in Cancun. Osaka adds 11 to 17, and 256 (EVM-14).
+//! Implements the precompiled contracts. Cancun has addresses 1 to 10, and Osaka adds 11 to 17 and 256
+//! (EVM-14).
 //!
-//! Each one is a function of input and gas. It charges before it computes. If it refuses the input, all
-//! forwarded gas is lost. The curves and hashes come from well-maintained crates in pure Rust.
+//! Each precompile is a function of its input and gas, and charges gas before it computes. If it rejects its
+//! input, all forwarded gas is consumed. The curves and hashes come from established crates.
 
 mod blake2;
 mod bls12_381;
@@ -19,7 +20,7 @@ use alloy_primitives::{Address, address};
 /// gas left.
 pub type Precompile = fn(&[u8], u64, &mut Vec<u8>) -> Result<u64, Halt>;
 
-/// The set in Cancun. The contract at index `i` has address `i + 1`.
+/// The precompiles of Cancun. The entry at index `i` has the address `i + 1`.
 pub const CANCUN: [Precompile; 10] = [
     recover::ecrecover,
     hashes::sha256,
@@ -33,7 +34,7 @@ pub const CANCUN: [Precompile; 10] = [
     point_evaluation::verify,
 ];
 
-/// The set in Osaka, without [`P256_VERIFY`].
+/// The precompiles of Osaka at addresses 1 to 17. [`P256_VERIFY`] is listed separately.
 pub const OSAKA: [Precompile; 17] = [
     recover::ecrecover,
     hashes::sha256,
@@ -54,11 +55,12 @@ pub const OSAKA: [Precompile; 17] = [
     bls12_381::map::<bls12_381::G2>,
 ];
 
-/// The check of P-256 signatures in Osaka, with its address.
+/// The address and implementation of Osaka's P-256 signature verification precompile.
 pub const P256_VERIFY: (Address, Precompile) =
     (address!("0000000000000000000000000000000000000100"), secp256r1::verify);
 
-/// Finds the precompiled contract at an address in one of these sets. [`crate::fork::Fork::precompile`] knows all.
+/// Returns the precompile at `address` in a list with consecutive addresses from 1. Use
+/// [`crate::fork::Fork::precompile`] to search all precompiles of a fork.
 #[inline]
 pub fn at(set: &[Precompile], address: &Address) -> Option<Precompile> {
     let (zeros, last) = address.as_slice().split_at(19);
@@ -68,7 +70,7 @@ pub fn at(set: &[Precompile], address: &Address) -> Option<Precompile> {
     set.get((last[0] as usize).checked_sub(1)?).copied()
 }
 
-/// The `N` bytes of input at `offset`, with zeros past its end.
+/// Returns the `N` bytes of `input` at `offset`, padded with zeros past the end of the input.
 fn padded<const N: usize>(input: &[u8], offset: usize) -> [u8; N] {
     let mut bytes = [0; N];
     let rest = input.get(offset..).unwrap_or_default();
@@ -81,7 +83,8 @@ fn padded<const N: usize>(input: &[u8], offset: usize) -> [u8; N] {
 mod tests {
     use super::*;
 
-    /// EVM-14: there are ten, and the addresses next to them are plain accounts.
+    /// Checks that Cancun has exactly ten precompiles, and that the neighbouring addresses are plain accounts
+    /// (EVM-14).
     #[test]
     fn evm_14_the_set_is_ten() {
         for n in 0..=255 {

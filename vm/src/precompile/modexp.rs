@@ -1,5 +1,5 @@
-//! 5: modular exponentiation of big numbers (EIP-198), at EIP-2565's price. Osaka has EIP-7823's bounds and
-//! EIP-7883's price.
+//! Implements precompile 5, big-integer modular exponentiation (EIP-198). Cancun uses the gas cost of
+//! EIP-2565. Osaka adds the size bounds of EIP-7823, and uses the cost of EIP-7883.
 
 use super::padded;
 use crate::gas::charge;
@@ -7,14 +7,16 @@ use crate::halt::Halt;
 use alloy_primitives::U256;
 
 const HEADER_BYTES: usize = 96;
-/// The longest number in Osaka, in bytes.
+/// The maximum size of the base, exponent or modulus in Osaka, in bytes (EIP-7823).
 const LONGEST_BYTES: usize = 1024;
 
 /// The lengths of base, exponent and modulus, in bytes.
 type Lengths = [usize; 3];
 
-/// The input has the lengths of base, exponent and modulus as words, then the three numbers. The result has
-/// the modulus's length. For modulus zero it is zero.
+/// Runs the `modexp` precompile under Cancun's rules.
+///
+/// The input holds the lengths of the base, exponent and modulus as words, followed by the three numbers. The
+/// result has the length of the modulus, and is zero for a zero modulus.
 pub(super) fn modexp(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let (lengths, rest) = split(input);
     let left = charge(gas, price(rest, lengths))?;
@@ -22,7 +24,8 @@ pub(super) fn modexp(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64
     Ok(left)
 }
 
-/// The same in Osaka.
+/// Runs the `modexp` precompile under Osaka's rules, with size bounds (EIP-7823) and higher gas costs
+/// (EIP-7883).
 pub(super) fn bounded(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let (lengths, rest) = split(input);
     if lengths.iter().any(|length| *length > LONGEST_BYTES) {
@@ -33,7 +36,7 @@ pub(super) fn bounded(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u6
     Ok(left)
 }
 
-/// The lengths, and the input after them.
+/// Splits a `modexp` input into its three operand lengths and the remaining bytes.
 fn split(input: &[u8]) -> (Lengths, &[u8]) {
     let lengths = [0, 32, 64].map(|at| U256::from_be_bytes(padded::<32>(input, at)).saturating_to());
     (lengths, input.get(HEADER_BYTES..).unwrap_or_default())
@@ -54,14 +57,14 @@ fn compute(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths, output: 
     output[start..].copy_from_slice(&result[result.len() - (modulus_len - start)..]);
 }
 
-/// `len` bytes of the input, with zeros past its end. The price limits `len`.
+/// Returns `len` bytes of `input` from `start`, padded with zeros. The gas already charged bounds `len`.
 fn part(input: &[u8], start: usize, len: usize) -> Vec<u8> {
     let mut bytes = input.get(start..).unwrap_or_default().to_vec();
     bytes.resize(len, 0);
     bytes
 }
 
-/// EIP-2565: words² × iterations / 3, and at least 200.
+/// Returns the gas cost of `modexp` under EIP-2565: words² × iterations / 3, and at least 200.
 fn price(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths) -> u64 {
     let words = U256::from(base_len.max(modulus_len).div_ceil(8));
     let iterations = U256::from(iterations(rest, base_len, exponent_len, 8));
@@ -69,14 +72,16 @@ fn price(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths) -> u64 {
     gas.saturating_to::<u64>().max(200)
 }
 
-/// EIP-7883: 2 × words² × iterations, and at least 500. Numbers of up to 32 bytes count 16 for 2 × words².
+/// Returns the gas cost of `modexp` under EIP-7883: 2 × words² × iterations, and at least 500. For operands
+/// of up to 32 bytes, the factor 2 × words² is replaced by 16.
 fn bounded_price(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths) -> u64 {
     let words = base_len.max(modulus_len).div_ceil(8) as u64;
     let complexity = if words <= 4 { 16 } else { 2 * words * words };
     (complexity * iterations(rest, base_len, exponent_len, 16) as u64).max(500)
 }
 
-/// The exponent's length in bits, minus one: exact for its first 32 bytes, and `per_byte` for each other byte.
+/// Returns the iteration count of the `modexp` gas formula, which is at least 1. It is the bit length of the
+/// exponent's first 32 bytes minus one, plus `per_byte` for each further byte.
 fn iterations(rest: &[u8], base_len: usize, exponent_len: usize, per_byte: u128) -> u128 {
     let head_len = exponent_len.min(32);
     let mut head = padded::<32>(rest, base_len);
@@ -98,7 +103,7 @@ mod tests {
         (modexp(&input, gas, &mut output), output)
     }
 
-    /// EIP-198 and EIP-2565, computed by hand: 3^5 mod 100 = 43, at the lowest price.
+    /// Checks small cases, such as 3^5 mod 100 = 43, at the minimum gas cost (EIP-198, EIP-2565).
     #[test]
     fn small_numbers() {
         assert_eq!(call([1, 1, 1], &[3, 5, 100], 1_000), (Ok(800), vec![43]));

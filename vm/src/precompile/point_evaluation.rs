@@ -1,6 +1,8 @@
-//! 10: checks a KZG proof that a blob's polynomial has the value y at z (EIP-4844).
+//! Implements precompile 10, which verifies a KZG proof that a blob's polynomial has the value y at z
+//! (EIP-4844).
 //!
-//! The proof is valid if e(C − \[y\]G₁, G₂) = e(proof, \[τ\]G₂ − \[z\]G₂), where τ is the ceremony's secret.
+//! The proof is valid if e(C − \[y\]G₁, G₂) = e(proof, \[τ\]G₂ − \[z\]G₂), where τ is the secret of the
+//! trusted setup.
 
 use crate::gas::charge;
 use crate::halt::Halt;
@@ -13,12 +15,13 @@ use ark_serialize::CanonicalDeserialize;
 use sha2::{Digest, Sha256};
 
 const GAS: u64 = 50_000;
-/// Versioned hash, z, y, commitment, proof.
+/// The exact input size in bytes: the versioned hash, z, y, the commitment and the proof.
 const INPUT_BYTES: usize = 32 + 32 + 32 + 48 + 48;
 /// The first byte of a versioned hash of a KZG commitment.
 const HASH_VERSION: u8 = 1;
 
-/// \[τ\]G₂ of Ethereum's ceremony: `g2_monomial[1]` of `trusted_setup_4096.json` in the consensus specs.
+/// The point \[τ\]G₂ from Ethereum's KZG trusted setup: `g2_monomial[1]` of `trusted_setup_4096.json` in the
+/// consensus specs.
 const TAU_G2: [u8; 96] = hex!(
     "b5bfd7dd8cdeb128843bc287230af38926187075cbfbefa81009a2ce615ac53d2914e5870cb452d2afaaab24f3499f72"
     "185cbfee53492714734429b7b38608e23926c911cceceac9a36851477ba4c60b087041de621000edc98edada20c1def2"
@@ -30,7 +33,7 @@ const RETURN: [u8; 64] = hex!(
     "73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000001"
 );
 
-/// Refuses an invalid proof.
+/// Runs the KZG point evaluation precompile. Fails if the input is malformed or the proof is invalid.
 pub(super) fn verify(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, GAS)?;
     let input: &[u8; INPUT_BYTES] = input.try_into().map_err(|_| Halt::PrecompileFailed)?;
@@ -68,7 +71,7 @@ fn versioned_hash(commitment: &[u8]) -> [u8; 32] {
     hash
 }
 
-/// Reads a number below the group's order.
+/// Decodes a big-endian scalar, or returns `None` unless it is below the group order.
 fn scalar(bytes: &[u8]) -> Option<Fr> {
     let mut limbs = [0u64; 4];
     for (limb, chunk) in limbs.iter_mut().rev().zip(bytes.chunks_exact(8)) {
@@ -77,7 +80,7 @@ fn scalar(bytes: &[u8]) -> Option<Fr> {
     Fr::from_bigint(BigInt(limbs))
 }
 
-/// Reads a point of the right subgroup in compressed form.
+/// Decodes a compressed G1 point, and checks that it is in the subgroup.
 fn g1(bytes: &[u8]) -> Option<G1Affine> {
     G1Affine::deserialize_compressed(bytes).ok()
 }
@@ -103,8 +106,8 @@ mod tests {
         input
     }
 
-    /// A constant polynomial needs no secret: its commitment is \[c\]G₁, and its proof is the point at
-    /// infinity.
+    /// Tests with a constant polynomial c, whose proof can be built without the trusted setup: the commitment
+    /// is \[c\]G₁, and the proof is the point at infinity.
     #[test]
     fn a_constant_polynomial_has_its_value_everywhere() {
         let constant = Fr::from(7u64);

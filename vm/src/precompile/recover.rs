@@ -1,4 +1,4 @@
-//! 1: recovers the address that signed a hash with secp256k1.
+//! Implements precompile 1 (`ecrecover`), which recovers the address that signed a hash with secp256k1.
 
 use super::padded;
 use crate::gas::charge;
@@ -9,8 +9,8 @@ use secp256k1::ecdsa::{RecoverableSignature, RecoveryId};
 
 const GAS: u64 = 3_000;
 
-/// The input has the hash, v (27 or 28 as a word), r and s. An invalid signature gives an empty output, not a
-/// failure.
+/// Runs the `ecrecover` precompile on the hash, v (27 or 28), r and s. An invalid signature yields an empty
+/// output instead of a failure.
 pub(super) fn ecrecover(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, GAS)?;
     if let Some(address) = recover(&padded(input, 0)) {

@@ -1,6 +1,7 @@
-//! 256: checks a signature on the curve P-256, which passkeys use (EIP-7951).
+//! Implements precompile 256, which verifies signatures on the P-256 curve that passkeys use (EIP-7951).
 //!
-//! The crate `p256` checks the ranges and the key. The multiplication uses arkworks, which need not take constant time.
+//! The `p256` crate validates the scalars and the key. The multiplication uses arkworks, because it need not
+//! run in constant time.
 
 use crate::gas::charge;
 use crate::halt::Halt;
@@ -12,8 +13,8 @@ use p256::ecdsa::{Signature, VerifyingKey};
 
 const GAS: u64 = 6_900;
 
-/// The input has the hash, r, s, and the key's x and y. A valid signature gives the word 1. Any other input gives an
-/// empty output, not a failure.
+/// Runs the P-256 verification precompile on the hash, r, s, and the key's x and y. A valid signature yields
+/// the word 1, and any other input yields an empty output instead of a failure.
 pub(super) fn verify(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, GAS)?;
     if check(input).is_some() {
@@ -23,7 +24,7 @@ pub(super) fn verify(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64
     Ok(left)
 }
 
-/// SEC 1, section 4.1.4.
+/// Verifies the ECDSA signature in `input` (SEC 1, section 4.1.4), and returns `Some` if it is valid.
 fn check(input: &[u8]) -> Option<()> {
     parse(input)?;
     let [hash, r, s] = [0, 32, 64].map(|at| Fr::from_be_bytes_mod_order(&input[at..at + 32]));
@@ -33,15 +34,16 @@ fn check(input: &[u8]) -> Option<()> {
     (Fr::from_be_bytes_mod_order(&sum.x()?.into_bigint().to_bytes_be()) == r).then_some(())
 }
 
-/// Refuses another length than 160 bytes, a number out of its range, and a key that is not on the curve.
+/// Parses the key and signature. Returns `None` if the input is not 160 bytes long, a number is out of range,
+/// or the key is not on the curve.
 fn parse(input: &[u8]) -> Option<(VerifyingKey, Signature)> {
     let (signature, key) = input.get(32..)?.split_first_chunk::<64>()?;
-    // 4 marks a point with both coordinates. A key of another length is refused here.
+    // The SEC 1 tag 4 marks an uncompressed point. This also rejects a key of the wrong length.
     let point = EncodedPoint::from_bytes([&[4], key].concat()).ok()?;
     Some((VerifyingKey::from_encoded_point(&point).ok()?, Signature::from_slice(signature).ok()?))
 }
 
-/// a·G + b·key, with one chain of doublings, two bits at a time (Shamir's trick).
+/// Computes a·G + b·key with a single chain of doublings, two bits at a time (Shamir's trick).
 fn sum_of_multiples(a: Fr, b: Fr, key: Affine) -> Affine {
     let mut table = [Projective::ZERO; 16];
     for at in 1..16 {
@@ -67,7 +69,8 @@ mod tests {
     use p256::ecdsa::SigningKey;
     use p256::ecdsa::signature::hazmat::{PrehashSigner, PrehashVerifier};
 
-    /// The keys ±1 to ±3 make points of the table equal, or the point at infinity.
+    /// Compares results with the `p256` crate. The secret keys ±1 to ±3 are edge cases that put equal points
+    /// or infinity into the lookup table.
     #[test]
     fn the_verdict_is_that_of_the_crate_p256() {
         let small = [1i8, 2, 3, -1, -2, -3].map(Fr::from);

@@ -8,10 +8,10 @@ use crate::world::World;
 use alloy_primitives::{Address, B256};
 use std::collections::BTreeSet;
 
-/// The first difference of a case.
+/// The first mismatch between a state test's actual and expected results.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Difference {
-    /// The transaction should have been refused.
+    /// The transaction was executed, but should have been rejected.
     #[error("the transaction was executed ({status:?}), but must be refused with {expected}")]
     NotRefused {
         /// The expected exception.
@@ -19,7 +19,7 @@ pub enum Difference {
         /// How the transaction ended.
         status: Status,
     },
-    /// The transaction should have been executed.
+    /// The transaction was rejected, but should have been executed.
     #[error("the transaction was refused, but must be executed: {}", .0.map_or("a number does not fit".to_owned(), |why| why.to_string()))]
     Refused(Option<Refusal>),
     /// An account differs from the expected one.
@@ -27,38 +27,38 @@ pub enum Difference {
     Account {
         /// The account's address.
         address: Address,
-        /// The part that differs.
+        /// The name of the account field that differs, such as the balance.
         what: String,
-        /// The value found.
+        /// The field's actual value.
         found: String,
-        /// The value expected.
+        /// The field's expected value.
         expected: String,
-        /// How the transaction ended.
+        /// A note with the transaction's status and gas usage.
         note: String,
     },
     /// The state root differs, and the case does not list its accounts.
     #[error("state root {found}, expected {expected}{note}")]
     Root {
-        /// The root found.
+        /// The actual state root.
         found: B256,
-        /// The root expected.
+        /// The expected state root.
         expected: B256,
-        /// How the transaction ended.
+        /// A note with the transaction's status and gas usage.
         note: String,
     },
-    /// The logs differ.
+    /// The hash of the logs differs from the expected hash.
     #[error("logs hash {found}, expected {expected}, with {count} logs")]
     Logs {
-        /// The hash found.
+        /// The actual hash of the logs.
         found: B256,
-        /// The hash expected.
+        /// The expected hash of the logs.
         expected: B256,
-        /// The number of logs.
+        /// The number of logs that the transaction emitted.
         count: usize,
     },
 }
 
-/// The first difference of a case, if any.
+/// Compares a test case's execution with the expected result, and returns the first mismatch, if any.
 pub(super) fn difference(
     pre: &World,
     execution: &Result<Execution, Option<Refusal>>,
@@ -95,7 +95,7 @@ pub(super) fn difference(
     (found != expected.logs).then_some(difference)
 }
 
-/// The first account that differs, and the part that differs.
+/// Compares two states, and describes the first account that differs.
 fn account_difference(found: &World, expected: &World, note: &str) -> Option<Difference> {
     let addresses: BTreeSet<_> = found.accounts.keys().chain(expected.accounts.keys()).collect();
     addresses.into_iter().find_map(|address| {
@@ -104,7 +104,8 @@ fn account_difference(found: &World, expected: &World, note: &str) -> Option<Dif
     })
 }
 
-/// The part of an account that differs: (part, found, expected).
+/// Returns the first field of an account that differs between two states, as (field name, actual value,
+/// expected value).
 fn part_difference(found: &World, expected: &World, address: &Address) -> Option<(String, String, String)> {
     let pair = |what: &str, found: String, expected: String| {
         (found != expected).then(|| (what.to_owned(), found, expected))

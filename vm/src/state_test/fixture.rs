@@ -1,7 +1,7 @@
-//! The JSON form of a state test.
+//! Parses the JSON fixtures of Ethereum's state tests.
 //!
-//! Numbers are hexadecimal text of any length, and leading zeros are allowed. A few tests have numbers that
-//! do not fit into a transaction. Those are parsed as "none", and the transaction counts as refused.
+//! Numbers are hexadecimal strings of any length, and may have leading zeros. A few tests have numbers that
+//! do not fit into their transaction field. Such a transaction is parsed as `None`, and counts as rejected.
 
 use super::root::state_root;
 use crate::fork::{Fork, ForkName};
@@ -12,18 +12,19 @@ use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
 use synod_types::ethereum::Authorization;
 
-/// Why a text is not a state test.
+/// An error from parsing a state test fixture.
 #[derive(Debug, thiserror::Error)]
 pub enum FixtureError {
     /// The JSON does not have the form of a state test.
     #[error("not a state test: {0}")]
     Form(#[from] serde_json::Error),
-    /// A case selects an option that the transaction does not have.
+    /// A test case's index is out of range for the transaction's list of data, gas limits, values or access
+    /// lists.
     #[error("a case selects {what} number {index}, but the transaction does not have it")]
     Choice {
-        /// The kind of option.
+        /// The name of the indexed list, such as `gas limit`.
         what: &'static str,
-        /// The missing index.
+        /// The index that is out of range.
         index: usize,
     },
     /// A number in the state before the transaction is too large.
@@ -31,7 +32,7 @@ pub enum FixtureError {
     Number(Address),
 }
 
-/// A number; `None` if it does not fit in 256 bits.
+/// A hexadecimal number from a fixture, or `None` if it does not fit in 256 bits.
 #[derive(Debug, Clone, Copy, Default)]
 struct Number(Option<U256>);
 
@@ -61,7 +62,8 @@ impl Number {
     }
 }
 
-/// One test.
+/// One state test: an environment, an initial state, a transaction template, and the expected results for
+/// each fork.
 #[derive(Debug, Deserialize)]
 pub(super) struct Test {
     env: Env,
@@ -121,7 +123,7 @@ struct TestAuthorization {
     chain_id: Number,
     address: Address,
     nonce: Number,
-    /// The parity has one of these names, or both.
+    /// The signature's parity, which fixtures write as `yParity`, as `v`, or as both.
     y_parity: Option<Number>,
     v: Option<Number>,
     r: Number,
@@ -148,7 +150,7 @@ struct AccessListItem {
     storage_keys: Vec<Number>,
 }
 
-/// One case for one fork.
+/// One entry of a state test's `post` section: a variant of the transaction and its expected result.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Post {
@@ -175,7 +177,7 @@ pub(super) struct Expected {
     pub(super) accounts: Option<World>,
 }
 
-/// The tests of a file by name.
+/// Parses a fixture file into its tests, keyed by name.
 pub(super) fn parse(text: &str) -> Result<BTreeMap<String, Test>, FixtureError> {
     Ok(serde_json::from_str(text)?)
 }
@@ -210,7 +212,8 @@ impl Test {
         }
     }
 
-    /// The transaction of a case; `None` if a number does not fit.
+    /// Builds the transaction variant that `post` selects. Returns `None` if a number does not fit into its
+    /// field.
     pub(super) fn transaction(&self, post: &Post) -> Result<Option<Transaction>, FixtureError> {
         let chosen = &self.transaction;
         let Indexes { data: data_index, gas, value } = post.indexes;
@@ -269,7 +272,8 @@ impl TestTransaction {
 impl Post {
     pub(super) fn expected(&self) -> Expected {
         let accounts = self.state.as_ref().and_then(|state| world(state).ok());
-        // If a list does not have the expected root, it is not the whole state, and must not be compared.
+        // If the listed accounts do not produce the expected root, the list is incomplete and cannot be
+        // compared.
         let accounts = accounts.filter(|accounts| state_root(accounts) == self.hash);
         Expected { root: self.hash, logs: self.logs, exception: self.expect_exception.clone(), accounts }
     }

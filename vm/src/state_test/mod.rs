@@ -1,13 +1,15 @@
 //! Runs Ethereum's official state tests (EVM-17).
 //!
-//! A file holds tests, and a test has cases for each fork: (name, fork, index). A case selects the data, gas
-//! limit and value, and has the expected result. It passes if
-//! 1. the Merkle Patricia root of the whole state after the transaction is the expected one,
-//! 2. the hash of the logs is the expected one,
-//! 3. the transaction is refused and the state unchanged, if the case expects an exception,
-//! 4. each account has the expected balance, nonce, code and storage, if the case lists accounts.
+//! A fixture file holds tests, and each test has cases identified by name, fork and index. A case selects the
+//! transaction's data, gas limit and value, and gives the expected result. The case passes if all of the
+//! following hold:
 //!
-//! The runner takes the text of a file. The caller handles files, threads and progress.
+//! - The Merkle Patricia root of the resulting state matches.
+//! - The hash of the logs matches.
+//! - If the case expects an exception, the transaction is rejected and the state is unchanged.
+//! - If the case lists accounts, each has the expected balance, nonce, code and storage.
+//!
+//! The runner takes a file's text. The caller handles file access, threads and progress reporting.
 
 mod check;
 mod fixture;
@@ -24,49 +26,49 @@ use crate::transaction::{Block, Execution, Refusal, Transaction, Vm};
 use crate::world::World;
 use fixture::{Expected, Test};
 
-/// One case, ready to run. Benchmarks and the fuzzer use it too.
+/// A parsed state test case that is ready to run. Benchmarks and the fuzzer also use these cases.
 #[derive(Debug, Clone)]
 pub struct Case {
     /// The test's name.
     pub name: String,
-    /// Its index among the fork's cases.
+    /// The case's index among the test's cases for this fork.
     pub index: usize,
     /// The state before the transaction.
     pub pre: World,
-    /// The block.
+    /// The block environment in which the transaction runs.
     pub block: Block,
-    /// The transaction; `None` if it cannot be represented, and so must be refused.
+    /// The transaction, or `None` if one of its numbers is out of range, in which case it counts as rejected.
     pub transaction: Option<Transaction>,
     expected: Expected,
 }
 
-/// The result of one case.
+/// The result of running one state test case.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CaseReport {
     /// The test's name.
     pub name: String,
-    /// Its index among the fork's cases.
+    /// The case's index among the test's cases for this fork.
     pub index: usize,
-    /// The first difference; `None` when the case passed.
+    /// The first mismatch with the expected result, or `None` if the case passed.
     pub difference: Option<Difference>,
-    /// Gas used; 0 for a refused transaction.
+    /// The gas that the transaction used, or 0 if it was rejected.
     pub gas_used: u64,
 }
 
-/// The Cancun cases of a file.
+/// Parses the Cancun test cases from the text of a fixture file.
 ///
 /// # Errors
 ///
-/// As [`cases_of`].
+/// Fails in the same cases as [`cases_of`].
 pub fn cases(text: &str) -> Result<Vec<Case>, FixtureError> {
     cases_of(ForkName::Cancun, text)
 }
 
-/// The cases of a file for a fork.
+/// Parses the test cases for `fork` from the text of a fixture file.
 ///
 /// # Errors
 ///
-/// A [`FixtureError`] when the text is not a state test.
+/// Fails with a [`FixtureError`] if the text is not a valid state test.
 pub fn cases_of(fork: ForkName, text: &str) -> Result<Vec<Case>, FixtureError> {
     let tests = fixture::parse(text)?;
     let mut cases = Vec::new();
@@ -90,30 +92,30 @@ fn add_cases(fork: ForkName, name: &str, test: &Test, cases: &mut Vec<Case>) -> 
     Ok(())
 }
 
-/// Runs every Cancun case of a file.
+/// Runs every Cancun test case in a fixture file.
 ///
 /// # Errors
 ///
-/// As [`cases`].
+/// Fails if the file cannot be parsed (see [`cases`]).
 pub fn run_file(vm: &mut Vm, text: &str) -> Result<Vec<CaseReport>, FixtureError> {
     run_fork(vm, ForkName::Cancun, text)
 }
 
-/// Runs every case of a file for a fork.
+/// Runs every test case for `fork` in a fixture file.
 ///
 /// # Errors
 ///
-/// As [`cases_of`].
+/// Fails if the file cannot be parsed (see [`cases_of`]).
 pub fn run_fork(vm: &mut Vm, fork: ForkName, text: &str) -> Result<Vec<CaseReport>, FixtureError> {
     Ok(cases_of(fork, text)?.iter().map(|case| case.run(vm)).collect())
 }
 
 impl Case {
-    /// Executes the transaction on the state before it.
+    /// Executes the case's transaction on its initial state.
     ///
     /// # Errors
     ///
-    /// The transaction's [`Refusal`]; `None` if the transaction cannot be represented.
+    /// Fails with the [`Refusal`] if the transaction is invalid, or with `None` if it cannot be represented.
     pub fn execute(&self, vm: &mut Vm) -> Result<Execution, Option<Refusal>> {
         let transaction = self.transaction.as_ref().ok_or(None)?;
         vm.execute(&self.pre, &self.block, transaction).map_err(Some)

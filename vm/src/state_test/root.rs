@@ -1,4 +1,4 @@
-//! The two hashes that a state test expects: Ethereum's state root, and the hash of the logs.
+//! Computes the two hashes that a state test checks: Ethereum's state root, and the hash of the logs.
 
 use crate::world::World;
 use alloy_primitives::{B256, Log, keccak256};
@@ -7,7 +7,7 @@ use alloy_trie::TrieAccount;
 use alloy_trie::root::{state_root_unhashed, storage_root_unhashed};
 use std::collections::BTreeMap;
 
-/// The root of the Merkle Patricia trie over a whole state.
+/// Returns Ethereum's Merkle Patricia state root for `world`.
 pub fn state_root(world: &World) -> B256 {
     let none = BTreeMap::new();
     state_root_unhashed(world.accounts.iter().map(|(address, account)| {
@@ -20,7 +20,8 @@ pub fn state_root(world: &World) -> B256 {
     }))
 }
 
-/// Keccak-256 of the RLP list of logs, each a list of address, topics and data.
+/// Returns the Keccak-256 of the RLP-encoded logs, in which each log is a list of its address, topics and
+/// data.
 pub fn logs_hash(logs: &[Log]) -> B256 {
     let mut list = Vec::new();
     for log in logs {
@@ -42,7 +43,7 @@ mod tests {
     use super::*;
     use alloy_primitives::b256;
 
-    /// The hashes for no logs and for an empty state, as in every test suite.
+    /// Checks the well-known hashes of an empty log list and an empty state.
     #[test]
     fn the_empty_hashes() {
         let no_logs = b256!("1dcc4de8dec75d7aab85b567b6ccd41ad312451b948a7413f0a142fd40d49347");

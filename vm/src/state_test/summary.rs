@@ -4,7 +4,7 @@ use super::CaseReport;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Results by directory, and the first failure.
+/// The pass and fail counts of a state test run by directory, with the first failure.
 #[derive(Debug, Clone, Default)]
 pub struct Summary {
     directories: BTreeMap<String, Count>,
@@ -19,7 +19,7 @@ struct Count {
 }
 
 impl Summary {
-    /// Adds the reports of a file.
+    /// Adds the results of one fixture file to the counts.
     pub fn add(&mut self, directory: &str, file: &str, reports: &[CaseReport]) {
         let count = self.directories.entry(directory.to_owned()).or_default();
         for report in reports {
@@ -49,22 +49,22 @@ impl Summary {
         }
     }
 
-    /// How many cases passed.
+    /// Returns the number of cases that passed.
     pub fn passed(&self) -> usize {
         self.directories.values().map(|count| count.passed).sum()
     }
 
-    /// How many cases failed.
+    /// Returns the number of cases that failed.
     pub fn failed(&self) -> usize {
         self.directories.values().map(|count| count.failed).sum()
     }
 
-    /// The first failure, as text.
+    /// Returns a description of the first failure, if any.
     pub fn first_failure(&self) -> Option<&str> {
         self.first_failure.as_deref()
     }
 
-    /// Each directory with its numbers of passed and failed cases, in order.
+    /// Iterates over the directories in name order, each with its numbers of passed and failed cases.
     pub fn directories(&self) -> impl Iterator<Item = (&str, usize, usize)> {
         self.directories.iter().map(|(name, count)| (name.as_str(), count.passed, count.failed))
     }

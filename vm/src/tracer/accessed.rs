@@ -1,34 +1,36 @@
-//! The accounts and slots that a transaction reads or writes, as they were before it.
+//! Records the prior values of the accounts and slots that a transaction reads or writes (its prestate).
 //!
-//! They are enough to run the transaction again, and they give its access list.
+//! This data is enough to re-execute the transaction, and to derive its access list.
 
 use super::Tracer;
 use crate::host::Account;
 use alloy_primitives::{Address, Bytes, U256};
 use std::collections::BTreeMap;
 
-/// The part of the state that a transaction accessed, also in frames that failed. As a [`Tracer`], it records itself.
+/// The prior values of all state that a transaction accessed, including in reverted frames. Pass a default
+/// value as the [`Tracer`] to fill it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Accessed {
-    /// The accounts, with the sender and the coinbase.
+    /// The accessed accounts, including the sender and the coinbase.
     pub accounts: BTreeMap<Address, AccessedAccount>,
 }
 
-/// An account before the transaction.
+/// An accessed account, as it was before the transaction.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccessedAccount {
-    /// `None` if it did not exist.
+    /// The account's balance, nonce and code hash, or `None` if it did not exist.
     pub account: Option<Account>,
-    /// Its code.
+    /// The account's code before the transaction.
     pub code: Bytes,
-    /// The accessed slots, also the empty ones.
+    /// The prior values of the accessed storage slots, including zero values.
     pub slots: BTreeMap<U256, U256>,
-    /// Whether it is warm without an access list, as the sender is.
+    /// True if the account is warm even without an access list, like the sender.
     pub is_warm: bool,
 }
 
 impl Accessed {
-    /// The access list that declares all of it (EIP-2930). Warm accounts are listed only for their slots.
+    /// Returns an EIP-2930 access list for the accessed state. Accounts that are warm anyway are listed only
+    /// if their storage was accessed.
     pub fn access_list(&self) -> Vec<(Address, Vec<U256>)> {
         let needed =
             self.accounts.iter().filter(|(_, account)| !account.is_warm || !account.slots.is_empty());

@@ -1,75 +1,76 @@
-//! The call tree of a transaction, with gas.
+//! Records the call tree of a transaction, with the gas of each call.
 //!
-//! The tree is a flat list in the order in which the calls started, and each record has its parent's index.
-//! So even a chain of 1,025 calls can be printed and dropped without recursion. The number of records and the
-//! amount of data are limited; omitted records are counted.
+//! The tree is stored as a flat list in call order, in which each record holds its parent's index. Even a
+//! chain of 1,025 calls can thus be printed and dropped without recursion. The number of records and the
+//! amount of data are limited, and omitted records are counted.
 
 use super::{CallEnd, CallKind, CallStart, Tracer};
 use crate::machine::Status;
 use alloy_primitives::{Address, Bytes, Log, U256};
 
-/// One call or creation.
+/// The trace of one call or contract creation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CallRecord {
-    /// The index of the calling record; `None` for the transaction's own call.
+    /// The index of the calling frame's record, or `None` for the top-level call.
     pub parent: Option<usize>,
-    /// The instruction that made it.
+    /// The instruction that started the call or creation.
     pub kind: CallKind,
-    /// 0 for the transaction's own.
+    /// The call depth, which is 0 for the top-level call.
     pub depth: usize,
-    /// The caller as seen by the code.
+    /// The address that `CALLER` returned in the called code.
     pub caller: Address,
     /// The account whose storage the code used; for a creation, the new contract.
     pub address: Address,
     /// The account whose code ran.
     pub code_address: Address,
-    /// The value, in wei.
+    /// The call's value, in wei.
     pub value: U256,
-    /// The gas that it received.
+    /// The gas that was available to the call.
     pub gas: u64,
-    /// The gas that it used, including its inner calls.
+    /// The gas that the call used, including its nested calls.
     pub gas_used: u64,
-    /// The call data or init code; empty if the limit for data was reached.
+    /// The call data or init code, or empty if the tracer's data limit was reached.
     pub input: Bytes,
-    /// The output; empty if the limit for data was reached.
+    /// The return or revert data, or empty if the tracer's data limit was reached.
     pub output: Bytes,
-    /// How it ended; `None` while it is running.
+    /// The outcome of the call, or `None` while it is still running.
     pub status: Option<Status>,
-    /// The logs that it wrote itself. If it or a call above it fails, they are undone.
+    /// The logs that this frame emitted directly. They are recorded even if this call or an ancestor later
+    /// reverts.
     pub logs: Vec<Log>,
-    /// The place of each of them.
+    /// The position of each entry of `logs` relative to other calls and logs.
     pub log_order: Vec<LogOrder>,
-    /// The code that a creation stored; empty if the limit for data was reached.
+    /// The code that a creation deployed, or empty if the tracer's data limit was reached.
     pub deployed: Bytes,
-    /// If it destroyed itself: the account that received its balance, and the balance in wei.
+    /// The beneficiary and the amount in wei, if the frame executed `SELFDESTRUCT`.
     pub self_destruct: Option<(Address, U256)>,
 }
 
-/// The place of a log among calls and logs.
+/// The position of a log relative to its frame's calls and to the transaction's other logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogOrder {
-    /// How many recorded calls its own call made before it.
+    /// The number of recorded calls that the emitting frame made before this log.
     pub calls_before: usize,
-    /// How many logs of the transaction came before it, without those that were undone by then.
+    /// The number of earlier logs in the transaction, excluding those already reverted.
     pub logs_before: usize,
 }
 
-/// A call that has not ended.
+/// The tracer's state for a call that is still in progress.
 #[derive(Debug)]
 struct Running {
-    /// `None` if it is not recorded.
+    /// The index of the call's record, or `None` if the call was omitted.
     record: Option<usize>,
     calls: usize,
     logs_at_start: usize,
 }
 
-/// Records the call tree.
+/// A tracer that records a transaction's call tree.
 #[derive(Debug)]
 pub struct CallTracer {
     records: Vec<CallRecord>,
-    /// The running calls, lowest first.
+    /// The calls in progress, outermost first.
     open: Vec<Running>,
-    /// How many logs stand so far.
+    /// The number of logs emitted so far that have not been reverted.
     logs: usize,
     records_limit: usize,
     bytes_left: usize,
@@ -84,7 +85,7 @@ impl Default for CallTracer {
 }
 
 impl CallTracer {
-    /// Records at most `records_limit` calls and `bytes_limit` bytes of their data.
+    /// Creates a tracer that records at most `records_limit` calls and `bytes_limit` bytes of their data.
     pub fn new(records_limit: usize, bytes_limit: usize) -> Self {
         Self {
             records: Vec::new(),
@@ -97,22 +98,22 @@ impl CallTracer {
         }
     }
 
-    /// The calls, in the order in which they started.
+    /// Returns the recorded calls, in the order in which they started.
     pub fn records(&self) -> &[CallRecord] {
         &self.records
     }
 
-    /// How many calls were omitted because of the limit.
+    /// Returns the number of calls that were omitted because of the record limit.
     pub fn omitted(&self) -> usize {
         self.omitted
     }
 
-    /// Whether inputs, outputs or logs of recorded calls are missing because of the limit for data.
+    /// Returns true if any inputs, outputs or logs were dropped because of the data limit.
     pub fn lacks_data(&self) -> bool {
         self.lacks_data
     }
 
-    /// The record of the call that runs.
+    /// Returns the index of the innermost running call's record, if that call is recorded.
     fn current(&self) -> Option<usize> {
         self.open.last()?.record
     }
@@ -121,7 +122,8 @@ impl CallTracer {
         if self.has_room(data.len()) { Bytes::copy_from_slice(data) } else { Bytes::new() }
     }
 
-    /// Uses room for this many bytes, if there is enough.
+    /// Deducts `bytes` from the data budget and returns true. If the budget is too small, marks the trace as
+    /// incomplete and returns false.
     fn has_room(&mut self, bytes: usize) -> bool {
         let left = self.bytes_left.checked_sub(bytes);
         self.bytes_left = left.unwrap_or(self.bytes_left);

@@ -1,16 +1,16 @@
-//! A tracer that stops a run when it takes too long or too much memory.
+//! A tracer that aborts execution when it exceeds a time or memory limit.
 //!
-//! The VM reads no clock: the caller decides when time is up. A stopped frame fails as if it had run out of
-//! gas. Its caller continues with the gas that it held back, until it is stopped too. So the result of a
-//! stopped run means nothing, and callers must check [`Limited::was_stopped`].
+//! The VM reads no clock, so the caller decides when time is up. An aborted frame fails as if it had run out
+//! of gas, and its caller continues with its reserved gas until it is aborted too. The result of an aborted
+//! execution is therefore meaningless, and callers must check [`Limited::was_stopped`].
 
 use super::{Accessed, CallEnd, CallStart, Step, Tracer};
 use alloy_primitives::{Address, Log, U256};
 
-/// How many jumps and frames there are between two checks of the time.
+/// The number of jumps and frame switches between two timeout checks.
 const ASK_EVERY: u32 = 256;
 
-/// Traces with `T`, within limits.
+/// A wrapper around the tracer `T` that aborts execution on a timeout or on excessive memory use.
 pub struct Limited<'a, T> {
     /// The inner tracer.
     pub tracer: T,
@@ -21,13 +21,13 @@ pub struct Limited<'a, T> {
 }
 
 impl<'a, T> Limited<'a, T> {
-    /// Stops the run when `is_time_up` returns true, or when all frames together use more than `memory_limit`
-    /// bytes.
+    /// Wraps `tracer`, so that execution is aborted when `is_time_up` returns true, or when all frames
+    /// together use more than `memory_limit` bytes.
     pub fn new(tracer: T, memory_limit: usize, is_time_up: &'a dyn Fn() -> bool) -> Self {
         Self { tracer, memory_limit, is_time_up, until_asked: 0, stopped: false }
     }
 
-    /// Returns whether the run was stopped.
+    /// Returns true if execution was aborted because it exceeded a limit.
     pub fn was_stopped(&self) -> bool {
         self.stopped
     }

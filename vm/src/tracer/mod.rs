@@ -1,7 +1,7 @@
-//! Tracing of a transaction: its call tree with gas, single steps, and the state that it accesses.
+//! Tracers observe a transaction's call tree, its individual instructions, or the state that it accesses.
 //!
-//! The VM is compiled for each [`Tracer`], so [`NoTracer`] costs nothing. [`Limited`] stops a run that takes
-//! too long or too much memory.
+//! The VM is monomorphised for each [`Tracer`], so [`NoTracer`] has no overhead. [`Limited`] aborts execution
+//! that uses too much time or memory.
 
 mod accessed;
 mod calls;
@@ -21,45 +21,45 @@ use alloy_primitives::{Address, Log, U256};
 /// The instruction that started a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CallKind {
-    /// `CALL`, or a transaction's call.
+    /// A `CALL` instruction, or a transaction's top-level call.
     Call,
-    /// `CALLCODE`
+    /// A `CALLCODE` instruction.
     CallCode,
-    /// `DELEGATECALL`
+    /// A `DELEGATECALL` instruction.
     DelegateCall,
-    /// `STATICCALL`
+    /// A `STATICCALL` instruction.
     StaticCall,
-    /// `CREATE`, or a transaction's creation.
+    /// A `CREATE` instruction, or a contract creation transaction.
     Create,
-    /// `CREATE2`
+    /// A `CREATE2` instruction.
     Create2,
 }
 
-/// The start of a call or creation.
+/// The parameters of a call or creation, as reported to a tracer when it starts.
 #[derive(Debug, Clone, Copy)]
 pub struct CallStart<'a> {
-    /// The instruction that made it.
+    /// The instruction that started the call or creation.
     pub kind: CallKind,
-    /// 0 for the transaction's own frame.
+    /// The call depth, which is 0 for the top-level frame.
     pub depth: usize,
-    /// The caller as seen by the code.
+    /// The address that `CALLER` returns in the called code.
     pub caller: Address,
     /// The account whose storage the code uses; for a creation, the new contract.
     pub address: Address,
     /// The account whose code runs.
     pub code_address: Address,
-    /// The value, in wei.
+    /// The call's value, in wei.
     pub value: U256,
-    /// The gas that it may use.
+    /// The gas that is available to the new frame.
     pub gas: u64,
     /// Call data or init code.
     pub input: &'a [u8],
 }
 
-/// The end of a call or creation: always of the one that started last.
+/// The result of the innermost call or creation, as reported to a tracer when it ends.
 #[derive(Debug, Clone, Copy)]
 pub struct CallEnd<'a> {
-    /// How it ended.
+    /// Whether the frame succeeded, reverted or halted.
     pub status: Status,
     /// The gas that is returned to the caller.
     pub gas_left: u64,
@@ -67,68 +67,69 @@ pub struct CallEnd<'a> {
     pub output: &'a [u8],
 }
 
-/// An instruction that is about to run.
+/// The VM's state just before an instruction runs, as reported to a tracer.
 #[derive(Debug, Clone, Copy)]
 pub struct Step<'a> {
-    /// 0 for the transaction's own frame.
+    /// The call depth, which is 0 for the top-level frame.
     pub depth: usize,
     /// The instruction's position in the code.
     pub pc: usize,
-    /// The instruction.
+    /// The opcode of the instruction.
     pub opcode: u8,
-    /// The gas left before it.
+    /// The remaining gas before the instruction.
     pub gas: u64,
-    /// The stack before it; the last item is the top.
+    /// The stack before the instruction, with the top item last.
     pub stack: &'a [U256],
-    /// The memory before it.
+    /// The frame's memory before the instruction.
     pub memory: &'a [u8],
     /// The output of the frame's last call.
     pub return_data: &'a [u8],
-    /// The transaction's refund counter before it.
+    /// The transaction's gas refund counter before the instruction.
     pub refund: u64,
 }
 
-/// Observes one transaction.
+/// A set of hooks that observe the execution of one transaction.
 pub trait Tracer {
-    /// Whether to call [`Self::step`]. It slows execution down.
+    /// True if the VM should call [`Self::step`] for every instruction, which slows execution down.
     const STEPS: bool;
 
-    /// Whether to call [`Self::stop`].
+    /// True if the VM should poll [`Self::stop`], which lets the tracer abort execution.
     const STOPS: bool = false;
 
-    /// Whether to call [`Self::accessed`].
+    /// True if the VM should report the accessed state through [`Self::accessed`].
     const ACCESSES: bool = false;
 
-    /// Returns true to stop the transaction because it costs this node too much. It is called at every jump,
-    /// and whenever a frame starts or continues. `memory_bytes` is the memory of all frames. Use it only for
-    /// simulations, never for transactions of a block.
+    /// Returns true to abort execution. The VM polls this at every jump, and whenever a frame starts or
+    /// resumes. `memory_bytes` is the combined memory size of all frames.
+    ///
+    /// Abort only simulations, never the transactions of a block.
     fn stop(&mut self, _memory_bytes: usize) -> bool {
         false
     }
 
-    /// An instruction is about to run.
+    /// Called before each instruction runs.
     fn step(&mut self, _step: &Step<'_>) {}
 
-    /// A call or creation starts.
+    /// Called when a call or creation starts.
     fn enter(&mut self, _start: &CallStart<'_>) {}
 
-    /// The creation that started last has stored this code, and is about to end.
+    /// Called with the deployed code, just before a successful creation ends.
     fn deployed(&mut self, _code: &[u8]) {}
 
-    /// The call or creation that started last ends.
+    /// Called when the innermost call or creation ends.
     fn leave(&mut self, _end: &CallEnd<'_>) {}
 
-    /// A log was written; a later revert may undo it.
+    /// Called when a log is emitted. A later revert may still discard the log.
     fn log(&mut self, _log: &Log) {}
 
-    /// A contract destroys itself and sends `balance` wei.
+    /// Called when a contract self-destructs, sending its balance to the beneficiary.
     fn self_destruct(&mut self, _contract: &Address, _beneficiary: &Address, _balance: &U256) {}
 
-    /// The transaction has ended, and has accessed this part of the state.
+    /// Called at the end of the transaction, with the prior values of all state that it accessed.
     fn accessed(&mut self, _accessed: Accessed) {}
 }
 
-/// Traces nothing and costs nothing.
+/// A tracer that records nothing and adds no overhead.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct NoTracer;
 

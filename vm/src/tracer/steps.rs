@@ -1,7 +1,7 @@
-//! Single steps of a transaction, for debugging: one record for each instruction, up to a limit.
+//! Records a transaction instruction by instruction, up to a limit, for debugging.
 //!
-//! An instruction is recorded before it runs. Its cost, and the value that `SLOAD` reads, are known when the next
-//! instruction of the same frame begins, or when the frame ends.
+//! Each instruction is recorded before it runs. Its gas cost, and the value that `SLOAD` reads, are filled in
+//! when the frame's next instruction begins or the frame ends.
 
 use super::{CallEnd, CallStart, Step, Tracer};
 use crate::halt::Halt;
@@ -9,83 +9,83 @@ use crate::machine::Status;
 use crate::opcode;
 use alloy_primitives::{Address, U256};
 
-/// One instruction.
+/// The trace of one executed instruction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StepRecord {
-    /// 0 for the transaction's own frame.
+    /// The call depth, which is 0 for the top-level frame.
     pub depth: usize,
     /// The instruction's position in the code.
     pub pc: usize,
-    /// Its name.
+    /// The instruction's mnemonic.
     pub name: &'static str,
-    /// The gas left before it.
+    /// The remaining gas before the instruction.
     pub gas: u64,
-    /// The gas that it used. For a call this includes the gas that it forwarded.
+    /// The instruction's gas cost. For a call, this includes the forwarded gas.
     pub cost: u64,
-    /// The stack before it; the last item is the top. Empty unless it is recorded.
+    /// The stack before the instruction, with the top item last. Empty if stack recording is disabled.
     pub stack: Vec<U256>,
-    /// The memory before it. Empty unless it is recorded.
+    /// The memory before the instruction. Empty if memory recording is disabled.
     pub memory: Vec<u8>,
-    /// The output of the frame's last call. Empty unless it is recorded.
+    /// The output of the frame's last call. Empty if return data recording is disabled.
     pub return_data: Vec<u8>,
-    /// The transaction's refund counter before it.
+    /// The transaction's gas refund counter before the instruction.
     pub refund: u64,
-    /// The storage slot that it read or wrote.
+    /// The storage slot that the instruction read or wrote, if any.
     pub slot: Option<SlotAccess>,
-    /// Why it failed, if it did.
+    /// The exceptional halt that the instruction caused, if any.
     pub halt: Option<Halt>,
 }
 
 /// A storage slot after `SLOAD` or `SSTORE`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SlotAccess {
-    /// The account whose storage it is.
+    /// The account that owns the storage slot.
     pub account: Address,
     /// The slot's key.
     pub key: U256,
-    /// Its value.
+    /// The value that was read from or written to the slot.
     pub value: U256,
 }
 
-/// The parts of each step to record, and the limits of the whole record.
+/// The options of the instruction tracer: what to record for each step, and the limits of the trace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StepOptions {
     /// Whether to record the stack.
     pub stack: bool,
     /// Whether to record the memory.
     pub memory: bool,
-    /// The most steps.
+    /// The maximum number of instructions to record.
     pub steps: usize,
-    /// The most bytes of all records together.
+    /// The maximum total size of the trace, in bytes.
     pub bytes: usize,
 }
 
-/// Records the first steps of a transaction, up to a limit.
+/// A tracer that records each executed instruction until a limit is reached.
 #[derive(Debug)]
 pub struct StepTracer {
     options: StepOptions,
     has_return_data: bool,
     records: Vec<StepRecord>,
     bytes: usize,
-    /// How many more bytes of memory and returned data may be recorded.
+    /// The remaining budget for recorded memory and return data, in bytes.
     data_left: usize,
     omitted: u64,
-    /// The running frames, lowest first.
+    /// The frames in progress, outermost first.
     frames: Vec<Frame>,
 }
 
-/// A running frame.
+/// The tracer's state for a call frame in progress.
 #[derive(Debug)]
 struct Frame {
     account: Address,
-    /// The index of its last instruction's record.
+    /// The index of the record of the frame's most recent instruction.
     last: Option<usize>,
-    /// The gas that came back from the last instruction's call.
+    /// The unused gas returned by the call that the frame's most recent instruction made.
     returned: u64,
 }
 
 impl StepTracer {
-    /// Records as much as `options` says.
+    /// Creates an instruction tracer with the given options.
     pub fn new(options: StepOptions) -> Self {
         Self {
             options,
@@ -98,29 +98,30 @@ impl StepTracer {
         }
     }
 
-    /// Whether to record the output of the last call, too.
+    /// Sets whether each step also records the return data of the frame's last call.
     #[must_use]
     pub fn with_return_data(self, has_return_data: bool) -> Self {
         Self { has_return_data, ..self }
     }
 
-    /// Limits the recorded memory and returned data of all steps together.
+    /// Limits the total size of the memory and return data recorded across all steps.
     #[must_use]
     pub fn with_data_limit(self, bytes: usize) -> Self {
         Self { data_left: bytes, ..self }
     }
 
-    /// The steps in order.
+    /// Returns the recorded instructions, in execution order.
     pub fn records(&self) -> &[StepRecord] {
         &self.records
     }
 
-    /// How many steps were omitted because of the limits.
+    /// Returns the number of instructions that were omitted because of the limits.
     pub fn omitted(&self) -> u64 {
         self.omitted
     }
 
-    /// The slot that an instruction is about to access. The value that `SLOAD` reads is not known yet.
+    /// Returns the storage slot that an instruction is about to access. For `SLOAD`, the value is a
+    /// placeholder that is filled in later.
     fn slot(account: Address, step: &Step<'_>) -> Option<SlotAccess> {
         let [below @ .., key] = step.stack else { return None };
         let value = match step.opcode {
@@ -172,7 +173,7 @@ impl Tracer for StepTracer {
             || bytes > self.options.bytes - self.bytes
             || data > self.data_left
         {
-            // Nothing is recorded after a gap.
+            // Stop recording for good, so that the trace has no gaps.
             self.options.steps = self.records.len();
             self.omitted += 1;
             return;

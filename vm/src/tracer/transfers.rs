@@ -1,6 +1,7 @@
-//! A transaction's logs, with one more log for each transfer of wei, as `eth_simulateV1` shows them.
+//! Collects a transaction's logs, and adds a synthetic log for each native coin transfer, as `eth_simulateV1`
+//! specifies.
 //!
-//! A transfer looks like an ERC-20 `Transfer` event of the address `0xeeee…eeee`.
+//! Each transfer appears as an ERC-20 `Transfer` event from the address `0xeeee…eeee`.
 
 use super::{CallEnd, CallKind, CallStart, Tracer};
 use crate::machine::Status;
@@ -9,16 +10,17 @@ use alloy_primitives::{Address, B256, Log, U256, b256};
 /// The Keccak-256 of `Transfer(address,address,uint256)`.
 const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
 
-/// Records logs and transfers in their order. Those of failed frames are dropped.
+/// A tracer that records logs and native coin transfers in execution order, discarding those of failed
+/// frames.
 #[derive(Debug, Default)]
 pub struct TransferTracer {
     logs: Vec<Log>,
-    /// For each running frame, how many logs there were at its start.
+    /// The length of `logs` at the start of each frame in progress.
     starts: Vec<usize>,
 }
 
 impl TransferTracer {
-    /// The logs and transfers.
+    /// Returns the recorded logs, including the synthetic logs for transfers.
     pub fn into_logs(self) -> Vec<Log> {
         self.logs
     }
@@ -40,7 +42,7 @@ impl Tracer for TransferTracer {
 
     fn enter(&mut self, start: &CallStart<'_>) {
         self.starts.push(self.logs.len());
-        // These two keep the wei in the caller's account.
+        // `DELEGATECALL` and `CALLCODE` do not move value to another account.
         if !matches!(start.kind, CallKind::DelegateCall | CallKind::CallCode) {
             self.transfer(&start.caller, &start.address, &start.value);
         }

@@ -1,4 +1,4 @@
-//! Blobs (EIP-4844): their base fee, and the rules of blob transactions (type 3).
+//! Computes the blob base fee, and validates blob transactions (EIP-4844, type 3).
 
 use super::{Blobs, Block, Refusal, Transaction};
 use crate::fork::{CANCUN, Fork};
@@ -9,7 +9,7 @@ use alloy_primitives::U256;
 const HASH_VERSION: u8 = 1;
 
 impl Blobs {
-    /// Their blob gas.
+    /// Returns the total blob gas of the transaction's blobs.
     pub(super) fn gas(&self) -> U256 {
         U256::from(self.hashes.len()) * U256::from(gas::BLOB)
     }
@@ -40,15 +40,16 @@ pub(super) fn check(transaction: &Transaction, block: &Block) -> Result<(), Refu
     Ok(())
 }
 
-/// [`Fork::blob_base_fee`] in Cancun.
+/// Returns the blob base fee under Cancun's parameters (see [`Fork::blob_base_fee`]).
 pub fn blob_base_fee(excess_blob_gas: u64) -> U256 {
     CANCUN.blob_base_fee(excess_blob_gas)
 }
 
 impl Fork {
-    /// The blob base fee in wei, computed from the excess blob gas in the header. It is e^(excess / fraction) by
-    /// its Taylor series, in integers (EIP-4844, `fake_exponential` with a minimum fee of 1). It saturates, far
-    /// above any payable fee.
+    /// Returns the blob base fee in wei for the given excess blob gas.
+    ///
+    /// The fee is e^(excess / fraction), approximated by an integer Taylor series (`fake_exponential` in
+    /// EIP-4844, with a minimum fee of 1). The result saturates far above any payable fee.
     pub fn blob_base_fee(&self, excess_blob_gas: u64) -> U256 {
         let fraction = self.blob_fee_update_fraction;
         let excess = U256::from(excess_blob_gas);

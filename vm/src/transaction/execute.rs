@@ -1,4 +1,5 @@
-//! Executes one transaction, from its checks to its diff: buy gas, run, refund, pay, build the diff.
+//! Executes one transaction: validates it, buys its gas, runs it, refunds unused gas, pays the tip, and
+//! builds the state diff.
 
 use super::validate::{Rules, validate};
 use super::{Block, Burnt, Execution, Refusal, Transaction, Vm, intrinsic_gas};
@@ -14,11 +15,12 @@ use std::collections::BTreeSet;
 use synod_types::ethereum::Authorization;
 
 impl Vm {
-    /// Executes a transaction on `host`, which does not change: the changes are in [`Execution::diff`].
+    /// Executes a transaction on `host`. The host is not modified, and the changes are returned in
+    /// [`Execution::diff`].
     ///
     /// # Errors
     ///
-    /// A [`Refusal`] when the transaction cannot be in this block. It then pays nothing.
+    /// Fails with a [`Refusal`] if the transaction is invalid in this block, in which case it pays nothing.
     pub fn execute(
         &mut self,
         host: &dyn Host,
@@ -28,11 +30,11 @@ impl Vm {
         self.execute_traced(host, block, transaction, &mut NoTracer)
     }
 
-    /// As [`Self::execute`], with a tracer.
+    /// Executes a transaction like [`Self::execute`], and reports its execution to `tracer`.
     ///
     /// # Errors
     ///
-    /// As [`Self::execute`].
+    /// Fails in the same cases as [`Self::execute`].
     pub fn execute_traced<T: Tracer>(
         &mut self,
         host: &dyn Host,
@@ -61,7 +63,8 @@ impl Vm {
         let sender = journal.load(&transaction.sender);
         let is_contract = journal.is_contract(sender);
         let price = validate(transaction, block, journal.account(sender), is_contract, rules)?;
-        // Only a simulation can pay less than the base fee. Its code must not see that, since it never can in a block.
+        // Only a simulation can pay less than the base fee. Report at least the base fee to `GASPRICE`, as in
+        // any real block.
         let gas_price = price.max(block.base_fee);
         let environment = Environment {
             block,
@@ -77,12 +80,12 @@ impl Vm {
     }
 }
 
-/// A transaction that passed its checks.
+/// The execution state of a transaction that has passed validation.
 struct Run<'r, 'm, 'h, T> {
     machine: Machine<'m, 'h, T>,
     transaction: &'r Transaction,
     sender: AccountId,
-    /// Wei for each unit of gas.
+    /// The effective gas price, in wei per gas.
     price: U256,
 }
 
@@ -113,8 +116,8 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
         blobs.map_or(U256::ZERO, |blobs| blobs.gas() * self.machine.environment.block.blob_base_fee)
     }
 
-    /// Warms the accounts and slots of EIP-2929, 2930 and 3651. Precompiled contracts are always warm
-    /// (EVM-5).
+    /// Warms the sender (EIP-2929), the coinbase (EIP-3651) and the access list (EIP-2930). Precompiles are
+    /// always warm (EVM-5).
     fn warm_up(&mut self) {
         let journal = &mut self.machine.journal;
         journal.warm(self.sender);
@@ -130,7 +133,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
     fn call(&mut self, to: Address, gas: u64) -> End {
         let journal = &mut self.machine.journal;
         let (account, _) = journal.access(&to);
-        // Only in a simulation can the sender have the last nonce here.
+        // The nonce can be at its maximum only in a simulation, which skips the nonce check.
         if journal.account(self.sender).nonce != u64::MAX {
             journal.increment_nonce(self.sender);
         }
@@ -154,7 +157,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
         })
     }
 
-    /// Creates a contract. Returns its address if that succeeds.
+    /// Runs a contract creation transaction. Returns the result, and the new address on success.
     fn create(&mut self, gas: u64) -> (End, Option<Address>) {
         let nonce = self.machine.journal.account(self.sender).nonce;
         let address = create_address(&self.transaction.sender, nonce);
@@ -168,7 +171,8 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
         Input { source: Source::Transaction, start: 0, len: self.transaction.data.len() }
     }
 
-    /// The frame's output; for a creation, the deployed code.
+    /// Returns the transaction's output: the return or revert data, or the deployed code after a successful
+    /// creation.
     fn output(&mut self, end: End, created: Option<Address>) -> Bytes {
         match (end.status, created) {
             (Status::Halt(_), _) => Bytes::new(),
@@ -221,7 +225,8 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
     }
 }
 
-/// The accounts that a transaction gets warm for free, apart from precompiled and new contracts.
+/// Returns the accounts that are warm without an access list, apart from precompiles and newly created
+/// contracts.
 fn warm_without_a_list(
     journal: &mut Journal<'_>,
     transaction: &Transaction,
@@ -238,7 +243,7 @@ fn warm_without_a_list(
         .collect()
 }
 
-/// EIP-3529: at most a fifth of the gas is refunded.
+/// Returns the divisor that caps gas refunds. Under EIP-3529, at most a fifth of the used gas is refunded.
 fn refund_quotient(fork: &Fork) -> u64 {
     if synod_types::mutant!("evm-refund-half") { 2 } else { fork.refund_quotient }
 }

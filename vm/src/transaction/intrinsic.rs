@@ -1,10 +1,11 @@
-//! The gas that a transaction costs before it runs (EVM-16).
+//! Computes intrinsic gas, which a transaction pays before any code runs (EVM-16).
 
 use super::Transaction;
 use crate::gas;
 
-/// The intrinsic gas: for the transaction itself, its data (EIP-2028), a creation with its init code
-/// (EIP-3860), its access list (EIP-2930), and its authorizations (EIP-7702). It saturates, and no gas limit covers that.
+/// Returns a transaction's intrinsic gas: the base cost, plus the costs of its data (EIP-2028), creation and
+/// init code (EIP-3860), access list (EIP-2930) and authorizations (EIP-7702). The sum saturates instead of
+/// overflowing.
 pub fn intrinsic_gas(transaction: &Transaction) -> u64 {
     let data = &transaction.data;
     let zeros = data.iter().filter(|&&byte| byte == 0).count() as u64;
@@ -29,7 +30,7 @@ mod tests {
     use super::*;
     use alloy_primitives::{Address, U256};
 
-    /// EVM-16: each part alone, with numbers from the EIPs.
+    /// Checks each component of the intrinsic gas against the values in the EIPs (EVM-16).
     #[test]
     fn evm_16_intrinsic_gas_adds_up() {
         let call = Transaction { to: Some(Address::ZERO), ..Default::default() };

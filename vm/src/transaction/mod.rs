@@ -1,5 +1,5 @@
-//! Transactions: the input ([`Transaction`], [`Block`]), the result ([`Execution`]), and [`Vm`], which
-//! executes them.
+//! Defines the VM's entry point [`Vm`], with its inputs ([`Transaction`], [`Block`]) and its result
+//! ([`Execution`]).
 
 mod blob;
 mod execute;
@@ -21,10 +21,10 @@ use crate::machine::{Buffers, Status};
 use alloy_primitives::{Address, B256, Bytes, Log, U256};
 use synod_types::ethereum::Authorization;
 
-/// A transaction whose signature has been checked.
+/// A transaction as input to the VM. The caller is responsible for verifying its signature.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Transaction {
-    /// The signer, who also pays.
+    /// The account that sends and pays for the transaction.
     pub sender: Address,
     /// The account to call; `None` creates a contract.
     pub to: Option<Address>,
@@ -34,12 +34,12 @@ pub struct Transaction {
     pub value: U256,
     /// Call data or init code.
     pub data: Bytes,
-    /// The most gas that it may use.
+    /// The maximum gas that the transaction may use.
     pub gas_limit: u64,
-    /// The highest price for a unit of gas, in wei, including the base fee (a legacy transaction's gas
-    /// price).
+    /// The maximum total fee in wei per gas, including the base fee. For a legacy transaction, this is the
+    /// gas price.
     pub max_fee_per_gas: U256,
-    /// The highest tip to the coinbase for a unit of gas, in wei (a legacy transaction's gas price).
+    /// The maximum tip to the coinbase, in wei per gas. For a legacy transaction, this is the gas price.
     pub max_tip_per_gas: U256,
     /// Addresses and slots that are warm from the start (EIP-2930).
     pub access_list: Vec<(Address, Vec<U256>)>,
@@ -52,41 +52,42 @@ pub struct Transaction {
 /// The blobs of a type 3 transaction (EIP-4844).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Blobs {
-    /// Their versioned hashes.
+    /// The versioned hashes of the blobs.
     pub hashes: Vec<B256>,
-    /// The highest price for a unit of blob gas, in wei.
+    /// The maximum blob fee, in wei per blob gas.
     pub max_fee_per_gas: U256,
 }
 
-/// The block's rules, and its data that contracts can read (EVM-15). All of that data is in the header.
+/// The block environment of a transaction: the rules in force, and the header data that contracts can read
+/// (EVM-15).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Block {
     /// The block's height.
     pub number: u64,
-    /// Seconds since 1970.
+    /// The block's timestamp, in seconds since the Unix epoch.
     pub time_seconds: u64,
     /// The account that receives the tips.
     pub coinbase: Address,
-    /// The most gas that all transactions of the block may use.
+    /// The block's gas limit.
     pub gas_limit: u64,
-    /// The price for a unit of gas that is burnt, in wei.
+    /// The base fee, which is burnt, in wei per gas.
     pub base_fee: U256,
-    /// The block's random number.
+    /// The value that the `PREVRANDAO` opcode returns.
     pub prev_randao: B256,
     /// The chain's id.
     pub chain_id: u64,
-    /// The price for a unit of blob gas, in wei. It is burnt.
+    /// The blob base fee, which is burnt, in wei per blob gas.
     pub blob_base_fee: U256,
-    /// The fork whose rules hold.
+    /// The EVM fork that applies to the block.
     pub fork: ForkName,
-    /// The highest gas limit of one transaction (EIP-7825), if it is below the block's.
+    /// The maximum gas limit of one transaction (EIP-7825), or `None` if only the block's limit applies.
     pub transaction_gas_cap: Option<u64>,
-    /// Whether gas costs nothing, whatever a transaction offers. The base fee must then be 0.
+    /// True if gas is free, regardless of the fee that a transaction offers. The base fee must then be 0.
     pub free: bool,
 }
 
 impl Block {
-    /// The rules of its fork.
+    /// Returns the rules of the block's fork.
     pub fn rules(&self) -> &'static Fork {
         Fork::named(self.fork)
     }
@@ -95,55 +96,55 @@ impl Block {
 /// The result of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Execution {
-    /// How the transaction ended. A failed one is still in the block, and pays.
+    /// The transaction's outcome. A failed transaction is still included in the block, and pays its fee.
     pub status: Status,
-    /// The gas limit that it ran with.
+    /// The gas limit with which the transaction ran.
     pub gas_limit: u64,
-    /// The gas that the sender pays for: after the refund, and at least the floor for its data (EIP-7623).
+    /// The gas that the sender pays for, after refunds, and at least the calldata floor (EIP-7623).
     pub gas_used: u64,
-    /// The refunded gas.
+    /// The gas that was spent but refunded, for example for clearing storage.
     pub gas_refunded: u64,
     /// The call's output, the deployed code, or the revert data.
     pub output: Bytes,
-    /// The contract that the transaction itself created.
+    /// The address of the new contract, if this was a successful creation transaction.
     pub created: Option<Address>,
-    /// The logs, in order.
+    /// The logs that the transaction emitted, in order.
     pub logs: Vec<Log>,
-    /// The wei that changed hands, in order, from the transaction's own value on. Fees are not among them.
+    /// The value transfers in execution order, starting with the transaction's own value. Fees are not
+    /// included.
     pub transfers: Vec<Transfer>,
     /// All changes to the state.
     pub diff: StateDiff,
-    /// The burnt wei. The sum of all balances before equals the sum after, plus this.
+    /// The amounts that the transaction burnt. Their total is the decrease in the sum of all balances.
     pub burnt: Burnt,
     /// The coinbase's tip, in wei.
     pub tip: U256,
 }
 
-/// Wei that a call, a creation or a self-destruct moved out of an account.
+/// A value transfer made by a call, a creation or a self-destruct.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Transfer {
-    /// The payer.
+    /// The account that sent the value.
     pub from: Address,
-    /// The receiver, which is another account; `None` if a self-destruct burnt the wei.
+    /// The recipient, which always differs from `from`, or `None` if a self-destruct burnt the value.
     pub to: Option<Address>,
-    /// The amount; never 0.
+    /// The amount in wei, which is never 0.
     pub value: U256,
 }
 
-/// Wei that a transaction burnt.
+/// The amounts that a transaction burnt in wei, by cause.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Burnt {
-    /// The base fee of its gas.
+    /// The base fee paid for the transaction's gas.
     pub base_fee: U256,
-    /// The fee of its blobs.
+    /// The fee paid for the transaction's blobs.
     pub blob_fee: U256,
-    /// The balances of contracts that destroyed themselves while they had wei (EVM-10), and any excess of a
-    /// balance over 256 bits.
+    /// The balances destroyed by self-destructs (EVM-10), plus any overflow of a balance beyond 256 bits.
     pub self_destruct: U256,
 }
 
 impl Burnt {
-    /// All of it.
+    /// Returns the total amount burnt, in wei.
     pub fn total(&self) -> U256 {
         self.base_fee + self.blob_fee + self.self_destruct
     }
@@ -161,12 +162,13 @@ pub struct Vm {
 }
 
 impl Vm {
-    /// A VM with empty caches.
+    /// Creates a VM with empty caches.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A VM for tests of the translation: it translates deployed code at once, not only when it is hot.
+    /// Creates a VM that translates all deployed code to register operations at once, instead of only hot
+    /// code. Tests of the translator use this.
     pub fn eager() -> Self {
         let mut vm = Self::new();
         vm.buffers.segments.is_eager = true;
@@ -174,7 +176,7 @@ impl Vm {
     }
 }
 
-/// A VM can move to another thread.
+/// Asserts at compile time that `Vm` is `Send`.
 const _: fn() = || {
     fn can_be_sent<T: Send>() {}
     can_be_sent::<Vm>();

@@ -1,8 +1,9 @@
-//! Why a transaction cannot be executed: it is left out of the block and pays nothing.
+//! Defines the reasons why the VM rejects a transaction without executing it. A rejected transaction is
+//! excluded from the block and pays nothing.
 
 use alloy_primitives::U256;
 
-/// A refusal. Its text says what to do.
+/// The reason why a transaction is invalid and was not executed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The nonce was already used.
@@ -13,7 +14,7 @@ pub enum Refusal {
         /// The transaction's nonce.
         found: u64,
     },
-    /// An earlier transaction is missing.
+    /// The nonce is higher than the sender's next nonce.
     #[error(
         "nonce too high: the account's next nonce is {expected}, but the transaction has {found}; send the \
          missing transactions first"
@@ -24,13 +25,13 @@ pub enum Refusal {
         /// The transaction's nonce.
         found: u64,
     },
-    /// The last nonce cannot be used (EIP-2681).
+    /// The sender's nonce has reached its maximum (EIP-2681).
     #[error("the account has used up its nonces: use another account")]
     NonceUsedUp,
     /// The sender is a contract (EIP-3607).
     #[error("the sender is a contract: contracts cannot send transactions")]
     SenderIsContract,
-    /// The gas limit is above the block's.
+    /// The transaction's gas limit exceeds the block's gas limit.
     #[error("gas limit {gas_limit} is above the block's {block_gas_limit}: lower it")]
     GasLimitAboveBlock {
         /// The transaction's gas limit.
@@ -43,10 +44,10 @@ pub enum Refusal {
     GasLimitAboveCap {
         /// The transaction's gas limit.
         gas_limit: u64,
-        /// The cap.
+        /// The per-transaction gas cap.
         cap: u64,
     },
-    /// A type 4 transaction in a fork without them.
+    /// The transaction has type 4 (EIP-7702), which the block's fork does not support.
     #[error("this fork has no transactions that set an account's code (EIP-7702, type 4)")]
     NoDelegation,
     /// A type 4 transaction tries to create a contract.
@@ -55,23 +56,23 @@ pub enum Refusal {
     /// A type 4 transaction has no authorizations.
     #[error("a transaction of type 4 needs at least one authorization")]
     NoAuthorizations,
-    /// The gas limit does not cover the cost of the transaction itself.
+    /// The gas limit does not cover the intrinsic gas or the calldata floor.
     #[error("gas limit {gas_limit} is below {needed}, the cost of the transaction before it runs: raise it")]
     IntrinsicGasTooLow {
         /// The transaction's gas limit.
         gas_limit: u64,
-        /// The cost before it runs.
+        /// The minimum gas that the transaction needs.
         needed: u64,
     },
     /// The fee does not cover the base fee (EIP-1559).
     #[error("max fee {max_fee} wei is below the block's base fee of {base_fee} wei: raise it")]
     FeeBelowBaseFee {
-        /// The transaction's max fee, in wei for each unit of gas.
+        /// The transaction's maximum fee, in wei per gas.
         max_fee: U256,
         /// The block's base fee.
         base_fee: U256,
     },
-    /// The tip is above the whole fee (EIP-1559).
+    /// The maximum tip exceeds the maximum total fee (EIP-1559).
     #[error("the tip is above the max fee: lower the tip or raise the max fee")]
     TipAboveFee,
     /// The sender cannot pay gas limit × fee + value.
@@ -79,15 +80,15 @@ pub enum Refusal {
     InsufficientFunds {
         /// The sender's balance.
         balance: U256,
-        /// The highest possible cost, or `U256::MAX` if it does not fit.
+        /// The transaction's maximum cost in wei, or `U256::MAX` if the sum overflows.
         needed: U256,
     },
     /// The init code is longer than EIP-3860 allows.
     #[error("init code of {length} bytes is above the limit of {limit}: split the contract")]
     InitCodeTooLong {
-        /// Its length.
+        /// The size of the init code, in bytes.
         length: usize,
-        /// The limit.
+        /// The maximum size of init code, in bytes.
         limit: usize,
     },
     /// A blob transaction (type 3) tries to create a contract.
@@ -101,7 +102,7 @@ pub enum Refusal {
     TooManyBlobs {
         /// The transaction's number of blobs.
         count: usize,
-        /// The limit.
+        /// The maximum number of blobs per transaction.
         limit: usize,
     },
     /// A blob's versioned hash has an unknown version.
@@ -110,7 +111,7 @@ pub enum Refusal {
     /// The max blob fee is below the block's blob base fee.
     #[error("max blob fee {max_fee} wei is below the block's blob base fee of {base_fee} wei: raise it")]
     BlobFeeTooLow {
-        /// The transaction's max blob fee, in wei for each unit of blob gas.
+        /// The transaction's maximum blob fee, in wei per blob gas.
         max_fee: U256,
         /// The block's blob base fee.
         base_fee: U256,

@@ -1,4 +1,4 @@
-//! Calls that change nothing: `eth_call` and gas estimation, with a limit for gas.
+//! Simulates transactions under a gas cap, for `eth_call` and gas estimation.
 
 use super::validate::Rules;
 use super::{Block, Execution, Refusal, Transaction, Vm, intrinsic_gas};
@@ -10,19 +10,19 @@ use crate::tracer::{NoTracer, Tracer};
 /// The result of gas estimation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Estimate {
-    /// The lowest gas limit with which the transaction succeeds, to within a 64th.
+    /// The lowest gas limit with which the transaction succeeds, overestimated by at most one 64th.
     Gas(u64),
-    /// It fails even with the highest gas limit. This is the result.
+    /// The transaction fails even with the maximum gas limit. The value is the result of that execution.
     Fails(Box<Execution>),
 }
 
 impl Vm {
-    /// Executes a transaction as `eth_call` does, with at most `gas_cap` gas. Any nonce and any sender are
-    /// allowed. If the max fee is zero, gas is free, and `GASPRICE` returns the base fee.
+    /// Executes a transaction as `eth_call` does, with at most `gas_cap` gas. Any nonce and sender are
+    /// allowed. If the maximum fee is zero, gas is free and `GASPRICE` returns the base fee.
     ///
     /// # Errors
     ///
-    /// A [`Refusal`] when the sender cannot pay, or the cap is below the intrinsic gas.
+    /// Fails with a [`Refusal`] if, for example, the sender cannot pay or the cap is below the intrinsic gas.
     pub fn call(
         &mut self,
         host: &dyn Host,
@@ -33,11 +33,11 @@ impl Vm {
         self.call_traced(host, block, transaction, gas_cap, &mut NoTracer)
     }
 
-    /// As [`Self::call`], with a tracer.
+    /// Simulates a transaction like [`Self::call`], and reports its execution to `tracer`.
     ///
     /// # Errors
     ///
-    /// As [`Self::call`].
+    /// Fails in the same cases as [`Self::call`].
     pub fn call_traced<T: Tracer>(
         &mut self,
         host: &dyn Host,
@@ -51,13 +51,16 @@ impl Vm {
         self.execute_by(Rules::Simulation, host, block, &capped, tracer)
     }
 
-    /// Finds a gas limit with which the transaction succeeds. It tries the whole cap first, then exactly the gas
-    /// that was spent: without inner calls, that is enough. Then it adds the 64ths and stipends that calls hold
-    /// back. After that it bisects. It never tries more than a transaction of the block may have.
+    /// Estimates the gas limit that a transaction needs to succeed, up to `gas_cap` and the block's
+    /// per-transaction cap.
+    ///
+    /// The first attempt uses the whole cap. The second uses exactly the gas spent, which suffices without
+    /// nested calls. The third adds the stipend and the 64th that a call reserves. A binary search then
+    /// narrows the remaining range.
     ///
     /// # Errors
     ///
-    /// As [`Self::call`].
+    /// Fails in the same cases as [`Self::call`].
     pub fn estimate(
         &mut self,
         host: &dyn Host,
@@ -68,11 +71,11 @@ impl Vm {
         self.estimate_traced(host, block, transaction, gas_cap, &mut NoTracer)
     }
 
-    /// As [`Self::estimate`], with a tracer for all attempts.
+    /// Estimates gas like [`Self::estimate`], and reports every attempt to `tracer`.
     ///
     /// # Errors
     ///
-    /// As [`Self::call`].
+    /// Fails in the same cases as [`Self::call`].
     pub fn estimate_traced<T: Tracer>(
         &mut self,
         host: &dyn Host,
@@ -90,7 +93,8 @@ impl Vm {
         }
         let mut enough = attempt.gas_limit;
         let spent = whole.gas_used + whole.gas_refunded;
-        // It cannot succeed below the intrinsic gas, nor below the gas that it used after refunds.
+        // The transaction cannot succeed with less than its intrinsic gas, or than the gas that it used after
+        // refunds.
         let mut too_little = whole.gas_used.max(intrinsic_gas(transaction)).saturating_sub(1);
         let with_reserves = spent.saturating_add(gas::CALL_STIPEND).saturating_mul(64) / 63;
         let mut guesses = [spent, with_reserves].into_iter();

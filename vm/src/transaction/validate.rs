@@ -5,16 +5,18 @@ use crate::fork::Fork;
 use crate::host::Account;
 use alloy_primitives::U256;
 
-/// How strict the checks are.
+/// The strictness of transaction validation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rules {
-    /// All checks, as for a transaction in a block.
+    /// Applies all checks, as required for a transaction in a block.
     Consensus,
-    /// As for `eth_call`: any nonce, any sender, any gas limit. If the max fee is zero, gas is free.
+    /// Applies the relaxed checks of `eth_call`, which allow any nonce, sender and gas limit. Gas is free if
+    /// the maximum fee is zero.
     Simulation,
 }
 
-/// Checks a transaction against its block and its sender's account. Returns the price of gas in wei.
+/// Validates a transaction against its block and its sender's account. Returns the effective gas price in
+/// wei.
 pub(super) fn validate(
     transaction: &Transaction,
     block: &Block,
@@ -33,7 +35,8 @@ pub(super) fn validate(
     Ok(price)
 }
 
-/// Checks that need only the transaction.
+/// Performs the checks that depend only on the transaction and the fork: init code size, authorizations and
+/// intrinsic gas.
 fn check_form(transaction: &Transaction, fork: &Fork) -> Result<(), Refusal> {
     let length = transaction.data.len();
     let limit = fork.init_code_limit_bytes;
@@ -80,7 +83,7 @@ fn check_gas_limit(gas_limit: u64, block: &Block) -> Result<(), Refusal> {
     }
 }
 
-/// The price of gas (EIP-1559): the base fee and the tip, but at most the max fee.
+/// Validates the transaction's fees, and returns its effective gas price (EIP-1559).
 fn price(transaction: &Transaction, block: &Block, rules: Rules) -> Result<U256, Refusal> {
     let max_fee = transaction.max_fee_per_gas;
     let tip = transaction.max_tip_per_gas;
@@ -97,8 +100,8 @@ fn price(transaction: &Transaction, block: &Block, rules: Rules) -> Result<U256,
     Ok(crate::gas::effective_price(base_fee, tip, max_fee))
 }
 
-/// The sender must have gas limit × max fee + blob gas × max blob fee + value. Nobody has more than 256 bits
-/// of wei, so a sum that overflows is refused too (EVM-16).
+/// Checks that the sender can afford gas limit × max fee + blob gas × max blob fee + value. A sum that
+/// overflows 256 bits also counts as unaffordable (EVM-16).
 fn check_funds(transaction: &Transaction, sender: &Account) -> Result<(), Refusal> {
     let balance = sender.balance;
     match upfront(transaction) {

@@ -1,4 +1,5 @@
-//! The example contracts: their artifacts are what their sources compiled to, and they keep their promises.
+//! Tests that the example contracts' artifacts match their sources, and that the contracts behave as
+//! documented.
 
 use alloy_dyn_abi::{DynSolValue, FunctionExt, JsonAbiExt};
 use alloy_json_abi::JsonAbi;

@@ -1,14 +1,16 @@
-//! EVM-17: the machine against revm 43 on random programs of both forks: status, gas, output, logs and state are equal.
+//! Differential fuzzing of the VM against revm 43 on both forks (EVM-17). The status, gas, output, logs and
+//! state must match.
 //!
-//! `SYNOD_FUZZ_SECONDS` is the budget (2 by default), in seconds of CPU time where the system reports it, so that a
-//! busy machine does not shorten the search. `SYNOD_FUZZ_SEED` is the first seed. A long run of 60 CPU-minutes prints a
-//! line each minute, and at its end programs a second and opcode coverage:
+//! `SYNOD_FUZZ_SECONDS` sets the time budget (2 by default). It counts CPU time where available, so that a
+//! busy machine does not shorten the search. `SYNOD_FUZZ_SEED` sets the first seed. The following one-hour
+//! run reports progress every minute, and finally its throughput and opcode coverage:
 //!
 //! ```text
 //! SYNOD_FUZZ_SECONDS=3600 cargo test --release -p synod-vm --test it differential::evm_17 -- --nocapture
 //! ```
 //!
-//! A difference is shrunk and printed with its seed. Each scene also checks that money is conserved and that the diff
+//! A difference is shrunk and printed with its seed. Each scene also checks that money is conserved and that
+//! the diff
 //! can be undone. Some scenes also check that a traced run gives the same result.
 
 #![allow(clippy::print_stdout)]

@@ -1,4 +1,4 @@
-//! Code, data and calls made to break the machine: a clear end, in bounded time and memory.
+//! Tests that hostile code, data and calls end with a well-defined result, in bounded time and memory.
 
 use alloy_primitives::{Bytes, U256};
 use synod_vm::tracer::CallTracer;

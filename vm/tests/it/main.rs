@@ -1,4 +1,4 @@
-//! The virtual machine through its public interface, alone and beside revm.
+//! Tests the VM through its public interface, on its own and against revm.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,5 @@
-//! Where the money goes: fees, value, failed calls, self-destructs. The stage checks that it is conserved.
+//! Tests balance changes from fees, value transfers, failed calls and self-destructs. The fixture checks that
+//! the supply is conserved.
 
 use alloy_primitives::{Bytes, U256};
 use synod_vm::{Halt, Refusal, Status, Transaction};

@@ -1,11 +1,11 @@
-//! The mutants of the EVM's list, and one for most of its other rules. A scenario of its own finds each of these
-//! deliberate bugs. The table, with its times:
+//! Mutation tests for the EVM rules. Each mutant is a deliberate bug, which a dedicated scenario must detect.
+//! This command prints the results with their times:
 //!
 //! ```text
 //! cargo test -p synod-vm --test it mutants -- --nocapture
 //! ```
 //!
-//! The ledger finds the list's mutants once more, over random chains (`ledger/tests/it/random_chains.rs`).
+//! The ledger's tests also detect the main mutants, on random chains (`ledger/tests/it/random_chains.rs`).
 
 #![allow(clippy::print_stdout)]
 

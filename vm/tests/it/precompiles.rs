@@ -1,4 +1,4 @@
-//! EVM-14: the precompiled contracts against revm's, on inputs that mean something to each.
+//! Compares the precompiles with those of revm, on inputs tailored to each precompile (EVM-14).
 
 use alloy_primitives::{Address, U256, hex};
 use revm::precompile::{PrecompileStatus, Precompiles};

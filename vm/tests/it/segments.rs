@@ -1,4 +1,5 @@
-//! Translated code gives the interpreter's results, with the same halts. `SYNOD_FUZZ_PROGRAMS` makes the run longer.
+//! Tests that translated code gives the same results and halts as the interpreter. `SYNOD_FUZZ_PROGRAMS` sets
+//! the number of random programs.
 
 use crate::fuzz::Random;
 use crate::stage::Stage;

@@ -1,4 +1,4 @@
-//! Calls without consequences, gas estimation, and tracers.
+//! Tests read-only calls, gas estimation and tracers.
 
 use alloy_primitives::{Bytes, U256};
 use synod_vm::tracer::{CallKind, CallTracer, SlotAccess, StepOptions, StepTracer};

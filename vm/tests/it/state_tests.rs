@@ -1,4 +1,5 @@
-//! EVM-17: every Cancun and Osaka case of the official state tests passes, by root, logs and expected accounts.
+//! Runs every Cancun and Osaka case of Ethereum's official state tests, checking the root, logs and expected
+//! accounts (EVM-17).
 
 #![allow(clippy::print_stdout)]
 

@@ -1,8 +1,9 @@
-//! A block log with damage in its middle: which blocks are lost, and how they are restored.
+//! Identifies and restores the blocks that are lost when frames in the middle of a block log are damaged.
 //!
-//! The frame before a damaged run tells the chain's tip there, and the frame after it names its first block's
-//! parent. The blocks of all good frames are known by hash, so the chain can be followed down from the last
-//! good tip to the first lost block ([`super::lost`]). Hashes alone check the repair, so a peer cannot lie.
+//! The frame before a damaged range gives the chain's tip at that point, and the frame after the range names
+//! the parent of its first block. The blocks in all intact frames are indexed by hash, so the chain can be
+//! followed from the last intact tip down to the first lost block ([`super::lost`]). Repairs are verified by
+//! hashes alone, so the peer that supplies a block need not be trusted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -14,23 +15,24 @@ use super::{BlockLog, BlockLogError, OpenedBlocks, StoredBlock};
 use crate::disk::Disk;
 use crate::{DamagedLog, FrameNumber, LogOptions, Opened, Report};
 
-/// A run of damaged frames, described by its blocks.
+/// A range of consecutive damaged frames, and the blocks on either side of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LostBlocks {
     /// The first damaged frame.
     pub first: FrameNumber,
-    /// How many frames are damaged.
+    /// The number of consecutive damaged frames.
     pub frames: u64,
-    /// The segment and the byte at which the damage starts.
+    /// The segment number and byte offset at which the damage starts.
     pub at: (u32, u64),
-    /// The chain's tip before the run; `None` at the start of the log.
+    /// The chain's tip before the damaged frames, or `None` if the damage is at the start of the log.
     pub after: Option<Tip>,
-    /// The block on which the log continues after the run, if the next frame starts with a block.
+    /// The parent of the first block after the damaged frames, or `None` if the next frame does not start
+    /// with a block.
     pub up_to: Option<Tip>,
 }
 
 impl LostBlocks {
-    /// The heights of the lost blocks, if each lost frame held one block.
+    /// Returns the heights of the lost blocks, or `None` unless there was one block per damaged frame.
     pub fn heights(&self) -> Option<Range<Height>> {
         let end = self.up_to?.height.next()?;
         let start = self.after.map_or(end.0.checked_sub(self.frames)?, |tip| tip.height.0.saturating_add(1));
@@ -38,23 +40,24 @@ impl LostBlocks {
     }
 }
 
-/// A block log that waits for repair. It neither serves nor accepts blocks.
+/// A block log that must be repaired before it can serve or accept blocks.
 #[derive(Debug)]
 pub struct DamagedBlockLog<D: Disk> {
     log: DamagedLog<D>,
     lost: Vec<LostBlocks>,
     held: BTreeMap<BlockHash, Held>,
-    /// Blocks that the log never held: a snapshot or a trim made the log begin after them.
+    /// The hashes of the blocks directly below the stored chain, where a snapshot or pruning made the log
+    /// begin. The log does not contain these blocks.
     bases: BTreeSet<BlockHash>,
     tip: Option<Tip>,
 }
 
-/// A block in a good frame.
+/// The parent hash and location of a block that is stored in an intact frame.
 #[derive(Debug, Clone, Copy)]
 struct Held {
     parent: BlockHash,
     frame: FrameNumber,
-    /// The record's first byte in the payload.
+    /// The byte offset of the block's record in the frame's payload.
     at: usize,
 }
 
@@ -82,38 +85,42 @@ impl<D: Disk> DamagedBlockLog<D> {
         Ok(damaged)
     }
 
-    /// The runs that are still lost, in the order of the log.
+    /// Returns the damaged ranges that have not been repaired yet, in log order.
     pub fn lost(&self) -> &[LostBlocks] {
         &self.lost
     }
 
-    /// The other findings from opening the log.
+    /// Returns the report of what was found while opening the log.
     pub fn report(&self) -> &Report {
         self.log.report()
     }
 
-    /// The chain's tip after the last good frame; `None` when no frame is good.
+    /// Returns the chain's tip after the last intact frame, or `None` if no frame is intact.
     pub fn tip(&self) -> Option<Tip> {
         self.tip
     }
 
-    /// Restores the records of a lost run, one slice of records for each frame.
+    /// Rewrites the damaged range that starts at frame `first`. `frames` has one slice of records for each
+    /// frame.
     ///
     /// # Errors
-    /// [`crate::LogError::WrongRepair`] unless the chain of hashes confirms every byte; nothing is written then.
+    /// Fails with [`crate::LogError::WrongRepair`], and writes nothing, if the records do not match the hash
+    /// chain.
     pub fn repair(&mut self, first: FrameNumber, frames: &[&[Record<'_>]]) -> Result<(), BlockLogError> {
         let payloads: Vec<Vec<u8>> = frames.iter().map(|records| encode_all(records)).collect();
         self.write_back(first, &payloads)
     }
 
-    /// Reads the log again. It is whole if everything was repaired.
+    /// Reopens the log, which is intact if all damage has been repaired.
     pub fn reopen(self, options: LogOptions) -> Result<OpenedBlocks<D>, BlockLogError> {
         BlockLog::open_existing(self.log.into_disk(), options)
     }
 
-    /// Removes the first damaged frame and everything after it, when no peer can rebuild it. Blocks
-    /// acknowledged since then come back by sync, or not at all. So the operator must decide this, never the
-    /// node.
+    /// Removes the first damaged frame and everything after it, for use when no peer can supply the lost
+    /// data.
+    ///
+    /// This discards acknowledged blocks, which are lost for good unless they can be synced from peers. The
+    /// decision is therefore for the operator, never for the node.
     pub fn discard_from_damage(self, options: LogOptions) -> Result<OpenedBlocks<D>, BlockLogError> {
         match self.log.discard_from_damage()? {
             Opened::Whole(frames, _) => BlockLog::open_existing(frames.into_disk(), options),
@@ -121,7 +128,8 @@ impl<D: Disk> DamagedBlockLog<D> {
         }
     }
 
-    /// As [`DamagedBlockLog::discard_from_damage`], and closes the log.
+    /// Truncates the log like [`DamagedBlockLog::discard_from_damage`], but closes it instead of reopening
+    /// it.
     pub fn cut_at_damage(self) -> Result<(), BlockLogError> {
         Ok(self.log.cut()?)
     }
@@ -141,13 +149,13 @@ impl<D: Disk> DamagedBlockLog<D> {
         Ok(())
     }
 
-    /// The block below one that a good frame holds.
+    /// Returns the parent of block `tip`, or `None` if `tip` is not stored in an intact frame.
     pub(super) fn held_below(&self, tip: Tip) -> Option<Tip> {
         let height = Height(tip.height.0.checked_sub(1)?);
         self.held.get(&tip.hash).map(|held| Tip { height, hash: held.parent })
     }
 
-    /// Returns whether the chain in the log begins on this block: genesis, or a snapshot's block.
+    /// Returns true if `tip` is the block that the stored chain builds on: the genesis or a snapshot's block.
     pub(super) fn is_base(&self, tip: Tip) -> bool {
         tip.height == Height(0) || self.is_snapshot(tip)
     }
@@ -156,7 +164,7 @@ impl<D: Disk> DamagedBlockLog<D> {
         self.bases.contains(&tip.hash)
     }
 
-    /// Reads a block from a good frame.
+    /// Reads the block with this hash, or returns `None` if no intact frame contains it.
     pub(super) fn held(&self, hash: BlockHash) -> Result<Option<StoredBlock>, BlockLogError> {
         let Some(held) = self.held.get(&hash) else { return Ok(None) };
         let payload = self.log.read(held.frame)?;
@@ -168,7 +176,7 @@ impl<D: Disk> DamagedBlockLog<D> {
         }
     }
 
-    /// Indexes the blocks of the good frames.
+    /// Indexes the blocks in all intact frames by hash.
     fn take_stock(&mut self) -> Result<(), BlockLogError> {
         let span = self.log.span();
         for number in span.start.0..span.end.0 {
@@ -196,8 +204,8 @@ impl<D: Disk> DamagedBlockLog<D> {
     }
 }
 
-/// The tips after each record of a good frame, with the parents of appended blocks; `None` if the frame is
-/// not good.
+/// For each record of a frame: the parent hash if the record appends a block, and the chain's tip after the
+/// record.
 type Tips = Vec<(Option<BlockHash>, Tip)>;
 
 fn records<D: Disk>(log: &DamagedLog<D>, frame: FrameNumber) -> Result<Option<Tips>, BlockLogError> {

@@ -5,44 +5,44 @@ use synod_types::Height;
 use crate::disk::DiskError;
 use crate::{FrameNumber, LogError};
 
-/// Why the block log failed.
+/// An error from the block log.
 #[derive(Debug, thiserror::Error)]
 pub enum BlockLogError {
-    /// The frame log failed.
+    /// The underlying frame log failed.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// A record does not follow from the chain before it.
+    /// A record is inconsistent with the chain that precedes it.
     #[error("a record for height {height} does not fit the chain ({why}): deliver in order")]
     Disordered {
         /// The record's height.
         height: Height,
-        /// Why it does not follow.
+        /// The reason why the record is inconsistent with the chain.
         why: &'static str,
     },
-    /// The block was trimmed (GEN-13).
+    /// The requested block has been pruned (GEN-13).
     #[error("blocks below height {floor} were trimmed: fetch a snapshot")]
     Trimmed {
-        /// The first height that is kept.
+        /// The height of the oldest retained block.
         floor: Height,
     },
-    /// The chain does not reach that height yet.
+    /// The requested height is above the chain's tip.
     #[error("height {height} is above the tip ({})", tip.map_or("the log is empty".to_owned(), |tip| tip.to_string()))]
     AboveTip {
-        /// The height that was asked for.
+        /// The requested height.
         height: Height,
-        /// The tip's.
+        /// The height of the chain's tip, or `None` if the log is empty.
         tip: Option<Height>,
     },
-    /// A frame's checksum is right, but its content is not a block log's.
+    /// A frame has a valid checksum, but does not contain valid block log records.
     #[error("frame {frame} has a format that this version does not know: use the version that wrote it")]
     Undecodable {
-        /// The frame.
+        /// The number of the frame that cannot be decoded.
         frame: FrameNumber,
     },
     /// A block was in a damaged frame, and no peer has sent it yet.
     #[error("the block at height {height} is lost, and no peer has sent it yet")]
     StillLost {
-        /// Its height.
+        /// The height of the lost block.
         height: Height,
     },
     /// The log and its index disagree, which is a bug.
@@ -51,7 +51,7 @@ pub enum BlockLogError {
          report it"
     )]
     Misplaced {
-        /// The height.
+        /// The height of the block that was not at its indexed location.
         height: Height,
     },
 }

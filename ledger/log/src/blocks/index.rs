@@ -1,24 +1,24 @@
-//! The place of each block, in memory: 33 to 39 bytes per block, whatever the block's size.
+//! The in-memory index of block locations. It uses 33 to 39 bytes per block, regardless of the block's size.
 //!
-//! Every block in the log can be found by hash, and the blocks of the current chain by height too. An entry
-//! has a mix of the hash in 8 bytes, and the block's frame and place in it (24 bytes with padding). A hash
-//! table of entry numbers (4 bytes each, at most three quarters full) finds it, and the chain is a list of
-//! entry numbers (4 bytes each). 10 million blocks take about 370 MB, and a chain of a million 37 MB, plus
-//! the vectors' spare capacity while they grow.
+//! Every block in the log can be found by hash, and blocks of the current chain also by height. An entry
+//! holds an 8-byte fingerprint of the hash, the frame number and the offset in the frame (24 bytes with
+//! padding). Entries are found through a hash table of entry numbers (4 bytes each, at most three quarters
+//! full). The chain is a list of entry numbers (4 bytes each). A million blocks take about 37 MB and 10
+//! million about 370 MB, plus the spare capacity of the vectors.
 //!
-//! A log with sealed segments has only its last segments here (`sealed.rs`).
+//! If the log has sealed segments, this index covers only the segments after them (see `sealed.rs`).
 //!
-//! The full hash is in the log. The reader compares it, so two hashes with equal 8 bytes are never confused.
+//! Readers compare the full hash stored in the log, so a fingerprint collision never returns the wrong block.
 
 use synod_types::BlockHash;
 
 use crate::FrameNumber;
 
-/// Where a block's record is.
+/// The location of a block's record in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct BlockPlace {
     pub(super) frame: FrameNumber,
-    /// The record's first byte in the payload.
+    /// The byte offset of the record in the frame's payload.
     pub(super) at: u32,
 }
 
@@ -28,35 +28,36 @@ struct Entry {
     place: BlockPlace,
 }
 
-/// The index.
+/// An in-memory index that locates blocks by hash and by height.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct BlockIndex {
-    /// In the order of the log.
+    /// One entry per stored block, in log order.
     entries: Vec<Entry>,
-    /// Entry number + 1, or 0 for a free slot. Open addressing; the length is a power of two.
+    /// An open-addressing hash table whose length is a power of two. A slot holds an entry number plus 1, or
+    /// 0 if it is free.
     slots: Vec<u32>,
-    /// The current chain from `first_height` on.
+    /// The entry numbers of the current chain's blocks, starting at `first_height`.
     chain: Vec<u32>,
     first_height: u64,
 }
 
 impl BlockIndex {
-    /// The height of the first block of the current chain that the log holds.
+    /// Returns the height of the first indexed block of the current chain.
     pub(super) fn first_height(&self) -> u64 {
         self.first_height
     }
 
-    /// One past the height of the current chain's last block.
+    /// Returns the height that follows the current chain's last block.
     pub(super) fn next_height(&self) -> u64 {
         self.first_height + self.chain.len() as u64
     }
 
-    /// How many blocks the log holds, including those that left the chain.
+    /// Returns the number of indexed blocks, including those that a rewind removed from the chain.
     pub(super) fn blocks(&self) -> usize {
         self.entries.len()
     }
 
-    /// How many bytes of memory the index uses.
+    /// Returns the memory use of the index, in bytes.
     pub(super) fn memory(&self) -> usize {
         self.entries.capacity() * size_of::<Entry>()
             + (self.slots.capacity() + self.chain.capacity()) * size_of::<u32>()
@@ -64,7 +65,7 @@ impl BlockIndex {
 
     /// Adds a block on top of the chain.
     pub(super) fn append(&mut self, hash: BlockHash, place: BlockPlace) {
-        // 2^32 blocks would fill 300 GB of memory first.
+        // The cast cannot overflow in practice: 2^32 blocks would need 300 GB of memory.
         let number = self.entries.len() as u32;
         self.entries.push(Entry { fingerprint: fingerprint(hash), place });
         if self.entries.len() * 4 > self.slots.len() * 3 {
@@ -75,8 +76,8 @@ impl BlockIndex {
         self.chain.push(number);
     }
 
-    /// Removes everything from this height on from the chain. Below the first height the chain becomes empty
-    /// and starts again from there.
+    /// Removes the blocks at `next_height` and above from the chain. If `next_height` is outside the indexed
+    /// range, the chain is cleared and restarts at that height.
     pub(super) fn rewind_to(&mut self, next_height: u64) {
         match next_height.checked_sub(self.first_height) {
             Some(kept) if kept <= self.chain.len() as u64 => self.chain.truncate(kept as usize),
@@ -87,17 +88,17 @@ impl BlockIndex {
         }
     }
 
-    /// The place of the chain's block at a height.
+    /// Returns the location of the current chain's block at `height`.
     pub(super) fn at_height(&self, height: u64) -> Option<BlockPlace> {
         self.on_chain(height).map(|entry| entry.place)
     }
 
-    /// Returns whether the chain's block at a height has this hash, as far as 8 bytes can tell.
+    /// Returns true if the chain's block at `height` has the same 8-byte fingerprint as `hash`.
     pub(super) fn is_on_chain(&self, height: u64, hash: BlockHash) -> bool {
         self.on_chain(height).is_some_and(|entry| entry.fingerprint == fingerprint(hash))
     }
 
-    /// The places of all blocks that may have this hash.
+    /// Returns the locations of all blocks whose fingerprint matches `hash`.
     pub(super) fn with_hash(&self, hash: BlockHash) -> impl Iterator<Item = BlockPlace> + '_ {
         let fingerprint = fingerprint(hash);
         let start = self.first_slot(fingerprint);
@@ -109,14 +110,16 @@ impl BlockIndex {
             .map(|entry| entry.place)
     }
 
-    /// The places of the blocks that left the chain, in the order of the log. (The chain's entry numbers
-    /// ascend, since every delivery has its own entry.)
+    /// Returns the locations of the blocks that are no longer on the chain, in log order.
+    ///
+    /// The binary search is valid because every append creates a new entry, so the chain's entry numbers
+    /// ascend.
     pub(super) fn off_chain(&self) -> impl Iterator<Item = BlockPlace> + '_ {
         let is_off = |number: &usize| self.chain.binary_search(&(*number as u32)).is_err();
         (0..self.entries.len()).filter(is_off).map(|number| self.entries[number].place)
     }
 
-    /// Forgets every block in frames below this one.
+    /// Removes all blocks in frames before `frame` from the index.
     pub(super) fn trim_below(&mut self, frame: FrameNumber) {
         let dropped = self.entries.partition_point(|entry| entry.place.frame < frame);
         if dropped == 0 {
@@ -156,7 +159,8 @@ impl BlockIndex {
     }
 }
 
-/// Mixes the whole hash into 8 bytes: a proof-of-work hash has zeros at one end.
+/// Returns an 8-byte fingerprint of a block hash. All bytes are mixed in, because a proof-of-work hash has
+/// zeros at one end.
 pub(super) fn fingerprint(hash: BlockHash) -> u64 {
     let (words, _) = hash.0.as_slice().as_chunks::<8>();
     words.iter().fold(0, |mixed: u64, word| {

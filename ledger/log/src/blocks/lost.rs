@@ -1,18 +1,18 @@
-//! Restores lost blocks in a damaged log from peers' copies. The node uses none of these ways any more.
+//! Restores the lost blocks of a damaged log from peers' copies. These methods are deprecated, and the node
+//! does not use them.
 //!
-//! **Which blocks are lost** follows from hashes alone. Each block names its parent, from the last good
-//! frame's tip downwards. So the height and hash of the first missing block are known, and the peer that
-//! sends it need not be trusted.
+//! The lost blocks are identified by following parent hashes down from the tip of the last intact frame. This
+//! gives the height and hash of the first missing block, so the peer that sends it need not be trusted. There
+//! are three repair strategies.
 //!
-//! **In place.** If the lost frames held just the chain between their neighbours (perhaps with one rewind in
-//! front), their bytes can be rebuilt, and the chain of frame hashes confirms every one of them.
+//! **In place.** If the lost frames held only the chain between their neighbours (possibly preceded by one
+//! rewind), their bytes can be rebuilt. The hash chain of the frames verifies the result.
 //!
-//! **As a copy.** A lost frame may have held a block that soon left the chain, and no peer has it. Then the
-//! chain is written to another folder, block by block, without the blocks that had left it.
+//! **As a copy.** A lost frame may have held a block that was soon reorganised away, and that no peer has. In
+//! that case the current chain is copied block by block to another directory, without the stale blocks.
 //!
-//! **As a shorter copy.** Under a committee nothing leaves the chain, and the blocks after the damage come
-//! back with their certificates, as for a node that was offline. So only the chain below the damage is
-//! copied.
+//! **As a shorter copy.** Under a committee there are no reorganisations, so only the chain below the damage
+//! is copied. The node then fetches the later blocks with their certificates, as if it had been offline.
 
 use std::collections::BTreeMap;
 
@@ -24,28 +24,28 @@ use super::{BlockLog, BlockLogError};
 use crate::disk::Disk;
 use crate::{LogError, LogOptions};
 
-/// When a chain is copied, about this many bytes are committed together.
+/// The approximate number of bytes per commit when a chain is copied.
 const GROUP_BYTES: usize = 1 << 20;
 
 /// A replacement for a lost block. The caller has checked that its bytes match its hash.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fetched {
-    /// Its height and hash.
+    /// The block's height and hash.
     pub block: Tip,
-    /// The hash of the block below it.
+    /// The hash of the parent block.
     pub parent: BlockHash,
-    /// Its encoding.
+    /// The encoded block.
     pub bytes: Bytes,
 }
 
-/// Fetched blocks by hash.
+/// Replacement blocks fetched from peers, keyed by hash.
 pub type FetchedBlocks = BTreeMap<BlockHash, Fetched>;
 
 impl<D: Disk> DamagedBlockLog<D> {
-    /// Walks down the chain from `from` and returns the first block that the log does not hold; `None` when
-    /// it holds all of them.
+    /// Follows parent hashes down from `from`, and returns the first block that is missing from the log, if
+    /// any.
     #[deprecated(
-        note = "cut a damaged tail with `cut_at_damage`, and mend an old segment with `mend_segment`"
+        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `mend_segment`"
     )]
     pub fn first_lost(&self, from: Tip) -> Option<Tip> {
         let mut at = from;
@@ -55,13 +55,13 @@ impl<D: Disk> DamagedBlockLog<D> {
         (!self.is_base(at)).then_some(at)
     }
 
-    /// Restores, in place, every lost run whose records follow from its neighbours and the fetched blocks.
-    /// Returns true when nothing is lost any more.
+    /// Rewrites in place every damaged range whose records can be reconstructed from the neighbouring frames
+    /// and the `fetched` blocks. Returns true if no damage remains.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     #[deprecated(
-        note = "cut a damaged tail with `cut_at_damage`, and mend an old segment with `mend_segment`"
+        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `mend_segment`"
     )]
     pub fn repair_in_place(&mut self, fetched: &FetchedBlocks) -> Result<bool, BlockLogError> {
         for lost in self.lost().to_vec() {
@@ -75,12 +75,12 @@ impl<D: Disk> DamagedBlockLog<D> {
         Ok(self.lost().is_empty())
     }
 
-    /// Writes the chain that ends at the log's last good tip into an empty folder.
+    /// Copies the chain up to the log's last intact tip into an empty directory.
     ///
     /// # Errors
-    /// [`BlockLogError::StillLost`], or the disk's.
+    /// Fails with [`BlockLogError::StillLost`] if a block is missing, or on a disk error.
     #[deprecated(
-        note = "cut a damaged tail with `cut_at_damage`, and mend an old segment with `mend_segment`"
+        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `mend_segment`"
     )]
     pub fn copy_chain<T: Disk>(
         &self,
@@ -91,13 +91,13 @@ impl<D: Disk> DamagedBlockLog<D> {
         self.copy_down_from(self.tip(), into, options, fetched)
     }
 
-    /// Writes the chain below the first damage into an empty folder and returns its tip; `None` when no block
-    /// precedes the damage.
+    /// Copies the chain below the first damaged frame into an empty directory. Returns the tip of the copy,
+    /// or `None` if no block precedes the damage.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     #[deprecated(
-        note = "cut a damaged tail with `cut_at_damage`, and mend an old segment with `mend_segment`"
+        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `mend_segment`"
     )]
     pub fn copy_before_damage<T: Disk>(
         &self,
@@ -147,7 +147,8 @@ impl<D: Disk> DamagedBlockLog<D> {
         Ok(())
     }
 
-    /// The records of the run, if it led from the tip before it to the block on which the log continues.
+    /// Reconstructs the encoded records of a damaged range, assuming that they led directly from `lost.after`
+    /// to `lost.up_to`. Returns `None` if a required block is unknown.
     fn lost_records(
         &self,
         lost: &LostBlocks,
@@ -186,7 +187,7 @@ impl<D: Disk> DamagedBlockLog<D> {
         Ok(Some(records))
     }
 
-    /// The block below this one, if the log or the fetched blocks tell.
+    /// Returns the parent of block `tip`, if `tip` is in the log or among the `fetched` blocks.
     fn below(&self, tip: Tip, fetched: &FetchedBlocks) -> Option<Tip> {
         let given = || {
             fetched.get(&tip.hash).and_then(|given| {

@@ -1,12 +1,14 @@
-//! The block log: everything that was delivered to the ledger, in order. All other data derive from it.
+//! The block log is the ordered record of everything that was delivered to the ledger. All other chain data
+//! is derived from it.
 //!
-//! It holds deliveries (appended, rewound, restarted from a snapshot); each group commit is one frame.
-//! Replaying them gives one tip and its chain. The view in memory always equals that of a reopened log: it
-//! changes in [`BlockLog::commit`], after the sync, by the same function that replays (A14). Blocks that a
-//! rewind took off the chain can be read by hash until they are trimmed.
+//! A record appends a block, rewinds the chain, or restarts the chain from a snapshot. Each group commit
+//! writes one frame of records, and replaying all records yields the current chain. The in-memory view always
+//! equals that of a reopened log, because [`BlockLog::commit`] updates it only after the sync, using the same
+//! function as replay (A14). Blocks that a rewind removed from the chain can be read by hash until they are
+//! pruned.
 //!
-//! Each read from the disk checks the frame's hash, and a block's hash is compared with the requested one. The bytes of a
-//! block are opaque here.
+//! Each read from disk verifies the frame's hash, and compares the block's hash with the requested hash. The
+//! log treats the encoded blocks as opaque bytes.
 
 mod damaged;
 mod error;
@@ -39,47 +41,48 @@ use index::BlockPlace;
 use older::Older;
 use view::{Staged, View};
 
-/// A block in the log.
+/// A block that was read from the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredBlock {
-    /// Its height and hash.
+    /// The block's height and hash.
     pub block: Tip,
-    /// The hash of the block below it.
+    /// The hash of the parent block.
     pub parent: BlockHash,
-    /// Its encoding.
+    /// The encoded block.
     pub bytes: Vec<u8>,
 }
 
-/// An opened block log.
-// There is one value per boot and it is taken apart at once, so a box would gain nothing.
+/// The result of opening a block log, which is either intact or damaged.
+// Only one value is created per startup and it is destructured at once, so boxing would gain nothing.
 #[allow(clippy::large_enum_variant)]
 #[derive(Debug)]
 pub enum OpenedBlocks<D: Disk> {
-    /// Every frame is good.
+    /// Every frame of the log is intact.
     Whole(BlockLog<D>, Report),
-    /// Some frames in the middle are damaged: nothing is served until they are repaired.
+    /// Frames in the middle of the log are damaged. No blocks are served until they are repaired.
     Damaged(DamagedBlockLog<D>),
 }
 
-/// The log of deliveries.
+/// The durable, append-only log of blocks, chain rewinds and restarts from snapshots.
 #[derive(Debug)]
 pub struct BlockLog<D: Disk> {
     frames: FrameLog<D>,
     view: View,
     staged: Staged,
     older: Option<Older<D>>,
-    /// The last block that was read, with its frame's payload. So a run of blocks checks each frame once.
+    /// The location and frame payload of the block that was read last. With this cache, sequential reads
+    /// verify each frame only once.
     last_read: Mutex<Option<(BlockPlace, Vec<u8>)>>,
 }
 
 impl<D: Disk> BlockLog<D> {
-    /// Opens the folder's block log, or creates it if there never was one.
+    /// Opens the block log in the directory `disk`, or creates the log if it has never existed.
     pub fn open(disk: D, options: LogOptions) -> Result<OpenedBlocks<D>, BlockLogError> {
         Self::open_and_show(disk, options, &mut |_| {})
     }
 
-    /// As [`BlockLog::open`], and calls `visit` for every record while reading the log, so that the caller
-    /// need not read it again. If the log turns out to be damaged, `visit` has not seen all records.
+    /// Opens the log like [`BlockLog::open`], and calls `visit` for every record, which saves the caller a
+    /// second pass. If the log is damaged, `visit` does not see all records.
     pub fn open_and_show(
         disk: D,
         options: LogOptions,
@@ -103,7 +106,8 @@ impl<D: Disk> BlockLog<D> {
         })
     }
 
-    /// Opens a block log. Returns [`LogError::Missing`](super::LogError::Missing) when there is none.
+    /// Opens an existing block log. Fails with [`LogError::Missing`](super::LogError::Missing) if the
+    /// directory contains no log.
     pub fn open_existing(disk: D, options: LogOptions) -> Result<OpenedBlocks<D>, BlockLogError> {
         Self::open_existing_and_show(disk, options, &mut |_| {})
     }
@@ -136,12 +140,12 @@ impl<D: Disk> BlockLog<D> {
         }
     }
 
-    /// The tip of the committed chain; `None` before the first block.
+    /// Returns the tip of the committed chain, or `None` if the log is empty.
     pub fn tip(&self) -> Option<Tip> {
         self.view.tip()
     }
 
-    /// The heights of the chain that can be read, from the first one that is not trimmed to the tip.
+    /// Returns the range of readable heights, from the oldest unpruned block to the tip.
     pub fn heights(&self) -> std::ops::Range<Height> {
         let index = self.view.index();
         let sealed = self.older().and_then(Older::first);
@@ -149,22 +153,22 @@ impl<D: Disk> BlockLog<D> {
             ..Height(index.next_height())
     }
 
-    /// How many blocks can be read by hash, on the chain or not.
+    /// Returns the number of blocks that are indexed by hash, including those no longer on the chain.
     pub fn blocks(&self) -> usize {
         self.view.index().blocks()
     }
 
-    /// How many bytes of memory the index uses.
+    /// Returns the memory use of the block index, in bytes.
     pub fn index_memory(&self) -> usize {
         self.view.index().memory()
     }
 
-    /// Stages a block on top of the staged tip.
+    /// Stages a block for the next commit. The first block of an empty log may have any height.
     ///
     /// # Errors
-    /// [`BlockLogError::Disordered`] unless it builds on the staged tip; the first block of an empty log may
-    /// have any height. [`LogError::TooLarge`](super::LogError::TooLarge) when the group is full: commit,
-    /// then stage it again.
+    /// Fails with [`BlockLogError::Disordered`] if the block does not extend the staged tip. Fails with
+    /// [`LogError::TooLarge`](super::LogError::TooLarge) if the frame is full; commit, then stage the block
+    /// again.
     pub fn append(&mut self, block: Tip, parent: BlockHash, bytes: &[u8]) -> Result<(), BlockLogError> {
         self.stage(&Record::Appended { block, parent, bytes })
     }
@@ -174,7 +178,7 @@ impl<D: Disk> BlockLog<D> {
         self.stage(&Record::Rewound(to))
     }
 
-    /// Stages a restart on top of `from`, whose state came as a snapshot.
+    /// Stages a restart of the chain on top of block `from`, whose state was loaded from a snapshot.
     pub fn restart(&mut self, from: Tip) -> Result<(), BlockLogError> {
         self.stage(&Record::Restarted(from))
     }
@@ -184,21 +188,22 @@ impl<D: Disk> BlockLog<D> {
         self.staged = Staged::default();
     }
 
-    /// Commits the staged records as one frame, with one write and one sync. The view changes after the sync.
+    /// Commits the staged records as one frame, with one write and one sync. Readers see the records only
+    /// after the sync.
     ///
     /// # Errors
-    /// After a full disk the records are still staged; after any other error the log has stopped.
+    /// If the disk is full, the records remain staged. Any other error stops the log permanently.
     pub fn commit(&mut self) -> Result<Durable, BlockLogError> {
         let sync = self.write()?;
         let synced = sync.map_or(Ok(()), |sync| sync());
         self.finish_commit(synced)
     }
 
-    /// The first half of a commit: writes the frame and returns the sync that it needs. Until
-    /// [`BlockLog::finish_commit`] gets the sync's result, the log can only be read.
+    /// Begins a commit by writing the staged frame, and returns the sync that the caller must run. The log is
+    /// read-only until the result of the sync is passed to [`BlockLog::finish_commit`].
     ///
     /// # Errors
-    /// As [`BlockLog::commit`].
+    /// Fails in the same cases as [`BlockLog::commit`].
     pub fn write(&mut self) -> Result<Option<PendingSync>, BlockLogError> {
         if self.staged.is_empty() {
             return Ok(None);
@@ -207,10 +212,10 @@ impl<D: Disk> BlockLog<D> {
         Ok(self.frames.pending_sync())
     }
 
-    /// The second half of a commit: the written frame is durable, and the view changes.
+    /// Completes a commit with the result of its sync, and makes the now durable records visible to readers.
     ///
     /// # Errors
-    /// Any error stops the log for good (GEN-4).
+    /// Any error stops the log permanently (GEN-4).
     pub fn finish_commit(&mut self, synced: Result<(), DiskError>) -> Result<Durable, BlockLogError> {
         if self.staged.is_empty() {
             return Ok(self.frames.durable());
@@ -222,16 +227,16 @@ impl<D: Disk> BlockLog<D> {
         Ok(durable)
     }
 
-    /// The proof for everything committed.
+    /// Returns a token that proves that all committed records are durable.
     pub fn durable(&self) -> Durable {
         self.frames.durable()
     }
 
-    /// The chain's block at a height.
+    /// Reads the current chain's block at `height`.
     ///
     /// # Errors
-    /// [`BlockLogError::Trimmed`] below the first height, [`BlockLogError::AboveTip`] above the tip, and
-    /// [`LogError::Damaged`](super::LogError::Damaged) when the disk no longer holds it.
+    /// Fails with [`BlockLogError::Trimmed`] if the block was pruned, [`BlockLogError::AboveTip`] if it does
+    /// not exist yet, and [`LogError::Damaged`](super::LogError::Damaged) if it is corrupt on disk.
     pub fn block_at(&self, height: Height) -> Result<StoredBlock, BlockLogError> {
         if height >= self.heights().end {
             return Err(BlockLogError::AboveTip { height, tip: self.tip().map(|tip| tip.height) });
@@ -244,8 +249,8 @@ impl<D: Disk> BlockLog<D> {
         if block.block.height == height { Ok(block) } else { Err(BlockLogError::Misplaced { height }) }
     }
 
-    /// The block with this hash, whether or not it is still on the chain; `None` when the log does not hold
-    /// it.
+    /// Reads the block with this hash, even if it is no longer on the chain. Returns `None` if the block is
+    /// not found.
     pub fn block_with(&self, hash: BlockHash) -> Result<Option<StoredBlock>, BlockLogError> {
         let taken =
             self.older.iter().flat_map(|older| older.taken(Some(hash)).map(|taken| older.read(taken)));
@@ -258,19 +263,20 @@ impl<D: Disk> BlockLog<D> {
         Ok(None)
     }
 
-    /// Restores the records of a frame that was damaged after the boot, as a read has reported.
+    /// Repairs a frame that a read found to be damaged after the log was opened.
     ///
     /// # Errors
-    /// [`LogError::WrongRepair`](super::LogError::WrongRepair) unless the chain of hashes confirms every byte.
+    /// Fails with [`LogError::WrongRepair`](super::LogError::WrongRepair) if `records` do not match the hash
+    /// chain.
     pub fn mend(&mut self, frame: FrameNumber, records: &[Record<'_>]) -> Result<(), BlockLogError> {
         Ok(self.frames.mend(frame, &record::encode_all(records))?)
     }
 
-    /// The newest blocks that left the chain and are still in the log, at most `limit`, in the order of their
-    /// arrival. A block that was delivered twice counts as two.
+    /// Returns up to `limit` of the newest stored blocks that are no longer on the chain, in order of
+    /// arrival. A block that was appended twice counts twice.
     ///
     /// # Errors
-    /// [`BlockLogError::Log`] when the disk no longer holds one of them.
+    /// Fails with [`BlockLogError::Log`] if a block cannot be read from disk.
     pub fn off_chain(&self, limit: usize) -> Result<Vec<StoredBlock>, BlockLogError> {
         let places: Vec<BlockPlace> = self.view.index().off_chain().collect();
         let newer = places[places.len().saturating_sub(limit)..].iter().map(|place| self.read(*place));
@@ -283,8 +289,8 @@ impl<D: Disk> BlockLog<D> {
         self.view.is_on_chain(block) || self.older_for(block.height).is_some_and(|older| older.has(block))
     }
 
-    /// Trims whole segments that hold nothing of the chain from `height` on, and returns the first height
-    /// left. The caller must have a durable snapshot at or above it (GEN-13).
+    /// Deletes the segments that contain no chain block at or above `height`, and returns the lowest
+    /// remaining height. The caller must have a durable snapshot at or above that height (GEN-13).
     pub fn trim_below(&mut self, height: Height) -> Result<Height, BlockLogError> {
         if let Some(place) = self.view.index().at_height(height.0) {
             let floor = self.frames.trim_below(place.frame)?;
@@ -293,11 +299,11 @@ impl<D: Disk> BlockLog<D> {
         Ok(self.heights().start)
     }
 
-    /// The block below the first one of the chain in the log: genesis, or a snapshot's block; `None` before
-    /// the first block.
+    /// Returns the parent of the first stored block of the chain, such as the genesis or a snapshot's block.
+    /// Returns `None` if the log is empty.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn base(&self) -> Result<Option<Tip>, BlockLogError> {
         let Some(tip) = self.tip() else { return Ok(None) };
         let first = self.heights().start;
@@ -311,11 +317,11 @@ impl<D: Disk> BlockLog<D> {
         Ok(first.0.checked_sub(1).map(|below| Tip { height: Height(below), hash: parent }))
     }
 
-    /// Trims whole segments from before the snapshot at which the chain restarted. The snapshot must be
+    /// Deletes the segments that precede the chain's last restart from a snapshot. The snapshot must be
     /// durable (GEN-13).
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn trim_to_base(&mut self) -> Result<(), BlockLogError> {
         if let Some(frame) = self.view.restarted() {
             let floor = self.frames.trim_below(frame)?;
@@ -324,8 +330,8 @@ impl<D: Disk> BlockLog<D> {
         Ok(())
     }
 
-    /// Does one step of preparing the next segment. Call it while the node is idle. Returns true while there
-    /// is more to do.
+    /// Performs one step of preallocating the next segment, and returns true if more steps remain. Call this
+    /// method while the node is idle.
     pub fn prepare_ahead(&mut self) -> Result<bool, BlockLogError> {
         Ok(self.frames.prepare_ahead()?)
     }
@@ -358,7 +364,7 @@ impl<D: Disk> BlockLog<D> {
     }
 }
 
-/// The block whose record begins at `at` in a frame's payload.
+/// Decodes the block whose record starts at offset `at` of a frame's payload.
 fn stored_block(payload: &[u8], frame: FrameNumber, at: u32) -> Result<StoredBlock, BlockLogError> {
     match payload.get(at as usize..).and_then(Record::decode) {
         Some((Record::Appended { block, parent, bytes }, _)) => {
@@ -368,7 +374,8 @@ fn stored_block(payload: &[u8], frame: FrameNumber, at: u32) -> Result<StoredBlo
     }
 }
 
-/// A record's place in a payload. A frame's size limit keeps it below 2^30.
+/// Returns the location of the record at offset `at` in `frame`. The frame size limit keeps the offset below
+/// 2^30.
 fn place(frame: FrameNumber, at: usize) -> BlockPlace {
     BlockPlace { frame, at: at as u32 }
 }

@@ -1,5 +1,7 @@
-//! The blocks in sealed segments. A table has a row for each block that was on the chain at its segment's end, with the
-//! block's first bytes: its header.
+//! Provides access to the blocks in sealed (full and indexed) segments.
+//!
+//! A segment's table has one row for each block that was on the chain at the end of the segment. The row
+//! includes the first bytes of the block, which are its header.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -15,16 +17,18 @@ use crate::disk::Disk;
 use crate::sealed::{Boundary, Contents, Frame, Row, SealedSegments, Summary, Tables};
 use crate::{LogError, LogOptions};
 
-/// Of the blocks that a rewind takes out of sealed segments, so many can still be read by hash.
+/// The maximum number of blocks in sealed segments that remain readable by hash after a rewind removes them
+/// from the chain.
 const TAKEN: usize = 4_096;
 
-/// The first bytes of a block.
+/// The first bytes of an encoded block, which contain its header.
 pub type Head = [u8; HEADER_LENGTH];
 
-/// Opens the sealed segments of a block log. With `keeps_headers`, the tables of removed segments stay.
+/// Opens the sealed segments of a block log. If `keeps_headers` is true, a segment's table of block headers
+/// is retained when the segment is pruned.
 ///
 /// # Errors
-/// The disk's.
+/// Fails on a disk error.
 pub fn open_sealed<D: Disk>(
     disk: D,
     options: LogOptions,
@@ -74,11 +78,12 @@ fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
     (contents.next.checked_sub(contents.low)? == contents.rows.len() as u64).then_some(contents)
 }
 
-/// Writes a damaged segment again. `fetch` gets the height and the header of each lost block. Returns false if it has not
-/// found one.
+/// Repairs a damaged segment, calling `fetch` with the height and header of each lost block. Returns false if
+/// `fetch` cannot supply a block.
 ///
 /// # Errors
-/// As [`SealedSegments::mend`]. A frame with a block that has left the chain cannot be made again.
+/// Fails in the same cases as [`SealedSegments::mend`]. A frame cannot be rebuilt if it held a block that is
+/// no longer on the chain.
 pub fn mend_segment<D: Disk>(
     sealed: &SealedSegments<D>,
     summary: &Summary,
@@ -98,16 +103,17 @@ pub fn mend_segment<D: Disk>(
     })
 }
 
-/// The chain as of the last segment that the log has let go of.
+/// The older part of the chain, which is stored in sealed segments and is not indexed in memory.
 #[derive(Debug)]
 pub(super) struct Older<D> {
     pub(super) sealed: Arc<SealedSegments<D>>,
-    /// Where the segments in memory begin.
+    /// The log position at which the sealed segments end and the in-memory index begins.
     pub(super) boundary: Boundary,
-    /// The segments with blocks of the chain, each with its lowest height. The heights ascend.
+    /// The lowest height and the number of each segment that contains blocks of the chain, in ascending order
+    /// of height.
     spans: Vec<(u64, u32)>,
     pub(super) tip: Option<Tip>,
-    /// Blocks that have left the chain: their segments and rows.
+    /// The segment numbers and table rows of the blocks that a rewind removed from the chain.
     taken: VecDeque<(u32, Row)>,
 }
 
@@ -120,7 +126,7 @@ impl<D: Disk> Older<D> {
         older
     }
 
-    /// Takes over the segments that were sealed since the last call.
+    /// Adds the segments that have been sealed since the last call.
     pub(super) fn catch_up(&mut self) {
         while let Some(summary) = self.sealed.summary(self.boundary.segment) {
             let kept = self.spans.partition_point(|(low, _)| *low < summary.low && !summary.restarts);
@@ -132,20 +138,20 @@ impl<D: Disk> Older<D> {
         }
     }
 
-    /// The first segment of the chain that is not removed.
+    /// Returns the summary of the chain's oldest segment that has not been pruned.
     pub(super) fn first(&self) -> Option<Summary> {
         let floor = self.sealed.floor().segment;
         self.sealed.summary(self.spans.get(self.spans.partition_point(|(_, segment)| *segment < floor))?.1)
     }
 
-    /// The segment with the chain's block at a height.
+    /// Returns the summary of the segment that contains the chain's block at `height`.
     pub(super) fn holding(&self, height: u64) -> Option<Summary> {
         let (_, segment) =
             self.spans[self.spans.partition_point(|(low, _)| *low <= height).checked_sub(1)?];
         self.sealed.summary(segment).filter(|summary| height < summary.next)
     }
 
-    /// Calls `each` with the segment and the row of each block in a range of the chain.
+    /// Calls `each` with the segment number and table row of every chain block in `heights`.
     pub(super) fn rows(
         &self,
         mut heights: Range<u64>,
@@ -179,10 +185,11 @@ impl<D: Disk> Older<D> {
         self.row(block.height).is_ok_and(|(_, row)| has_hash(&row, block.hash))
     }
 
-    /// Notes that the blocks at these heights have left the chain.
+    /// Records that a rewind removed the blocks at `heights` from the chain, so that they remain readable by
+    /// hash.
     pub(super) fn take(&mut self, heights: Range<u64>) {
         let mut taken = std::mem::take(&mut self.taken);
-        // If they cannot be read, they are fetched from peers when they are needed.
+        // A read error is harmless: the blocks are fetched from peers if they are needed again.
         let _unread =
             self.rows(heights.start..heights.end.min(heights.start + TAKEN as u64), &mut |segment, row| {
                 taken.push_back((segment, row));
@@ -191,7 +198,8 @@ impl<D: Disk> Older<D> {
         self.taken = taken;
     }
 
-    /// The blocks that have left the chain, oldest first. With a hash, only those that may have it.
+    /// Returns the sealed blocks that rewinds removed from the chain, oldest first. If `hash` is given,
+    /// returns only blocks with a matching fingerprint.
     pub(super) fn taken(&self, hash: Option<BlockHash>) -> impl Iterator<Item = &(u32, Row)> {
         let floor = self.sealed.floor().segment;
         self.taken

@@ -1,4 +1,4 @@
-//! The content of a block log's frame: deliveries, one after the other.
+//! Defines the records of the block log. The payload of a frame is a sequence of these records:
 //!
 //! ```text
 //! 1 appended   height u64   hash [32]   parent [32]   length u32   block
@@ -6,7 +6,7 @@
 //! 3 restarted  height u64   hash [32]
 //! ```
 //!
-//! Big-endian, back to back, to the end of the payload. The parent's hash makes it possible to check the
+//! Integers are big-endian, and there is no padding. The parent's hash makes it possible to check the
 //! chain without decoding a block, and to see which blocks are missing after a damaged frame.
 
 use synod_types::{B256, BlockHash, Height};
@@ -18,30 +18,30 @@ const REWOUND: u8 = 2;
 const RESTARTED: u8 = 3;
 const TIP_LENGTH: usize = 40;
 
-/// A block by height and hash. The chain's tip is the block on which the next one builds.
+/// The height and hash that identify a block, typically the tip of the chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Tip {
-    /// Its height.
+    /// The block's height.
     pub height: Height,
-    /// Its hash.
+    /// The block's hash.
     pub hash: BlockHash,
 }
 
-/// A delivery.
+/// A change to the chain, as stored in the block log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Record<'a> {
-    /// A block on top of the tip.
+    /// A block was appended on top of the tip.
     Appended {
-        /// The block.
+        /// The height and hash of the appended block.
         block: Tip,
-        /// The hash of the block below it.
+        /// The hash of the parent block.
         parent: BlockHash,
-        /// Its encoding, opaque to the log.
+        /// The encoded block, which the log treats as opaque bytes.
         bytes: &'a [u8],
     },
-    /// The blocks above this one left the chain. They can still be read by hash.
+    /// The chain was rewound to the given block. The removed blocks can still be read by hash.
     Rewound(Tip),
-    /// The chain continues from this block, whose state came as a snapshot.
+    /// The chain restarts from the given block, whose state was loaded from a snapshot.
     Restarted(Tip),
 }
 
@@ -60,8 +60,8 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// Decodes the record at the start of `bytes` and returns its length too; `None` when there is no whole
-    /// record.
+    /// Decodes the record at the start of `bytes`, and returns it with its encoded length. Returns `None` if
+    /// the record is incomplete or invalid.
     pub fn decode(bytes: &'a [u8]) -> Option<(Self, usize)> {
         let (kind, rest) = bytes.split_first()?;
         let tip = Tip {
@@ -81,8 +81,8 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// Decodes every record of a frame, with its place in the payload; `None` unless the whole payload is
-    /// records.
+    /// Decodes all records in a frame's payload, each with its byte offset. Returns `None` if any part of the
+    /// payload is invalid.
     pub fn decode_all(payload: &'a [u8]) -> Option<Vec<(usize, Self)>> {
         let mut records = Vec::new();
         let mut at = 0;
@@ -94,7 +94,7 @@ impl<'a> Record<'a> {
         Some(records)
     }
 
-    /// The chain's tip after the record.
+    /// Returns the chain's tip after this record is applied.
     pub fn tip(&self) -> Tip {
         match self {
             Record::Appended { block, .. } => *block,
@@ -103,7 +103,7 @@ impl<'a> Record<'a> {
     }
 }
 
-/// The payload of a frame with these records.
+/// Encodes `records` as the payload of one frame.
 pub(super) fn encode_all(records: &[Record<'_>]) -> Vec<u8> {
     let mut payload = Vec::new();
     records.iter().for_each(|record| record.encode(&mut payload));

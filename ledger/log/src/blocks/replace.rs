@@ -1,27 +1,29 @@
-//! Replaces a damaged block log by a repaired copy. At every moment, one complete log exists on the disk.
+//! Replaces a damaged block log with a repaired copy, such that a complete log exists on disk at every
+//! moment.
 //!
-//! The copy is written to a folder of its own, whose name is durable before anything moves. Then the damaged
-//! log is moved aside, and the copy takes its name. A crash before these moves leaves the damaged log, which
-//! is repaired again. A crash between them leaves a whole copy and no log, and the next start completes the
-//! move. The damaged log is removed only after the new one was opened and proved to have everything that the
-//! old one had.
+//! The copy is written to a separate directory, whose name is made durable first. Then the damaged log is
+//! moved aside, and the copy takes its name. A crash before these renames leaves the damaged log, which is
+//! repaired again. A crash between them leaves a complete copy, which the next startup moves into place. The
+//! damaged log is deleted only after the new log has been opened and verified to contain everything that the
+//! old log did.
 
 use super::BlockLogError;
 use crate::disk::Folders;
 
-/// Prepares the folder for a copy of a log and returns its name. Leftovers of an earlier attempt are removed.
+/// Returns the name of the directory in which to write a copy of `log`, after removing any leftovers of an
+/// earlier attempt.
 ///
 /// # Errors
-/// The disk's.
+/// Fails on a disk error.
 pub fn begin_copy<F: Folders>(home: &F, log: &str) -> Result<String, BlockLogError> {
     home.remove_folder(&copy_of(log))?;
     Ok(copy_of(log))
 }
 
-/// Puts the finished copy in the log's place.
+/// Moves the log aside, and renames the finished copy to take its place.
 ///
 /// # Errors
-/// The disk's.
+/// Fails on a disk error.
 pub fn replace_by_copy<F: Folders>(home: &F, log: &str) -> Result<(), BlockLogError> {
     home.remove_folder(&aside_of(log))?;
     home.sync()?;
@@ -30,11 +32,11 @@ pub fn replace_by_copy<F: Folders>(home: &F, log: &str) -> Result<(), BlockLogEr
     Ok(home.sync()?)
 }
 
-/// Finishes a replacement that a crash interrupted, or removes its leftovers. Call it before the log is
-/// opened.
+/// Completes a log replacement that a crash interrupted, or removes the unfinished copy. Call this function
+/// before opening the log.
 ///
 /// # Errors
-/// The disk's.
+/// Fails on a disk error.
 pub fn finish_replacement<F: Folders>(home: &F, log: &str) -> Result<(), BlockLogError> {
     if !home.holds(&copy_of(log))? {
         return Ok(());
@@ -47,19 +49,19 @@ pub fn finish_replacement<F: Folders>(home: &F, log: &str) -> Result<(), BlockLo
     Ok(home.sync()?)
 }
 
-/// The folder of the log that a copy has replaced, if it still exists.
+/// Returns the directory of the old log that was replaced by a copy, if that directory still exists.
 ///
 /// # Errors
-/// The disk's.
+/// Fails on a disk error.
 pub fn replaced_log<F: Folders>(home: &F, log: &str) -> Result<Option<String>, BlockLogError> {
     Ok(home.holds(&aside_of(log))?.then(|| aside_of(log)))
 }
 
-/// Removes the log that a copy has replaced. Call it after the new log was opened, is whole, and has all the
-/// blocks of the chain that the old one had.
+/// Deletes the old log that was replaced by a copy. The caller must first verify that the new log is intact
+/// and contains the old log's whole chain.
 ///
 /// # Errors
-/// The disk's.
+/// Fails on a disk error.
 pub fn forget_replaced<F: Folders>(home: &F, log: &str) -> Result<(), BlockLogError> {
     if !home.holds(&aside_of(log))? {
         return Ok(());

@@ -1,7 +1,8 @@
-//! A block log whose old segments are [`SealedSegments`]: it reads only the others when it opens.
+//! Supports block logs whose old segments are [`SealedSegments`]. Opening such a log reads only the unsealed
+//! segments.
 //!
-//! Its sealed blocks are found by height. By hash it finds only those in memory, and those that a rewind has lately taken
-//! off the chain.
+//! Blocks in sealed segments are looked up by height. Lookups by hash find only the blocks in the in-memory
+//! index, and those that a recent rewind removed from the chain.
 
 use std::sync::{Arc, Mutex};
 
@@ -16,7 +17,8 @@ use crate::open::{is_missing, open_from};
 use crate::sealed::SealedSegments;
 use crate::{FrameNumber, LogOptions, Opened, ReadOnlyLog, Report};
 
-/// Replays a frame. Sealed blocks that it takes off the chain can still be read by hash.
+/// Applies a frame's records to `view`. If a record rewinds the chain into sealed segments, the removed
+/// blocks remain readable by hash.
 pub(super) fn replay<D: Disk>(
     view: &mut View,
     older: Option<&mut Older<D>>,
@@ -35,8 +37,10 @@ pub(super) fn replay<D: Disk>(
 }
 
 impl<D: Disk> BlockLog<D> {
-    /// As [`BlockLog::open`], from the end of the sealed segments on. `sealed` comes from [`super::open_sealed`] on the same folder. A
-    /// damaged log knows only the blocks after the sealed segments.
+    /// Opens the log like [`BlockLog::open`], but reads only the segments after the sealed segments.
+    ///
+    /// `sealed` must come from [`super::open_sealed`] on the same directory. If the log is damaged, the
+    /// result covers only the blocks after the sealed segments.
     pub fn open_after(
         disk: D,
         options: LogOptions,
@@ -68,12 +72,12 @@ impl<D: Disk> BlockLog<D> {
         }
     }
 
-    /// Its sealed segments, if it seals any.
+    /// Returns the log's sealed segments, or `None` if the log was opened without sealing.
     pub fn sealed(&self) -> Option<&Arc<SealedSegments<D>>> {
         self.older.as_ref().map(|older| &older.sealed)
     }
 
-    /// Drops from memory what it knows of the segments that were sealed since the last call.
+    /// Frees the in-memory index of the segments that have been sealed since the last call.
     pub fn forget_sealed(&mut self) {
         if let Some(older) = &mut self.older {
             older.catch_up();
@@ -82,8 +86,8 @@ impl<D: Disk> BlockLog<D> {
         }
     }
 
-    /// Removes the sealed segments that hold nothing of the chain from `height` on. The caller must have a durable
-    /// snapshot at or above it (GEN-13).
+    /// Deletes the sealed segments that contain no chain block at or above `height`. The caller must have a
+    /// durable snapshot at or above that height (GEN-13).
     pub fn remove_below(&mut self, height: Height) -> Result<(), BlockLogError> {
         let Some(older) = self.older() else { return Ok(()) };
         let floor = older.holding(height.0.min(self.view.index().first_height().saturating_sub(1)));
@@ -91,7 +95,8 @@ impl<D: Disk> BlockLog<D> {
         Ok(self.frames.remove_below(floor.begin, &sealed)?)
     }
 
-    /// The first bytes of the chain's block at a height. A log that keeps headers has them for removed blocks, too.
+    /// Returns the encoded header of the chain's block at `height`. If the log retains headers, this also
+    /// works for pruned blocks.
     pub fn head_at(&self, height: Height) -> Result<Head, BlockLogError> {
         match self.older_for(height) {
             Some(older) => Ok(head_of(&older.row(height)?.1.extra[8..])),
@@ -99,12 +104,12 @@ impl<D: Disk> BlockLog<D> {
         }
     }
 
-    /// Calls `each` with the first bytes of every block of the chain from height 1 on, in order.
+    /// Calls `each` with the encoded header of every block of the chain, in order, starting at height 1.
     pub fn heads(&self, each: &mut dyn FnMut(&Head)) -> Result<(), BlockLogError> {
         self.heads_from(Height(1), each)
     }
 
-    /// The same from any height on.
+    /// Calls `each` with the encoded header of every block of the chain, in order, starting at height `from`.
     pub fn heads_from(&self, from: Height, each: &mut dyn FnMut(&Head)) -> Result<(), BlockLogError> {
         let index = self.view.index();
         let first = self.older().map_or(from.0, |_| index.first_height().max(from.0));
@@ -125,20 +130,21 @@ impl<D: Disk> BlockLog<D> {
         Ok(())
     }
 
-    /// The sealed part of the chain, if it has one.
+    /// Returns the part of the current chain that is stored in sealed segments, if any.
     pub(super) fn older(&self) -> Option<&Older<D>> {
         self.older
             .as_ref()
             .filter(|older| older.tip.is_some() && self.view.restarted() < Some(older.boundary.frame))
     }
 
-    /// The same, if the block at a height would be there.
+    /// Returns the sealed part of the chain if `height` is below the range of the in-memory index.
     pub(super) fn older_for(&self, height: Height) -> Option<&Older<D>> {
         self.older().filter(|_| height.0 < self.view.index().first_height())
     }
 }
 
-/// The blocks in a folder as they were when it was opened. Reading changes nothing, so the log's owner may be running.
+/// A read-only view of a block log at the time of opening. The view never writes, so it is safe to use while
+/// the node is running.
 #[derive(Debug)]
 pub struct ReadOnlyBlocks<D: Disk> {
     frames: ReadOnlyLog<D>,
@@ -147,7 +153,8 @@ pub struct ReadOnlyBlocks<D: Disk> {
 }
 
 impl<D: Disk> ReadOnlyBlocks<D> {
-    /// Reads the segments after the sealed ones. The chain ends before their first damaged frame.
+    /// Opens the log by reading its unsealed segments. The visible chain ends before the first damaged frame
+    /// in those segments.
     pub fn open(disk: D, options: LogOptions, sealed: Arc<SealedSegments<D>>) -> Result<Self, BlockLogError> {
         let older = Older::new(sealed);
         let mut view = View::above(older.tip);
@@ -160,22 +167,23 @@ impl<D: Disk> ReadOnlyBlocks<D> {
         Ok(Self { frames, view, older })
     }
 
-    /// How many frames after the sealed segments are damaged.
+    /// Returns the number of damaged frames in the unsealed segments.
     pub fn damaged(&self) -> u64 {
         self.frames.damaged()
     }
 
-    /// See [`ReadOnlyLog::ends_early`].
+    /// Returns true if the end of the log is missing. See [`ReadOnlyLog::ends_early`].
     pub fn ends_early(&self) -> bool {
         self.frames.ends_early()
     }
 
-    /// The first bytes of a sealed block. A log that keeps headers has them for removed blocks, too.
+    /// Returns the encoded header of a block in a sealed segment. If the log retains headers, this also works
+    /// for pruned blocks.
     pub fn sealed_head(&self, height: Height) -> Result<Head, BlockLogError> {
         Ok(head_of(&self.older.row(height)?.1.extra[8..]))
     }
 
-    /// The heights of the chain.
+    /// Returns the range of heights whose blocks are stored.
     pub fn heights(&self) -> std::ops::Range<Height> {
         let index = self.view.index();
         let older = self.older.first().filter(|_| self.view.restarted().is_none());
@@ -183,7 +191,7 @@ impl<D: Disk> ReadOnlyBlocks<D> {
             ..Height(index.next_height())
     }
 
-    /// The chain's block at a height.
+    /// Reads the chain's block at `height`.
     pub fn block_at(&self, height: Height) -> Result<StoredBlock, BlockLogError> {
         match self.view.index().at_height(height.0) {
             Some(place) => stored_block(&self.frames.read(place.frame)?, place.frame, place.at),

@@ -1,4 +1,4 @@
-//! The chain according to the log, and the records staged on top of it.
+//! Tracks the chain that the log's committed records describe, and validates the records staged on top of it.
 
 use super::index::BlockIndex;
 use super::record::{Record, Tip};
@@ -6,7 +6,8 @@ use super::{BlockLogError, place};
 use crate::{FrameNumber, LogError};
 use synod_types::{BlockHash, Height};
 
-/// The result of replaying the log: one tip, its chain, and every block by hash.
+/// The in-memory state that results from replaying the log: the tip, the current chain, and an index of
+/// blocks by hash.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct View {
     index: BlockIndex,
@@ -16,7 +17,7 @@ pub(super) struct View {
 }
 
 impl View {
-    /// The view before the first frame that follows sealed ones, which ended at `tip`.
+    /// Creates an empty view that continues from `tip`, the last block of the sealed segments.
     pub(super) fn above(tip: Option<Tip>) -> Self {
         let mut view = Self { tip, ..Self::default() };
         view.index.rewind_to(tip.map_or(0, |tip| tip.height.0 + 1));
@@ -34,12 +35,13 @@ impl View {
         self.restarted
     }
 
-    /// Applies a frame's records. Boot and commit both use it, so they cannot differ.
+    /// Applies a frame's records to the view. Both startup and commit use this function, so they always
+    /// produce the same state.
     pub(super) fn replay(&mut self, frame: FrameNumber, payload: &[u8]) -> Result<(), BlockLogError> {
         self.replay_and_show(frame, payload, &mut |_| {})
     }
 
-    /// As [`View::replay`], and calls `visit` for each record after it is applied.
+    /// Applies a frame like [`View::replay`], and calls `visit` after each record is applied.
     pub(super) fn replay_and_show(
         &mut self,
         frame: FrameNumber,
@@ -54,9 +56,10 @@ impl View {
         Ok(())
     }
 
-    /// After a trim the log may start anywhere, so the first record is accepted as it is; each later one must
-    /// follow from the chain. A rewind may lead below the first block in the log: the blocks there were
-    /// trimmed.
+    /// Validates one record and applies it to the view.
+    ///
+    /// A pruned log may start at any height, so the first record is accepted unchecked, and a rewind may
+    /// target a block below the first stored block. Every later record must be consistent with the chain.
     fn apply(&mut self, frame: FrameNumber, at: usize, record: &Record<'_>) -> Result<(), BlockLogError> {
         match record {
             Record::Appended { block, .. } => {
@@ -78,8 +81,8 @@ impl View {
                 self.index.rewind_to(next);
             }
             Record::Restarted(from) => {
-                // Leave the chain's range first to clear it: the new base may be inside it, on another
-                // branch.
+                // Clear the chain first, because the new base may be at a height inside the chain but on
+                // another branch.
                 self.index.rewind_to(0);
                 self.index.rewind_to(next_height(*from)?);
                 self.restarted = Some(frame);
@@ -103,9 +106,9 @@ impl View {
 pub(super) struct Staged {
     payload: Vec<u8>,
     tip: Option<Tip>,
-    /// The block below the very first one, while that first one is not committed.
+    /// The parent of the log's very first block, while that first block is still uncommitted.
     base: Option<Tip>,
-    /// At and above this height the chain is `above`; below it, the view's.
+    /// The height from which the staged blocks in `above` replace the committed chain.
     kept_below: Option<u64>,
     above: Vec<Tip>,
     restarted: bool,
@@ -120,8 +123,8 @@ impl Staged {
         &self.payload
     }
 
-    /// Checks the record against the staged chain, and adds it. `is_sealed` says that it rewinds to a sealed block of
-    /// the view's chain.
+    /// Validates the record against the staged chain, and stages it. `is_sealed` is true if the record
+    /// rewinds to a block of the committed chain that is in a sealed segment.
     pub(super) fn add(
         &mut self,
         view: &View,

@@ -1,4 +1,5 @@
-//! Operations on whole folders, which let one replace another, on the real disk and the simulated one.
+//! Provides the operations needed to replace one directory with another, on both the real and the simulated
+//! disk.
 
 use std::fs::{self, File};
 use std::io;
@@ -7,25 +8,26 @@ use std::path::PathBuf;
 use super::real::{failed, sync_directory};
 use super::{Disk, DiskError, Operation, SimDisk};
 
-/// A folder that contains folders.
+/// A parent directory whose subdirectories can be renamed and removed.
 pub trait Folders {
-    /// Returns whether there is such a folder.
+    /// Returns true if the subdirectory `folder` exists.
     fn holds(&self, folder: &str) -> Result<bool, DiskError>;
 
-    /// Moves a folder to a free name in one step. It is durable after [`Folders::sync`].
+    /// Atomically renames a subdirectory to an unused name. The rename is durable after [`Folders::sync`].
     fn move_folder(&self, from: &str, to: &str) -> Result<(), DiskError>;
 
-    /// Removes a folder with its content, if it exists. A crash may leave part of it.
+    /// Removes a subdirectory and its content, if it exists. A crash may leave the subdirectory partly
+    /// removed.
     fn remove_folder(&self, folder: &str) -> Result<(), DiskError>;
 
-    /// Makes the names of all folders durable.
+    /// Makes the names of all subdirectories durable.
     fn sync(&self) -> Result<(), DiskError>;
 }
 
-/// The subfolders of a real folder.
+/// The subdirectories of a directory in the real file system.
 #[derive(Debug, Clone)]
 pub struct RealFolders(
-    /// Its path.
+    /// The path of the parent directory.
     pub PathBuf,
 );
 
@@ -56,7 +58,7 @@ impl Folders for RealFolders {
     }
 }
 
-/// On the simulated disk a folder exists as long as it contains a file.
+/// On the simulated disk, a directory exists as long as it contains a file.
 impl Folders for SimDisk {
     fn holds(&self, folder: &str) -> Result<bool, DiskError> {
         Ok(!self.folder(folder).list()?.is_empty())

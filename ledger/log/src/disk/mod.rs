@@ -1,16 +1,16 @@
-//! Storage: the few file operations that the logs need, on the real disk and on a simulated one.
+//! Abstracts the file operations that the logs need, over a real and a simulated disk.
 //!
-//! A [`Disk`] is one folder without subfolders. Everything that must survive a power cut goes through it. So
-//! the same log code runs on [`RealDisk`] in a node and on [`SimDisk`] in the simulator, where unsynced
-//! writes are lost, torn and reordered, syncs fail, and sectors are damaged.
+//! A [`Disk`] is one directory without subdirectories, and all data that must survive a power failure is
+//! written through it. The same log code thus runs on [`RealDisk`] in a node and on [`SimDisk`] in the
+//! simulator. The simulator loses, tears and reorders unsynced writes, fails syncs, and corrupts sectors.
 //!
-//! The rule (GEN-4): **a failed write or sync stops the caller for good.** No implementation retries a sync.
-//! After an error the kernel may have dropped the dirty pages and marked them clean, so a second sync would
+//! **A failed write or sync stops the caller permanently** (GEN-4), and no implementation retries a sync.
+//! After an error, the kernel may have dropped the dirty pages and marked them clean, so a second sync would
 //! report success for bytes that never reached the disk. A caller may continue only after
-//! [`DiskError::NoSpace`], and only with a file that holds nothing acknowledged.
+//! [`DiskError::NoSpace`], and only if the file holds no acknowledged data.
 //!
-//! The bytes of a file are durable after [`DiskFile::sync_data`]; names (created, renamed, removed) are
-//! durable after [`Disk::sync_folder`]. One does not imply the other.
+//! File contents are durable after [`DiskFile::sync_data`]. Creations, renames and removals are durable after
+//! [`Disk::sync_folder`]. Neither sync implies the other.
 
 mod folders;
 mod real;
@@ -24,28 +24,30 @@ pub use folders::{Folders, RealFolders};
 pub use real::{LOCK_NAME, RealDisk, RealFile};
 pub use sim::{Choices, Faults, Image, PowerCut, SimDisk, SimFile};
 
-/// The sync that makes a write durable. It runs once, and can run without the log that wrote.
+/// A deferred sync that makes a write durable. The closure does not borrow the log, so the log can be read
+/// while it runs.
 pub type PendingSync = Box<dyn FnOnce() -> Result<(), DiskError>>;
 
-/// One folder without subfolders.
+/// The file operations on one directory, which has no subdirectories.
 pub trait Disk {
     /// An open file.
     type File: DiskFile + fmt::Debug + 'static;
 
-    /// The names in the folder, in no particular order.
+    /// Returns the names of the files in the directory, in no particular order.
     fn list(&self) -> Result<Vec<String>, DiskError>;
 
     /// Opens an existing file for reading and writing.
     fn open(&self, name: &str) -> Result<Self::File, DiskError>;
 
-    /// Creates an empty file; refuses a name that exists. The name is durable only after
+    /// Creates an empty file, and fails if the name already exists. The name is durable only after
     /// [`Disk::sync_folder`].
     fn create(&self, name: &str) -> Result<Self::File, DiskError>;
 
-    /// Renames a file in one step, replacing a file of the new name. Durable after [`Disk::sync_folder`].
+    /// Atomically renames a file, replacing any existing file named `to`. The rename is durable after
+    /// [`Disk::sync_folder`].
     fn rename(&self, from: &str, to: &str) -> Result<(), DiskError>;
 
-    /// Removes a file. Durable after [`Disk::sync_folder`].
+    /// Removes a file. The removal is durable after [`Disk::sync_folder`].
     fn remove(&self, name: &str) -> Result<(), DiskError>;
 
     /// Makes every creation, renaming and removal so far durable.
@@ -54,18 +56,21 @@ pub trait Disk {
 
 /// An open file, read and written by position.
 pub trait DiskFile {
-    /// Bytes in the file.
+    /// Returns the size of the file, in bytes.
     fn length(&self) -> Result<u64, DiskError>;
 
-    /// Fills `buffer` from `offset`; [`DiskError::ShortRead`] when the file ends before.
+    /// Fills `buffer` with the bytes at `offset`. Fails with [`DiskError::ShortRead`] if the file is too
+    /// short.
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), DiskError>;
 
-    /// Writes all of `bytes` at `offset`, growing the file when they end past it. Durable only after
+    /// Writes all of `bytes` at `offset`, extending the file if necessary. The write is durable only after
     /// [`DiskFile::sync_data`].
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), DiskError>;
 
-    /// Extends the file by zeros from its end at `offset`. The zeros are written, so that later writes in
-    /// place need no new space. If nothing is ever synced, a hole is enough.
+    /// Appends `length` zero bytes at `offset`, the current end of the file.
+    ///
+    /// The zeros are physically written, so that overwriting them needs no new space. An implementation that
+    /// never syncs may create a sparse hole instead.
     fn grow_by_zeros(&self, offset: u64, length: usize) -> Result<(), DiskError> {
         static ZEROS: LazyLock<Vec<u8>> = LazyLock::new(|| vec![0; 1 << 20]);
         let mut starts = (0..length).step_by(ZEROS.len());
@@ -75,18 +80,19 @@ pub trait DiskFile {
     /// Makes all writes to this file so far durable, and its length too (`fdatasync`).
     fn sync_data(&self) -> Result<(), DiskError>;
 
-    /// Advises the system that the file's synced bytes need not stay in memory. No content changes.
+    /// Advises the operating system to drop the file's synced data from the page cache. The file's content is
+    /// unchanged.
     fn release_memory(&self) {}
 }
 
-/// The operation that failed.
+/// The kind of file operation that failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Operation {
-    /// Listing a folder.
+    /// Listing a directory.
     List,
-    /// Opening a file or a folder.
+    /// Opening a file or a directory.
     Open,
-    /// Creating a file or a folder.
+    /// Creating a file or a directory.
     Create,
     /// Renaming a file.
     Rename,
@@ -94,13 +100,13 @@ pub enum Operation {
     Remove,
     /// Reading a file's length.
     Length,
-    /// Reading.
+    /// Reading from a file.
     Read,
-    /// Writing.
+    /// Writing to a file.
     Write,
-    /// Syncing a file or a folder.
+    /// Syncing a file or a directory.
     Sync,
-    /// Taking the folder's lock.
+    /// Acquiring the directory's lock.
     Lock,
 }
 
@@ -121,57 +127,57 @@ impl fmt::Display for Operation {
     }
 }
 
-/// Why a file operation failed.
+/// An error from a file operation.
 #[derive(Debug, thiserror::Error)]
 pub enum DiskError {
-    /// There is no such file.
+    /// The file does not exist.
     #[error("{name} does not exist")]
     NotFound {
-        /// The file.
+        /// The name of the missing file.
         name: String,
     },
-    /// A new file's name is taken.
+    /// The file to be created already exists.
     #[error("{name} already exists")]
     AlreadyExists {
-        /// The file.
+        /// The name of the existing file.
         name: String,
     },
     /// The disk is full, or the user's quota is used up.
     #[error("no space left to {operation} {name}: free some space, then continue")]
     NoSpace {
-        /// The operation.
+        /// The operation that ran out of space.
         operation: Operation,
-        /// The file.
+        /// The name of the affected file.
         name: String,
     },
     /// The file ends before the requested bytes.
     #[error("{name} ends before byte {end}")]
     ShortRead {
-        /// The file.
+        /// The name of the file that is too short.
         name: String,
-        /// The end of the requested bytes.
+        /// The end offset of the requested byte range.
         end: u64,
     },
-    /// Another process has locked the folder.
-    #[error("{name} is locked by another process: stop that process, or use another folder")]
+    /// Another process has locked the directory.
+    #[error("{name} is locked by another process: stop that process, or use another directory")]
     Locked {
-        /// The lock file.
+        /// The name of the lock file.
         name: String,
     },
-    /// A name that is not a plain file name.
+    /// The file name is empty, starts with a dot, or contains a path separator or a NUL byte.
     #[error("{name:?} is not a plain file name")]
     BadName {
-        /// The name.
+        /// The rejected file name.
         name: String,
     },
     /// The device failed. Everything written and not yet synced may be lost.
     #[error("cannot {operation} {name}: {source}; check the disk, then restart")]
     Failed {
-        /// The operation.
+        /// The operation that failed.
         operation: Operation,
-        /// The file.
+        /// The name of the affected file.
         name: String,
-        /// The system's error.
+        /// The error reported by the operating system.
         source: io::Error,
     },
     /// The simulated machine is off, or was restarted after this handle was opened.
@@ -180,8 +186,8 @@ pub enum DiskError {
 }
 
 impl DiskError {
-    /// Returns whether the disk is full. A caller that risks nothing acknowledged may then retry after space
-    /// was freed.
+    /// Returns true if the disk is full. The caller may retry once space has been freed, provided that no
+    /// acknowledged data is at risk.
     pub fn is_no_space(&self) -> bool {
         matches!(self, DiskError::NoSpace { .. })
     }
@@ -191,7 +197,8 @@ impl DiskError {
         match source.kind() {
             io::ErrorKind::NotFound => DiskError::NotFound { name },
             io::ErrorKind::AlreadyExists => DiskError::AlreadyExists { name },
-            // If a sync runs out of space (delayed allocation), bytes are lost: that is a failure.
+            // A sync that runs out of space (due to delayed allocation) has lost data, so it must not be
+            // reported as retryable.
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded if operation != Operation::Sync => {
                 DiskError::NoSpace { operation, name }
             }
@@ -200,7 +207,7 @@ impl DiskError {
     }
 }
 
-/// Refuses names that could point outside the folder.
+/// Rejects file names that could refer to a path outside the directory.
 fn check_name(name: &str) -> Result<(), DiskError> {
     let plain = !name.is_empty() && !name.starts_with('.') && !name.contains(['/', '\\', '\0']);
     if plain { Ok(()) } else { Err(DiskError::BadName { name: name.to_owned() }) }

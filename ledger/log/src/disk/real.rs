@@ -1,4 +1,5 @@
-//! The real disk: a folder of the file system with positional reads and writes, `fdatasync`, and one owner.
+//! Implements the disk interface on a directory of the real file system, using positional reads and writes
+//! and `fdatasync`. A lock file ensures that the directory has only one writer.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
@@ -7,23 +8,25 @@ use std::path::{Path, PathBuf};
 
 use super::{Disk, DiskError, DiskFile, Operation, check_name};
 
-/// The lock file inside the folder; it is never listed.
+/// The name of the directory's lock file, which is omitted from file listings.
 pub const LOCK_NAME: &str = "lock";
 
-/// A folder that belongs to this process as long as the value exists.
+/// A directory in the real file system. Unless opened read-only, the directory is locked until this value is
+/// dropped.
 #[derive(Debug)]
 pub struct RealDisk {
     path: PathBuf,
     folder: File,
-    // Dropping the file releases the lock, also when the process is killed. `None` if the folder is only read.
+    // Closing the file releases the lock, even if the process is killed. `None` if the directory was opened
+    // read-only.
     lock: Option<File>,
 }
 
 impl RealDisk {
-    /// Opens the folder, creating it durably if it is missing, and locks it.
+    /// Opens and locks the directory, creating it durably if it is missing.
     ///
     /// # Errors
-    /// [`DiskError::Locked`] when another process, or another value in this one, has locked the folder.
+    /// Fails with [`DiskError::Locked`] if the directory is already locked, by this or another process.
     pub fn open(path: &Path) -> Result<Self, DiskError> {
         create_folder(path)?;
         let lock = take_lock(&path.join(LOCK_NAME))?;
@@ -31,16 +34,16 @@ impl RealDisk {
         Ok(RealDisk { path: path.to_owned(), folder, lock: Some(lock) })
     }
 
-    /// Opens an existing folder to read it only. It needs no lock, so the owner can go on writing.
+    /// Opens an existing directory read-only. No lock is taken, so the directory's owner can keep writing.
     ///
     /// # Errors
-    /// When there is no such folder.
+    /// Fails if the directory does not exist.
     pub fn open_to_read(path: &Path) -> Result<Self, DiskError> {
         let folder = File::open(path).map_err(|error| failed(Operation::Open, path, error))?;
         Ok(RealDisk { path: path.to_owned(), folder, lock: None })
     }
 
-    /// Refuses to change a folder that is only read.
+    /// Fails with a permission error if the directory was opened read-only.
     fn check_owned(&self, operation: Operation, name: &str) -> Result<(), DiskError> {
         if self.lock.is_some() {
             return Ok(());
@@ -48,7 +51,7 @@ impl RealDisk {
         Err(DiskError::from_io(operation, name, io::ErrorKind::PermissionDenied.into()))
     }
 
-    /// The folder's path.
+    /// Returns the path of the directory.
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -68,7 +71,7 @@ impl Disk for RealDisk {
         let list_failed = |error| failed(Operation::List, &self.path, error);
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.path).map_err(list_failed)? {
-            // A name that is not UTF-8 is not one of ours.
+            // The log only creates UTF-8 names, so other files can be ignored.
             if let Ok(name) = entry.map_err(list_failed)?.file_name().into_string() {
                 names.push(name);
             }
@@ -114,7 +117,7 @@ pub struct RealFile {
 }
 
 impl RealFile {
-    /// Sets the file's length. The part that was never written becomes a hole.
+    /// Sets the file's length. Any part that was never written becomes a sparse hole.
     pub fn end_at(&self, length: u64) -> Result<(), DiskError> {
         self.file.set_len(length).map_err(|error| DiskError::from_io(Operation::Write, &self.name, error))
     }
@@ -149,12 +152,12 @@ impl DiskFile for RealFile {
 
     #[cfg(target_os = "linux")]
     fn release_memory(&self) {
-        // It is only advice.
+        // The call is only a hint, so a failure is harmless.
         let _ = rustix::fs::fadvise(&self.file, 0, None, rustix::fs::Advice::DontNeed);
     }
 }
 
-/// Creates the folder and its missing parents, and syncs each into its parent.
+/// Creates a directory and any missing ancestors, syncing the parent after each creation.
 fn create_folder(path: &Path) -> Result<(), DiskError> {
     if path.is_dir() {
         return Ok(());
@@ -213,7 +216,7 @@ mod tests {
         let first = RealDisk::open(&path).unwrap();
         assert!(matches!(RealDisk::open(&path), Err(DiskError::Locked { .. })));
         drop(first);
-        // A process that another test starts shares the lock until it has loaded its program.
+        // A child process forked by another test inherits the lock until it calls `exec`.
         assert!((0..3_000).any(|_| {
             std::thread::sleep(std::time::Duration::from_millis(10));
             RealDisk::open(&path).is_ok()

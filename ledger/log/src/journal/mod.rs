@@ -1,17 +1,20 @@
-//! The journal: a member's votes and promises. The member sends a vote only after the journal holds it.
+//! The vote journal holds a committee member's durable voting state. A member sends a vote only after the
+//! journal has stored it.
 //!
-//! Records are opaque and keep their order. Each commit writes one **group**; groups are numbered from 1
-//! without gaps. The numbers are the replica's frame numbers, and the [`Durable`] of a commit names a group.
-//! A record is either *placed* at a position and lives until everything below some higher position is erased,
-//! or it is a *register* (a view, a ballot), which the next record of the same register replaces.
+//! Records are opaque and keep their order. Each commit writes one **group** of records, and groups are
+//! numbered from 1 without gaps. The replica uses group numbers as its frame numbers, so the [`Durable`]
+//! returned by a commit names a group. A record is either *placed* at a consensus position, and is kept until
+//! that position is erased, or it is the value of a *register* (such as a view or ballot), and is kept until
+//! the register is overwritten.
 //!
-//! **A lost journal never looks empty** (GEN-3): only [`Journal::create`] makes a journal. If it is missing,
-//! ends before an earlier boot's end, or has a damaged frame, [`Journal::open`] returns an error, and the
-//! member must not vote until it has rejoined under a higher incarnation. The marker keeps the incarnation.
+//! **A lost journal is never mistaken for an empty journal** (GEN-3), because only [`Journal::create`]
+//! creates one. [`Journal::open`] fails if the journal is missing, is shorter than at an earlier startup, or
+//! has a damaged frame. The member must then not vote until it has rejoined with a higher incarnation. The
+//! incarnation is stored in the marker file.
 //!
-//! **Compaction** writes the live records again as a snapshot, in as many frames as it needs, and then trims
-//! the segments before it. A snapshot counts only when its last part is durable, and nothing is trimmed
-//! before that, so an interrupted compaction changes nothing (GEN-12).
+//! **Compaction** rewrites the live records as a snapshot of one or more frames, and then prunes the earlier
+//! segments. A snapshot takes effect only when its last part is durable, and nothing is pruned before then,
+//! so an interrupted compaction changes nothing (GEN-12).
 
 pub(super) mod operation;
 
@@ -23,66 +26,69 @@ use super::{Durable, FrameLog, FrameNumber, LogError, LogOptions, Opened, Report
 use crate::disk::Disk;
 use operation::{Content, Operation};
 
-/// The place of a record, which decides how long it lives.
+/// The key under which a journal record is stored, which determines how long the record is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RecordPlace {
-    /// Lives until the records below some higher position are erased.
+    /// The record belongs to a consensus position (epoch and slot), and is kept until that position is
+    /// erased.
     At(Position),
-    /// Lives until the register is written again.
+    /// The record is the value of a numbered register, and is kept until the register is overwritten.
     Register(u16),
 }
 
-/// A live record.
+/// A journal record that has not been erased or overwritten.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JournalRecord {
-    /// Its place.
+    /// The consensus position or register under which the record is stored.
     pub place: RecordPlace,
-    /// Its content, opaque to the journal.
+    /// The record's content, which the journal treats as opaque bytes.
     pub bytes: Vec<u8>,
 }
 
-/// Why the journal failed.
+/// An error from the vote journal.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
     /// The frame log failed. [`LogError::Missing`] means that votes may have been lost.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// The journal ends earlier than at a previous boot.
+    /// The journal is shorter than it was at a previous startup.
     #[error(
-        "the votes log ends at frame {found}, but it once reached frame {had}: this member must rejoin \
-         before it votes"
+        "the vote journal ends at frame {found}, but it once reached frame {had}: this member must \
+         rejoin before it votes"
     )]
     RolledBack {
-        /// The last frame at the previous boot.
+        /// The journal's last frame at the previous startup.
         had: FrameNumber,
-        /// The last frame now.
+        /// The last frame that the journal contains now.
         found: FrameNumber,
     },
-    /// A frame in the middle is damaged.
+    /// A frame in the middle of the journal is damaged.
     #[error(
-        "the votes log is damaged from frame {frame} on (byte {offset} of segment {segment}): this member must rejoin before it votes"
+        "the vote journal is damaged from frame {frame} on (byte {offset} of segment {segment}): \
+         this member must rejoin before it votes"
     )]
     Damaged {
-        /// The segment.
+        /// The number of the segment in which the damage begins.
         segment: u32,
-        /// Where the damage begins.
+        /// The byte offset in the segment at which the damage begins.
         offset: u64,
         /// The first damaged frame.
         frame: FrameNumber,
     },
-    /// A frame's checksum is right, but its content is not a journal's.
+    /// A frame has a valid checksum, but does not contain valid journal data.
     #[error(
-        "frame {frame} of the votes log has a format that this version does not know: use the version that \
-         wrote it"
+        "frame {frame} of the vote journal has a format that this version does not know: use the \
+         version that wrote it"
     )]
     Undecodable {
-        /// The frame.
+        /// The number of the frame that cannot be decoded.
         frame: FrameNumber,
     },
 }
 
 impl JournalError {
-    /// Returns whether votes may be lost. Then this member must not vote until it has rejoined (GEN-3).
+    /// Returns true if the error means that recorded votes may have been lost. The member must then rejoin
+    /// the committee before it votes again (GEN-3).
     pub fn is_amnesia(&self) -> bool {
         match self {
             JournalError::Log(error) => matches!(
@@ -95,7 +101,7 @@ impl JournalError {
     }
 }
 
-/// The journal, open and whole.
+/// An open, undamaged vote journal, which stores a committee member's voting state durably.
 #[derive(Debug)]
 pub struct Journal<D: Disk> {
     frames: FrameLog<D>,
@@ -104,10 +110,10 @@ pub struct Journal<D: Disk> {
 }
 
 impl<D: Disk> Journal<D> {
-    /// Creates an empty journal for this incarnation of the member.
+    /// Creates an empty journal for the given incarnation of the member.
     ///
     /// # Errors
-    /// [`LogError::Exists`] when the folder holds a journal, or any frame without a marker.
+    /// Fails with [`LogError::Exists`] if the directory contains a journal, or frames without a marker file.
     pub fn create(disk: D, options: LogOptions, incarnation: u64) -> Result<Self, JournalError> {
         let mut frames = create(disk, options, incarnation)?;
         let mut live = Live::default();
@@ -119,10 +125,11 @@ impl<D: Disk> Journal<D> {
         Ok(Journal { frames, live, staged: Vec::new() })
     }
 
-    /// Opens the journal and reads all of it.
+    /// Opens an existing journal, and reads and verifies all of its frames.
     ///
     /// # Errors
-    /// The member must not vote after an error for which [`JournalError::is_amnesia`] is true.
+    /// Fails if the journal is missing, rolled back, damaged or unreadable. The member must not vote after an
+    /// error for which [`JournalError::is_amnesia`] is true.
     pub fn open(disk: D, options: LogOptions) -> Result<(Self, Report), JournalError> {
         let mut live = Live::default();
         let mut refused = None;
@@ -146,31 +153,32 @@ impl<D: Disk> Journal<D> {
         }
     }
 
-    /// The incarnation for which the journal was made.
+    /// Returns the member's incarnation (rejoin counter) for which the journal was created.
     pub fn incarnation(&self) -> u64 {
         self.frames.incarnation()
     }
 
-    /// Stages a record at a position.
+    /// Stages a record at a consensus position for the next commit.
     ///
     /// # Errors
-    /// [`LogError::TooLarge`] when the group would not fit into a frame; nothing is staged then.
+    /// Fails with [`LogError::TooLarge`], without staging the record, if the commit would not fit into one
+    /// frame.
     pub fn put(&mut self, position: Position, bytes: &[u8]) -> Result<(), JournalError> {
         self.stage(&Operation::Put { place: RecordPlace::At(position), bytes })
     }
 
-    /// Stages a register's new value.
+    /// Stages a new value of a register for the next commit.
     ///
     /// # Errors
-    /// As [`Journal::put`].
+    /// Fails in the same cases as [`Journal::put`].
     pub fn put_register(&mut self, register: u16, bytes: &[u8]) -> Result<(), JournalError> {
         self.stage(&Operation::Put { place: RecordPlace::Register(register), bytes })
     }
 
-    /// Stages the removal of all placed records below a position. Registers stay.
+    /// Stages the removal of all records at positions below `position`. Registers are not affected.
     ///
     /// # Errors
-    /// As [`Journal::put`].
+    /// Fails in the same cases as [`Journal::put`].
     pub fn erase_below(&mut self, position: Position) -> Result<(), JournalError> {
         self.stage(&Operation::EraseBelow(position))
     }
@@ -180,10 +188,11 @@ impl<D: Disk> Journal<D> {
         self.staged.clear();
     }
 
-    /// Writes the staged operations as one group, syncs it, and returns the proof. An empty group counts too.
+    /// Writes and syncs the staged operations as one numbered group, and returns its durability token. An
+    /// empty group also takes a number.
     ///
     /// # Errors
-    /// After a full disk the group is still staged; after any other error the journal has stopped.
+    /// If the disk is full, the operations remain staged. Any other error stops the journal permanently.
     pub fn commit(&mut self) -> Result<Durable, JournalError> {
         let payload = Content::Group { number: self.live.groups + 1 }.encode(&self.staged);
         let frame = self.frames.append(&payload)?;
@@ -193,12 +202,12 @@ impl<D: Disk> Journal<D> {
         Ok(self.durable())
     }
 
-    /// The proof for all groups so far.
+    /// Returns a token that proves that all commits so far are durable.
     pub fn durable(&self) -> Durable {
         Durable { through: FrameNumber(self.live.groups) }
     }
 
-    /// Reads the live records from the disk and checks them, in the order in which they were written.
+    /// Reads and verifies the live records, and returns them in the order in which they were written.
     pub fn records(&self) -> Result<Vec<JournalRecord>, JournalError> {
         let mut records = Vec::with_capacity(self.live.records.len());
         self.each_record(&mut |place, bytes| {
@@ -207,21 +216,21 @@ impl<D: Disk> Journal<D> {
         Ok(records)
     }
 
-    /// Bytes of live records.
+    /// Returns the total size of the live records, in bytes.
     pub fn live_bytes(&self) -> u64 {
         self.live.live_bytes
     }
 
-    /// Bytes of the records that were written since the last compaction and are no longer live.
+    /// Returns the total size, in bytes, of the records erased or overwritten since the last compaction.
     pub fn dead_bytes(&self) -> u64 {
         self.live.written_bytes - self.live.live_bytes
     }
 
-    /// Writes the live records again and trims the log before them. This pays off when
-    /// [`Journal::dead_bytes`] exceeds both [`Journal::live_bytes`] and the size of a segment.
+    /// Compacts the journal by rewriting the live records and pruning the earlier segments. Compaction is
+    /// worthwhile when [`Journal::dead_bytes`] exceeds both [`Journal::live_bytes`] and the segment size.
     ///
     /// # Errors
-    /// A full disk leaves the journal as it was; any other error stops it.
+    /// If the disk is full, the journal is unchanged. Any other error stops the journal permanently.
     pub fn compact(&mut self) -> Result<(), JournalError> {
         let parts = self.snapshot_parts()?;
         let count = parts.len() as u32;
@@ -241,8 +250,8 @@ impl<D: Disk> Journal<D> {
         Ok(())
     }
 
-    /// Does one step of preparing the next segment. Call it while the node is idle. Returns true while there
-    /// is more to do.
+    /// Performs one step of preallocating the next segment, and returns true if more steps remain. Call this
+    /// method while the node is idle.
     pub fn prepare_ahead(&mut self) -> Result<bool, JournalError> {
         Ok(self.frames.prepare_ahead()?)
     }
@@ -257,7 +266,7 @@ impl<D: Disk> Journal<D> {
         Ok(())
     }
 
-    /// Encodes the live records in groups that fit into a frame. Returns at least one group, which may be
+    /// Encodes the live records in parts that each fit into a frame. Returns at least one part, which may be
     /// empty.
     fn snapshot_parts(&self) -> Result<Vec<Vec<u8>>, JournalError> {
         let limit = self.frames.largest_payload() - operation::CONTENT_HEADER;
@@ -277,7 +286,7 @@ impl<D: Disk> Journal<D> {
     fn each_record(&self, visit: &mut dyn FnMut(RecordPlace, &[u8])) -> Result<(), JournalError> {
         let mut read = (FrameNumber(0), Vec::new());
         for record in self.live.records.values() {
-            // Neighbours mostly share a frame: read and check it once.
+            // Consecutive records often share a frame, so read and verify each frame only once.
             if read.0 != record.frame {
                 read = (record.frame, self.frames.read(record.frame)?);
             }
@@ -289,19 +298,20 @@ impl<D: Disk> Journal<D> {
     }
 }
 
-/// Where the live records are. Their bytes stay on the disk.
+/// An in-memory index of the journal's live records. The records' contents stay on disk.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Live {
-    /// By the order in which they were written.
+    /// The locations of the live records, keyed by write order.
     records: BTreeMap<u64, LiveRecord>,
     registers: BTreeMap<u16, u64>,
     next_order: u64,
     groups: u64,
     live_bytes: u64,
     written_bytes: u64,
-    /// A whole snapshot has been read. Groups before it are ignored.
+    /// True once a complete compaction snapshot has been replayed. Commits that precede the snapshot are
+    /// ignored.
     complete: bool,
-    /// The snapshot that is being read, and how many of its parts have been seen.
+    /// The compaction snapshot that is being replayed, and the number of its parts seen so far.
     partial: Option<(Box<Live>, u32)>,
 }
 
@@ -314,7 +324,7 @@ struct LiveRecord {
 }
 
 impl Live {
-    /// Applies a frame. Boot and commit both use it.
+    /// Applies one frame to the index. Both startup and commit use this function.
     fn replay(&mut self, frame: FrameNumber, payload: &[u8]) -> Result<(), JournalError> {
         let undecodable = || JournalError::Undecodable { frame };
         let (content, operations) = Content::decode(payload).ok_or_else(undecodable)?;

@@ -1,4 +1,5 @@
-//! The encoding of a journal's frame: its kind, then its operations back to back.
+//! Defines the encoding of vote journal frames. A frame's payload is a header that gives its kind, followed
+//! by a sequence of operations:
 //!
 //! ```text
 //! 1 group      number u64
@@ -20,15 +21,16 @@ const PLACED: u8 = 1;
 const REGISTER: u8 = 2;
 const ERASE: u8 = 3;
 
-/// The largest size of a frame's own header, in bytes.
+/// The maximum size of the header that precedes the operations in a journal frame, in bytes.
 pub(super) const CONTENT_HEADER: usize = 17;
 
-/// The kind of a journal's frame.
+/// The header of a journal frame, which says whether the frame holds a commit or part of a compaction
+/// snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Content {
     /// The records of one commit.
     Group { number: u64 },
-    /// One part of the records that were live after `groups` groups.
+    /// One part of a compaction snapshot, which holds the records that were live after `groups` commits.
     Snapshot { groups: u64, part: u32, parts: u32 },
 }
 
@@ -67,7 +69,7 @@ impl Content {
     }
 }
 
-/// One change of the live records.
+/// A single change to the journal's records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Operation<'a> {
     Put { place: RecordPlace, bytes: &'a [u8] },
@@ -75,7 +77,7 @@ pub(crate) enum Operation<'a> {
 }
 
 impl<'a> Operation<'a> {
-    /// The length of its encoding, in bytes.
+    /// Returns the encoded length of the operation, in bytes.
     pub(super) fn length(&self) -> usize {
         match self {
             Operation::Put { place: RecordPlace::At(_), bytes } => 21 + bytes.len(),
@@ -101,8 +103,8 @@ impl<'a> Operation<'a> {
         }
     }
 
-    /// Decodes the operation at the start of `bytes` and returns its length too. A record's bytes are the
-    /// last ones in it.
+    /// Decodes the operation at the start of `bytes`, and returns it with its encoded length. The content of
+    /// a record always comes last in the encoding.
     pub(crate) fn decode(bytes: &'a [u8]) -> Option<(Self, usize)> {
         let (kind, rest) = bytes.split_first()?;
         let (place, start) = match *kind {

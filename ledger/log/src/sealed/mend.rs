@@ -1,5 +1,7 @@
-//! Writes a damaged segment again. Its table says what each frame held, and its summary has the hash that confirms every
-//! byte. So the source of the lost content need not be trusted.
+//! Repairs a damaged sealed segment by rewriting it.
+//!
+//! The segment's table lists the content of each frame, and its summary holds a hash that covers all frames.
+//! The source of the replacement data therefore need not be trusted.
 
 use super::{Row, SealedSegments, Summary, frame_at};
 use crate::disk::Disk;
@@ -12,12 +14,14 @@ use crate::segment::{new_name, segment_name};
 use crate::{FrameNumber, LogError};
 
 impl<D: Disk> SealedSegments<D> {
-    /// Replaces a segment, in one step. `rebuild` gets each damaged frame with its rows, and returns its payload. Returns
-    /// false, and changes nothing, if it has none.
+    /// Atomically replaces a damaged segment with a repaired copy.
+    ///
+    /// `rebuild` receives the number and table rows of each damaged frame, and returns the frame's payload.
+    /// If it returns `None`, this method changes nothing and returns false.
     ///
     /// # Errors
-    /// [`LogError::WrongRepair`] if the payloads are not the lost ones. [`LogError::Unreadable`] if the table is damaged,
-    /// too. The disk's.
+    /// Fails with [`LogError::WrongRepair`] if the payloads do not match the hash chain, with
+    /// [`LogError::Unreadable`] if the table is also damaged, or on a disk error.
     pub fn mend(
         &self,
         summary: &Summary,

@@ -1,13 +1,17 @@
-//! The old segments of a log that only grows. A start does not read them, and memory holds nothing for their frames.
+//! Indexes the old segments of an append-only log on disk, so that startup need not read them and their
+//! frames use no memory.
 //!
-//! A segment is *sealed* once the one after it is full, too. It is read and checked again, and gets a table with the
-//! place of each height (`N.table`), and a summary in the manifest (`shelf`). Both are derived: without them, a start
-//! reads the segments. Releases that do not know them leave them alone.
+//! A segment is *sealed* once the following segment is also full. Sealing verifies the segment again, writes
+//! a table with the location of each height (`N.table`), and adds a summary to the manifest file (`shelf`).
+//! Both files are derived data: if they are missing, startup reads the segments instead. Releases that do not
+//! know these files ignore them.
 //!
-//! **The manifest cannot mislead.** A summary names the frame that follows its segment, and the hash before that frame.
-//! That hash covers every earlier byte. A start uses the last summary with which the log on the disk really goes on.
+//! **A stale manifest is harmless.** Each summary names the frame that follows its segment and the hash that
+//! precedes that frame, which covers all earlier data. Startup uses summaries only up to the last one that
+//! matches the log on disk.
 //!
-//! Since no start reads these segments, their owner must [`SealedSegments::check`] them from time to time.
+//! Because startup never reads sealed segments, the log's owner must verify them periodically with
+//! [`SealedSegments::check`].
 
 mod mend;
 mod summary;
@@ -32,51 +36,55 @@ const DRAFT: &str = "table.draft";
 /// A frame of a segment that is being sealed.
 #[derive(Debug, Clone, Copy)]
 pub struct Frame<'a> {
-    /// Its number.
+    /// The frame's sequence number.
     pub number: FrameNumber,
-    /// Where it starts in the segment, in sectors.
+    /// The frame's offset in the segment, in sectors.
     pub sector: u32,
-    /// Its payload.
+    /// The frame's payload.
     pub payload: &'a [u8],
 }
 
-/// How the owner of a log fills its tables.
+/// Describes how the index tables of a log's sealed segments are built and retained.
 #[derive(Debug, Clone, Copy)]
 pub struct Tables {
-    /// The length of [`Row::extra`].
+    /// The length of [`Row::extra`] in every row, in bytes.
     pub extra_bytes: usize,
-    /// The rows of a segment; `None` if a frame cannot be decoded.
+    /// The function that builds a segment's table from its frames. It returns `None` if a frame cannot be
+    /// decoded.
     pub contents: fn(&[Frame<'_>]) -> Option<Contents>,
-    /// Whether the table of a removed segment stays.
+    /// True if a segment's table is retained after the segment is pruned.
     pub outlive_segments: bool,
 }
 
-/// The sealed segments of one log. One thread changes it, and any number read.
+/// The sealed (full and indexed) segments of one log. Supports one writing thread and any number of readers.
 #[derive(Debug)]
 pub struct SealedSegments<D> {
     disk: D,
     options: LogOptions,
     tables: Tables,
     known: RwLock<Known>,
-    /// The frame that was read last. It may hold hundreds of blocks that are read one after another.
+    /// A cache of the most recently read frame, which may contain hundreds of blocks that are read in
+    /// sequence.
     last: Mutex<Option<(FrameNumber, Arc<Vec<u8>>)>>,
-    /// A segment in which a read has failed.
+    /// The segment of the most recent failed read, which should be checked for damage.
     suspect: Mutex<Option<u32>>,
 }
 
 #[derive(Debug)]
 struct Known {
-    /// Where the log begins.
+    /// The start of the oldest segment that has not been pruned.
     floor: Boundary,
-    /// Of consecutive segments. Those below the floor are of removed ones.
+    /// The summaries of consecutive sealed segments, oldest first. Those before `floor` describe pruned
+    /// segments.
     summaries: Vec<Summary>,
 }
 
 impl<D: Disk> SealedSegments<D> {
-    /// Reads the manifest. It changes nothing, so the log's owner may be running.
+    /// Loads the sealed segments' summaries from the manifest. Nothing is written, so this is safe while a
+    /// node is using the log.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn open(disk: D, options: LogOptions, tables: Tables) -> Result<Self, LogError> {
         let marker = match Marker::read(&disk, options.kind) {
             Ok(Some(marker)) => marker,
@@ -89,7 +97,8 @@ impl<D: Disk> SealedSegments<D> {
         let bytes = read_from(&disk, MANIFEST, u64::from(lowest) * SUMMARY_BYTES as u64)?;
         let mut all: Vec<_> = bytes.as_chunks().0.iter().map(Summary::decode).collect();
         let kept = all.split_off(all.len().min((floor.segment - lowest) as usize));
-        // From the floor outwards, a summary counts only if it joins its neighbour.
+        // Work outwards from the start of the log in both directions, and accept a summary only if it
+        // connects to its neighbour.
         let mut summaries = Vec::new();
         let mut below = floor;
         let mut above = floor;
@@ -104,6 +113,8 @@ impl<D: Disk> SealedSegments<D> {
             above = summary.end;
             summaries.push(summary);
         }
+        // The log may have been truncated or rewritten after it was sealed, so drop trailing summaries
+        // that no longer match it.
         while let Some(last) = summaries.last().filter(|last| last.begin.segment >= floor.segment) {
             if first_frame(&disk, last.end.segment)? == Some(last.end) {
                 break;
@@ -124,28 +135,28 @@ impl<D: Disk> SealedSegments<D> {
         self.known.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Where the log begins.
+    /// Returns the start of the oldest segment that has not been pruned.
     pub fn floor(&self) -> Boundary {
         self.known().floor
     }
 
-    /// Where the segments that are not sealed begin.
+    /// Returns the start of the first unsealed segment.
     pub fn boundary(&self) -> Boundary {
         let known = self.known();
         known.summaries.last().map_or(known.floor, |last| last.end)
     }
 
-    /// Looks at the summaries, oldest first.
+    /// Calls `look` with the summaries of all sealed segments, oldest first.
     pub fn summaries<T>(&self, look: impl FnOnce(&[Summary]) -> T) -> T {
         look(&self.known().summaries)
     }
 
-    /// The summary of a segment.
+    /// Returns the summary of a segment, or `None` if the segment is not sealed.
     pub fn summary(&self, segment: u32) -> Option<Summary> {
         self.summaries(|all| all.get(segment.checked_sub(all.first()?.begin.segment)? as usize).copied())
     }
 
-    /// A segment in which a read has failed since the last call.
+    /// Returns and clears the number of the segment in which a read most recently failed.
     pub fn take_suspect(&self) -> Option<u32> {
         self.suspect.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
@@ -154,7 +165,8 @@ impl<D: Disk> SealedSegments<D> {
         *self.suspect.lock().unwrap_or_else(PoisonError::into_inner) = Some(segment);
     }
 
-    /// Whether the log's owner has removed a segment since these were opened. `disk` is the same folder.
+    /// Returns true if `segment` has been pruned according to the current marker file on `disk`, which must
+    /// be this log's directory.
     pub fn is_removed_on(&self, disk: &D, segment: u32) -> bool {
         Marker::read(disk, self.options.kind)
             .ok()
@@ -162,18 +174,18 @@ impl<D: Disk> SealedSegments<D> {
             .is_some_and(|marker| segment < marker.floor_segment)
     }
 
-    /// Whether the next segment can be sealed.
+    /// Returns true if the next segment is ready to be sealed.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn is_due(&self) -> Result<bool, LogError> {
         Ok(first_frame(&self.disk, self.boundary().segment.saturating_add(2))?.is_some())
     }
 
-    /// Seals the next segment, if it is due. Returns whether it was.
+    /// Seals the next segment if it is ready, and returns true if a segment was sealed.
     ///
     /// # Errors
-    /// [`LogError::Damaged`] if it is not whole, or the disk's.
+    /// Fails with [`LogError::Damaged`] if the segment is corrupt, or on a disk error.
     pub fn seal_next(&self) -> Result<bool, LogError> {
         if !self.is_due()? {
             return Ok(false);
@@ -186,35 +198,36 @@ impl<D: Disk> SealedSegments<D> {
         Ok(true)
     }
 
-    /// Makes the next start read this segment and all later ones.
+    /// Erases a segment's summary, so that the next startup scans this segment and all later segments.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn unseal(&self, segment: u32) -> Result<(), LogError> {
         self.write_summary(segment, &[0; SUMMARY_BYTES])
     }
 
-    /// Reads a sealed segment, and checks every frame. Returns the right table if its own is wrong.
+    /// Verifies every frame of a sealed segment. If the segment's table file is wrong, returns the correct
+    /// table.
     ///
     /// # Errors
-    /// [`LogError::Damaged`] if it is not whole, or the disk's.
+    /// Fails with [`LogError::Damaged`] if the segment is corrupt, or on a disk error.
     pub fn check(&self, summary: &Summary) -> Result<Option<Vec<u8>>, LogError> {
         let (_, table) = self.summarise(summary.begin, Some(summary.end))?;
         Ok((read_from(&self.disk, &table_name(summary.begin.segment), 0)? != table).then_some(table))
     }
 
-    /// Replaces a segment's table by the one that [`SealedSegments::check`] returned.
+    /// Replaces a segment's table file with the table that [`SealedSegments::check`] returned.
     ///
     /// # Errors
-    /// The disk's.
+    /// Fails on a disk error.
     pub fn replace_table(&self, summary: &Summary, table: &[u8]) -> Result<(), LogError> {
         self.write_file(DRAFT, &table_name(summary.begin.segment), table)
     }
 
-    /// Some rows of a segment's table.
+    /// Reads a range of rows from a segment's table.
     ///
     /// # Errors
-    /// [`LogError::Unreadable`] if the table is damaged, or the disk's.
+    /// Fails with [`LogError::Unreadable`] if the table is damaged, or on a disk error.
     pub fn rows(&self, summary: &Summary, rows: std::ops::Range<u32>) -> Result<Vec<Row>, LogError> {
         let name = table_name(summary.begin.segment);
         let length = ROW_BYTES + self.tables.extra_bytes;
@@ -235,10 +248,10 @@ impl<D: Disk> SealedSegments<D> {
         decoded.collect::<Option<_>>().ok_or_else(damaged)
     }
 
-    /// The payload of a frame in a sealed segment.
+    /// Reads and verifies the payload of a frame in a sealed segment.
     ///
     /// # Errors
-    /// [`LogError::Damaged`], or the disk's.
+    /// Fails with [`LogError::Damaged`] if the frame is corrupt or missing, or on a disk error.
     pub fn read(&self, segment: u32, frame: FrameNumber, sector: u32) -> Result<Arc<Vec<u8>>, LogError> {
         let last = || self.last.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, payload)) = last().as_ref().filter(|(number, _)| *number == frame) {
@@ -256,7 +269,7 @@ impl<D: Disk> SealedSegments<D> {
         Ok(payload)
     }
 
-    /// Notes that the log now begins at `floor`, and removes the segments below it.
+    /// Moves the start of the log to `floor`, and deletes the earlier segments.
     pub(crate) fn remove_below(&self, floor: Boundary) -> Result<(), LogError> {
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
         known.floor = floor;
@@ -272,7 +285,8 @@ impl<D: Disk> SealedSegments<D> {
         Ok(self.disk.sync_folder()?)
     }
 
-    /// Reads a segment whose frames must lead from `begin` to `end`. Returns its summary and its table.
+    /// Reads a segment, verifies that its hash chain leads from `begin` to `end`, and returns its summary and
+    /// encoded table.
     fn summarise(&self, begin: Boundary, end: Option<Boundary>) -> Result<(Summary, Vec<u8>), LogError> {
         let bytes = read_whole(&self.disk, begin.segment)?.unwrap_or_default();
         let mut frames = Vec::new();
@@ -320,7 +334,8 @@ impl<D: Disk> SealedSegments<D> {
     }
 }
 
-/// The frame at `offset` of a segment, if it is whole and follows `boundary`.
+/// Returns the frame at `offset` of a segment, if it is intact and has the number and previous hash given by
+/// `boundary`.
 fn frame_at(bytes: &[u8], offset: usize, boundary: Boundary) -> Option<(FrameHeader, &[u8])> {
     let header = FrameHeader::decode(bytes.get(offset..)?)?;
     let payload = bytes.get(offset + FRAME_HEADER..)?.get(..header.length as usize)?;
@@ -328,7 +343,8 @@ fn frame_at(bytes: &[u8], offset: usize, boundary: Boundary) -> Option<(FrameHea
     (follows && header.vouches_for(payload)).then_some((header, payload))
 }
 
-/// How a segment begins; `None` if it has no first frame.
+/// Returns the number and previous hash of a segment's first frame, or `None` if there is no valid first
+/// header.
 fn first_frame<D: Disk>(disk: &D, segment: u32) -> Result<Option<Boundary>, LogError> {
     let mut bytes = [0; FRAME_HEADER];
     match disk.open(&segment_name(segment)).and_then(|file| file.read_at(FRAMES_START as u64, &mut bytes)) {
@@ -342,7 +358,8 @@ fn first_frame<D: Disk>(disk: &D, segment: u32) -> Result<Option<Boundary>, LogE
     }))
 }
 
-/// A derived file from an offset on. A missing one is empty, and so is one that is longer than any of them can be.
+/// Reads a manifest or table file from `offset` to its end. A missing or implausibly large file is treated as
+/// empty.
 fn read_from<D: Disk>(disk: &D, name: &str, offset: u64) -> Result<Vec<u8>, LogError> {
     let file = match disk.open(name) {
         Err(DiskError::NotFound { .. }) => return Ok(Vec::new()),

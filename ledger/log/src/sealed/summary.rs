@@ -1,9 +1,10 @@
-//! The records of the manifest and the rows of the tables. Each has a fixed length, and ends with its CRC-32.
+//! Defines the segment summaries in the manifest and the rows of the segment tables. Each record has a fixed
+//! length, and ends with its CRC-32:
 //!
 //! ```text
 //! summary  two boundaries (segment u32, frame u64, hash [32]), size of the segment u32, rows u32, low u64, next u64,
 //!          restarts u8, below [32], top [32]
-//! row      height u64, frame u64, sector u32, place in the payload u32, the owner's bytes
+//! row      height u64, frame u64, sector u32, offset in the payload u32, extra data
 //! ```
 
 use synod_types::B256;
@@ -12,63 +13,65 @@ use crate::FrameNumber;
 use crate::layout::{array, number32};
 
 pub(super) const SUMMARY_BYTES: usize = 2 * 44 + 25 + 64 + 4;
-/// Without the owner's bytes.
+/// The encoded size of a table row in bytes, excluding its `extra` data.
 pub(super) const ROW_BYTES: usize = 24 + 4;
 
-/// The beginning of a segment.
+/// The position in the log's hash chain at which a segment begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Boundary {
-    /// The segment.
+    /// The segment's number.
     pub segment: u32,
-    /// Its first frame.
+    /// The number of the segment's first frame.
     pub frame: FrameNumber,
-    /// The hash of the frame before.
+    /// The hash of the frame that precedes the segment.
     pub previous: B256,
 }
 
-/// The place of something that has a height.
+/// A row of a sealed segment's table, which locates the record (such as a block) for one height.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
-    /// The height.
+    /// The block height that the record belongs to.
     pub height: u64,
-    /// The frame.
+    /// The number of the frame that contains the record.
     pub frame: FrameNumber,
-    /// Where the frame starts in the segment, in sectors.
+    /// The frame's offset in the segment, in sectors.
     pub sector: u32,
-    /// The place in the payload.
+    /// The byte offset of the record in the frame's payload.
     pub at: u32,
-    /// The owner's bytes.
+    /// Fixed-length data specific to the kind of log, such as a block's header.
     pub extra: Vec<u8>,
 }
 
-/// The heights in a segment, and how they join the chain. A log that is no chain leaves the last three fields empty.
+/// The heights stored in a segment, and how they connect to the chain. A log that does not store blocks
+/// leaves `restarts`, `below` and `top` at their defaults.
 #[derive(Debug, Clone, Default)]
 pub struct Contents {
-    /// Sorted by height.
+    /// The rows of the segment's table, sorted by height.
     pub rows: Vec<Row>,
-    /// The lowest height that the segment has or removes.
+    /// The lowest height that the segment stores, or removes by a rewind.
     pub low: u64,
-    /// One past its last height.
+    /// The height that follows the segment's last height.
     pub next: u64,
-    /// Whether the chain begins anew in it.
+    /// True if the chain restarts from a snapshot in this segment.
     pub restarts: bool,
-    /// The hash of the block below `low`.
+    /// The hash of the block at height `low - 1`.
     pub below: B256,
-    /// The hash of the block below `next`.
+    /// The hash of the block at height `next - 1`.
     pub top: B256,
 }
 
-/// A sealed segment. The fields from `low` on are those of its [`Contents`].
+/// The manifest's entry for a sealed segment. `low` and the following fields are copied from the segment's
+/// [`Contents`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(missing_docs, reason = "see Contents")]
 pub struct Summary {
-    /// Its beginning.
+    /// The start of this segment.
     pub begin: Boundary,
-    /// The next one's beginning.
+    /// The start of the following segment.
     pub end: Boundary,
-    /// Its size in bytes.
+    /// The size of the segment file, in bytes.
     pub bytes: u32,
-    /// The number of rows in its table.
+    /// The number of rows in the segment's table.
     pub rows: u32,
     pub low: u64,
     pub next: u64,
@@ -117,7 +120,8 @@ impl Summary {
     }
 }
 
-/// A row's checksum also covers its number and its segment's last hash, so a table of another segment does not pass.
+/// Returns the extra input to a row's checksum: the row number and the segment's last frame hash. A row from
+/// another segment's table thus fails the check.
 fn row_context(summary: &Summary, at: u32) -> Vec<u8> {
     [&summary.end.previous.0[..], &at.to_be_bytes()].concat()
 }

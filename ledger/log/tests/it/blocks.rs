@@ -1,5 +1,6 @@
-//! The block log against a naive model: reopening gives the view of the last commit, through crashes at every
-//! operation, rewinds, restarts and trims; lost blocks are named and come back only by the right bytes.
+//! Tests the block log against a simple model. Reopening must restore the last commit after rewinds,
+//! restarts, pruning, and a crash at any operation. Lost blocks must be identified, and only their original
+//! bytes may be accepted as a repair.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The frame log on a simulated disk: crash points at every operation, a failing device, a full disk, trimming. The
-//! model is the list of acknowledged frames.
+//! Tests the frame log on a simulated disk, with a crash at every operation, device failures, a full disk and
+//! pruning. The model is the list of acknowledged frames.
 
 use synod_log::disk::{Choices, Disk, DiskError, Faults, PowerCut, SimDisk};
 use synod_log::{FrameLog, FrameNumber, LogError, LogKind, LogOptions, create, open};

@@ -1,5 +1,6 @@
-//! The journal: every vote acknowledged is there after a crash anywhere, compaction or not; and a journal that is
-//! missing, rolled back or damaged says so instead of looking empty (GEN-3).
+//! Tests that the vote journal keeps every acknowledged vote through a crash at any point, including during
+//! compaction. A missing, rolled-back or damaged journal must report an error instead of appearing empty
+//! (GEN-3).
 
 use std::collections::BTreeMap;
 

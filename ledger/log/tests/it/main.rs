@@ -1,4 +1,4 @@
-//! The logs through their public interface, on simulated and real disks.
+//! Tests the logs through their public interface, on simulated and real disks.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,5 @@
-//! The logs over a real folder: what one process wrote the next one reads, and only one holds it at a time.
+//! Tests the logs in a real directory: data persists after reopening, and only one process can hold a log at
+//! a time.
 
 use std::path::Path;
 

@@ -1,6 +1,8 @@
-//! A block log with group commits and reorganisations is damaged in its middle. The lost blocks are found by following
-//! hashes down from the last good tip, and are fetched from "peers". Then the log is repaired in place. If a lost block
-//! had left the chain and no peer has it, a copy of the chain replaces the log.
+//! Tests the repair of damage in the middle of a block log that has group commits and reorganisations.
+//!
+//! The lost blocks are identified by following hashes down from the last intact tip, and are fetched from
+//! simulated peers. The log is then repaired in place. If a lost block was stale and no peer has it, a copy
+//! of the chain replaces the log.
 
 #![allow(deprecated)]
 

@@ -1,6 +1,6 @@
-//! The frame log when its bytes change at rest: cut at any byte, flipped at every position, sectors zeroed,
-//! misdirected and forgotten. Torn tails are repaired, the middle is refused until it is repaired, and nothing
-//! wrong is ever served.
+//! Tests the frame log against corruption at rest: truncation and bit flips at every position, and zeroed,
+//! misdirected or lost sector writes. A torn tail must be cleared, damage in the middle must be reported
+//! until it is repaired, and wrong data must never be returned.
 
 use synod_log::disk::{Choices, Disk, SimDisk};
 use synod_log::{DamagedLog, FrameLog, FrameNumber, LogError, Opened, Report, open};

@@ -1,4 +1,4 @@
-//! A log with sealed segments has the chain of one that reads everything.
+//! Tests that a log with sealed segments yields the same chain as a log that is read in full.
 
 use std::sync::Arc;
 

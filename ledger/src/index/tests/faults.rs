@@ -1,5 +1,6 @@
-//! The power fails, or the disk fills up, in the steps of migrating, sealing, checkpointing, merging, rewinding and
-//! pruning. `SYNOD_STORAGE_STRIDE=1` tries every step; by default, one in 23 is tried.
+//! Injects power failures and a full disk into each step of migration, sealing, checkpointing, merging,
+//! rewinding and pruning. By default one step in 23 is tested; set `SYNOD_STORAGE_STRIDE=1` to test all
+//! steps.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 

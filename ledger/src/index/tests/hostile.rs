@@ -1,4 +1,4 @@
-//! Hostile bytes in the index's entries (STO-9): they are refused or read, and never cause a panic.
+//! Tests that hostile bytes in index entries are either rejected or decoded, and never cause a panic (STO-9).
 
 use synod_types::Height;
 

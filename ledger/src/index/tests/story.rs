@@ -1,4 +1,4 @@
-//! A chain with every kind of change, and a machine that stores it.
+//! Test fixtures: a chain that contains every kind of state change, and a simulated machine that stores it.
 
 use std::error::Error;
 use std::sync::{Arc, LazyLock};

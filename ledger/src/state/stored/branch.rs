@@ -1,8 +1,11 @@
-//! The pages above the buckets. A branch divides a prefix of whole bytes by the next eight bits. Each key with that prefix
-//! belongs to exactly one of its links.
+//! Encodes branches, the inner pages of the stored state tree.
 //!
-//! On the disk, each link has its number of further bits, its kind, its pack and its hash. The bits follow from the links
-//! before it. In memory they stand in front, one byte for each link, so that a search reads nothing else.
+//! A branch covers a key prefix of whole bytes, and divides it among its links by up to eight further bits.
+//! Each key with that prefix belongs to exactly one link.
+//!
+//! On disk, a link stores the number of further bits, its page kind, its pack number and its hash. The bits
+//! themselves are implied by the preceding links. In memory, these bits are placed in an array at the front
+//! of the page, one byte per link, so that a search reads only that array.
 
 use serde::{Deserialize, Serialize};
 use synod_types::B256;
@@ -11,23 +14,25 @@ use synod_types::codec::fixed;
 use crate::compact::Input;
 use crate::trie::cold::{Piece, Prefix, root_of};
 
-/// An encoded link in a branch.
+/// The encoded size of one child link in a branch page, in bytes.
 pub(super) const LINK_BYTES: usize = 42;
 
-/// Names a page.
+/// A reference to a page of the stored state tree, with its key prefix, location and hash.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Link {
     pub(super) prefix: Prefix,
     pub(super) is_branch: bool,
-    /// The pack that has the page. It is 0 for an empty bucket, which has no page.
+    /// The number of the pack (a database value with several pages) that holds the page, or 0 for an empty
+    /// leaf page, which is not stored.
     pub(super) pack: u64,
-    /// The root of the leaves below; zero without any.
+    /// The Merkle root of the page's subtree, or zero if the subtree is empty.
     #[serde(with = "fixed")]
     pub(super) hash: B256,
 }
 
 impl Link {
-    /// The key of a page of format 1. In place of a pack, its link has the number of the update that wrote it.
+    /// Returns the page's database key in the old format 1, which stores each page separately. In that
+    /// format, `pack` is the number of the update that wrote the page.
     pub(super) fn unpacked_key(&self) -> Vec<u8> {
         [b"p", self.prefix.bytes(), &[self.prefix.length], &self.pack.to_be_bytes()].concat()
     }
@@ -37,12 +42,12 @@ impl Link {
     }
 }
 
-/// The root of the leaves below these links; zero without any.
+/// Returns the combined Merkle root of the subtrees in `links`, or zero if they are all empty.
 pub(super) fn root(links: &[Link]) -> B256 {
     root_of(&links.iter().filter_map(Link::piece).collect::<Vec<_>>()).unwrap_or_default()
 }
 
-/// A branch as it is in memory. The disk has it without the first `links.len()` bytes.
+/// Encodes a branch page in its in-memory form. The on-disk form omits the first `links.len()` bytes.
 pub(super) fn encode(above: Prefix, links: &[Link]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(links.len() * (1 + LINK_BYTES));
     bytes.extend(links.iter().map(|link| link.prefix.bits[usize::from(above.length / 8)]));
@@ -54,7 +59,7 @@ pub(super) fn encode(above: Prefix, links: &[Link]) -> Vec<u8> {
     bytes
 }
 
-/// Reads a branch from the disk. The caller compares its hash.
+/// Decodes the on-disk form of a branch page. The caller must verify the page's hash.
 pub(super) fn decode(above: Prefix, bytes: &[u8]) -> Option<Vec<Link>> {
     let mut links = Vec::with_capacity(bytes.len() / LINK_BYTES);
     let mut next = 0_u16;
@@ -66,7 +71,7 @@ pub(super) fn decode(above: Prefix, bytes: &[u8]) -> Option<Vec<Link>> {
     (next == 256).then_some(links)
 }
 
-/// The links of a branch in memory, from the one that has the key.
+/// Iterates over the links of an in-memory branch page, starting at the link that covers `key`.
 pub(super) fn links_from(above: Prefix, page: &[u8], key: B256) -> impl Iterator<Item = Link> {
     let (bits, links) = page.split_at(page.len() / (1 + LINK_BYTES));
     let first = bits.partition_point(|bits| *bits <= key[usize::from(above.length / 8)]) - 1;
@@ -86,6 +91,6 @@ fn decode_link(above: Prefix, bits: u8, bytes: &[u8]) -> Option<Link> {
     prefix.bits[usize::from(above.length / 8)] = bits;
     let pack = u64::from_be_bytes(input.array()?);
     let hash = B256::new(input.array()?);
-    // Otherwise damage could pass for an empty bucket.
+    // Only an empty bucket may have no pack. Otherwise a corrupted pack number could make a page look empty.
     (pack > 0 || (hash.is_zero() && kind == 0)).then_some(Link { prefix, is_branch: kind == 1, pack, hash })
 }

@@ -1,7 +1,7 @@
-//! The pages with the leaves.
+//! Encodes buckets, the leaf pages of the stored state tree.
 //!
-//! On the disk a bucket is its encoded items, in the order of their keys. In memory these are divided into groups, each with
-//! its hash. So a change of one leaf hashes only its group again.
+//! On disk, a bucket is a sequence of encoded entries in key order. In memory, the entries are divided into
+//! small groups with cached hashes, so changing one leaf rehashes only the leaves of its group.
 
 use synod_types::B256;
 
@@ -11,21 +11,23 @@ use crate::state::item::{Item, Name};
 use crate::trie::Leaf;
 use crate::trie::cold::{Piece, Prefix, root_of};
 
-/// A bucket with more leaves is divided. (Few in tests, so that small states have several levels of branches.)
+/// The maximum number of leaves in a bucket before it is split. Tests use fewer, so that small states have
+/// several levels of branches.
 pub(super) const BUCKET_LEAVES: usize = if cfg!(test) { 4 } else { 32 };
 const GROUP_LEAVES: usize = if cfg!(test) { 2 } else { 4 };
 const CHECKED: &str = "a bucket in memory was checked or written here";
 
-/// A leaf with its item.
+/// A state entry together with its tree leaf (hashed key and value hash).
 pub(super) type Entry = (Leaf, Item);
 
-/// A bucket in memory: its groups, encoded like the pages of a pack. Each key below it belongs to exactly one group.
+/// The in-memory form of a leaf page of the stored state tree. It is a sequence of groups of entries, framed
+/// like the pages of a pack, whose prefixes partition the page's key range.
 #[derive(Debug)]
 pub(super) struct Bucket(pub(super) Vec<u8>);
 
 struct Group<'a> {
     prefix: Prefix,
-    /// Zero without leaves.
+    /// The Merkle root of the group's leaves, or zero if the group is empty.
     hash: B256,
     leaves: u8,
     items: &'a [u8],
@@ -48,7 +50,8 @@ impl Bucket {
         bucket
     }
 
-    /// The same with some changes. It may have too many leaves.
+    /// Returns a copy of the bucket with the sorted `changes` applied. The result may exceed the leaf limit,
+    /// and must then be split.
     pub(super) fn changed(&self, mut changes: &[(B256, Option<Item>)]) -> Self {
         let mut bucket = Self(Vec::with_capacity(self.0.len() + 128));
         for group in self.groups() {
@@ -68,23 +71,24 @@ impl Bucket {
         self.groups().flat_map(|group| group.entries()).collect()
     }
 
-    /// The root of its leaves; zero without any.
+    /// Returns the Merkle root of the bucket's leaves, or zero if the bucket is empty.
     pub(super) fn hash(&self) -> B256 {
         root_of(&self.groups().filter_map(|group| group.piece()).collect::<Vec<_>>()).unwrap_or_default()
     }
 
-    /// Its bytes on the disk, in parts.
+    /// Returns the bucket's on-disk encoding, as slices to be concatenated.
     pub(super) fn encoded(&self) -> Vec<&[u8]> {
         self.groups().map(|group| group.items).collect()
     }
 
-    /// The item with this name, whose hash is the key.
+    /// Looks up the entry `name` in the bucket. `key` must be the hashed tree key of `name`.
     pub(super) fn item(&self, name: &Name, key: &B256) -> Option<Item> {
         let mut input = Input(self.groups().find(|group| group.prefix.covers(key))?.items);
         std::iter::from_fn(|| Item::read(&mut input)).find(|item| item.name() == *name)
     }
 
-    /// The pieces below a prefix: leaves near the key, and whole groups elsewhere.
+    /// Returns the bucket's content under `prefix`, for loading into the in-memory tree. The group that
+    /// contains `key` is returned as leaves, and the other groups as hashes.
     pub(super) fn below(&self, prefix: Prefix, key: &B256) -> Vec<Piece> {
         let mut pieces = Vec::with_capacity(BUCKET_LEAVES / 2);
         for group in self.groups() {
@@ -121,7 +125,8 @@ impl Bucket {
     }
 }
 
-/// Reads items that have a prefix. The caller compares their hash.
+/// Decodes a bucket's entries, and checks that their keys are sorted and start with `prefix`. The caller must
+/// verify the bucket's hash.
 pub(super) fn decode(prefix: Prefix, bytes: &[u8]) -> Option<Vec<Entry>> {
     let mut input = Input(bytes);
     let mut entries = Vec::<Entry>::with_capacity(bytes.len() / 32);
@@ -136,19 +141,19 @@ pub(super) fn decode(prefix: Prefix, bytes: &[u8]) -> Option<Vec<Entry>> {
     Some(entries)
 }
 
-/// The root of these leaves; zero without any.
+/// Returns the Merkle root of `entries`, or zero if there are none.
 pub(super) fn root(entries: &[Entry]) -> B256 {
     root_of(&entries.iter().map(|(leaf, _)| Piece::Leaf(*leaf)).collect::<Vec<_>>()).unwrap_or_default()
 }
 
-/// Divides entries by the first bit after their prefix.
+/// Splits sorted entries in two by the first key bit after `prefix`.
 pub(super) fn halves(prefix: Prefix, entries: &[Entry]) -> [(Prefix, &[Entry]); 2] {
     let [left, right] = prefix.halves();
     let (lower, upper) = entries.split_at(entries.partition_point(|(leaf, _)| left.covers(&leaf.key)));
     [(left, lower), (right, upper)]
 }
 
-/// The entries after sorted changes.
+/// Applies the sorted `changes` to `entries`, and returns the result in key order.
 pub(super) fn merged(mut entries: Vec<Entry>, changes: &[(B256, Option<Item>)]) -> Vec<Entry> {
     entries.retain(|(leaf, _)| changes.binary_search_by_key(&leaf.key, |(key, _)| *key).is_err());
     entries.extend(changes.iter().filter_map(|(key, item)| {

@@ -1,7 +1,7 @@
-//! Pages that were read or written lately, and checked.
+//! Caches recently read or written pages of the stored state tree, which are already verified.
 //!
-//! They lie one after another in large chunks, which are reused in turn. With an allocation for each page, the allocator
-//! takes a third of a transfer's time, and its gaps as much memory as the pages.
+//! Pages are packed into large chunks of memory that are recycled in rotation. With one allocation per page,
+//! the allocator would take a third of a transfer's time, and fragmentation would double the memory use.
 
 use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
@@ -9,13 +9,17 @@ use std::ops::Range;
 use super::branch::Link;
 
 const CHUNK_BYTES: usize = 256 * 1024;
-/// A chunk's last page may end this far behind it without a new allocation.
+/// The spare capacity at the end of each chunk, which lets the last page overrun the chunk size without a
+/// reallocation.
 const OVERHANG_BYTES: usize = 16 * 1024;
 
-/// A page's place in the index. Two pages may have the same one, so the cache compares their hashes and prefixes,
-/// too. The hash alone is not enough: it is zero for every branch whose leaves were all removed.
+/// The shortened key under which a page is cached.
 ///
-/// A bucket keeps its key when it moves to another pack. The hash of a branch does not cover where its children are.
+/// Keys can collide, so a lookup also compares the page's full hash and prefix. The hash alone is not enough,
+/// because it is zero for every branch whose leaves were all removed.
+///
+/// A bucket keeps its key when it moves to another pack on disk. A branch's key includes its pack number,
+/// because its hash does not cover the locations of its children.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Key {
     Bucket { hash: u64, depth: u8 },
@@ -32,13 +36,14 @@ impl From<&Link> for Key {
     }
 }
 
-/// Where a page is, behind its hash and its prefix.
+/// The location of a cached page within a chunk. The byte range holds the page's hash, its prefix and its
+/// content.
 #[derive(Debug, Clone, Copy)]
 struct Place {
     chunk: u32,
     start: u32,
     end: u32,
-    /// Whether it was read since its chunk was last compacted.
+    /// True if the page has been read since its chunk was last compacted.
     is_used: bool,
 }
 
@@ -51,7 +56,7 @@ impl Place {
 #[derive(Debug)]
 struct Chunk {
     bytes: Vec<u8>,
-    /// Each page's key and start, also of those that were dropped.
+    /// The key and start offset of each page in the chunk, including pages that have since been evicted.
     pages: Vec<(Key, u32)>,
 }
 
@@ -59,9 +64,9 @@ struct Chunk {
 pub(super) struct Cache {
     index: HashMap<Key, Place>,
     chunks: Vec<Chunk>,
-    /// The chunks' numbers, oldest first. The last one takes new pages.
+    /// The indexes of the chunks, oldest first. New pages are added to the last chunk.
     order: VecDeque<u32>,
-    /// The bytes of the pages in the index.
+    /// The total size of the cached branch pages, in bytes.
     branch_bytes: usize,
     bucket_bytes: usize,
     room_bytes: usize,
@@ -105,7 +110,10 @@ impl Cache {
         }
     }
 
-    /// Adds a chunk if live pages fill two thirds of the others and there is room for it, or else compacts the oldest ones.
+    /// Returns a chunk that can take a new page, or `None` if the cache is disabled.
+    ///
+    /// If the current chunk is full, a new chunk is allocated, provided that the budget allows it and the
+    /// existing chunks are at least two thirds live. Otherwise the oldest chunks are compacted.
     fn chunk_with_room(&mut self) -> Option<u32> {
         let size = Some(CHUNK_BYTES.min(self.room_bytes / 4)).filter(|size| *size > 0)?;
         while self.order.back().is_none_or(|last| self.chunks[*last as usize].bytes.len() >= size) {
@@ -122,7 +130,9 @@ impl Cache {
         self.order.back().copied()
     }
 
-    /// Keeps the pages that were used. Others stay, too, while that leaves a third of the cache free; branches first.
+    /// Compacts a chunk, evicting the pages that were not read since its last compaction. Nothing is evicted
+    /// while the cache is under two thirds full, and branch pages are kept while they fill less than half of
+    /// it.
     fn compact(&mut self, chunk: u32) {
         let keeps_branches = self.branch_bytes < self.room_bytes / 2;
         let keeps_all = self.branch_bytes + self.bucket_bytes < self.room_bytes / 3 * 2;

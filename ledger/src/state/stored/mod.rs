@@ -1,14 +1,17 @@
-//! The state in sled: every account, slot and piece of code, as of the last checkpoint.
+//! Stores the state as of the last checkpoint in sled, including every account, storage slot and contract
+//! code.
 //!
-//! **Buckets and branches.** The state tree is cut into *buckets* of at most 32 leaves. They are cut by
-//! count, so keys that somebody ground to share a prefix only make the tree deeper. Above them are *branches*, each with
-//! the hashes of the next eight bits. The manifest names the top page. So a start reads one value, whatever the size.
+//! **Buckets and branches.** The state tree is divided into leaf pages (*buckets*) of at most 32 leaves.
+//! Buckets are split by count, so keys that an attacker has ground to share a prefix only make the tree
+//! deeper. The inner pages (*branches*) each hold the subtree hashes for the next eight key bits. A manifest
+//! points to the root page, so opening the store reads one value, regardless of the state's size.
 //!
-//! **Each read checks itself.** A page's hash is computed and compared with the one in the page above it, and the top
-//! one is the block's state root.
+//! **Every read is verified.** A page's hash is compared with the hash in its parent page, and the root
+//! page's hash is the block's state root.
 //!
-//! **Pages never change.** A checkpoint writes new ones into [packs](pack), then the manifest (STO-2). A [`Version`]
-//! stays readable for as long as somebody holds it: the packs that only it needs are removed afterwards (STO-6).
+//! **Pages are immutable.** A checkpoint writes new pages into [packs](pack), and then replaces the manifest
+//! (STO-2). A [`Version`] stays readable while it is referenced, and the packs that only it needs are deleted
+//! afterwards (STO-6).
 
 mod branch;
 mod bucket;
@@ -39,7 +42,7 @@ const FORMAT: u32 = 2;
 const MANIFEST_KEY: &[u8] = b"manifest";
 const CODE: u8 = b'c';
 
-/// The pages, and the cache in front of them.
+/// The database of state tree pages, with its page cache.
 struct Store {
     pages: Arc<dyn Pages>,
     cache: Mutex<Cache>,
@@ -50,7 +53,8 @@ impl Store {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Calls `read` with a page as it is in memory. The cache is locked meanwhile.
+    /// Calls `read` with the in-memory form of a page, loading and caching the page if necessary. The cache
+    /// may be locked during the call.
     fn page<T>(&self, link: &Link, read: impl FnOnce(&[u8]) -> T) -> Result<T, StoreError> {
         if let Some(page) = self.cache().get(link) {
             return Ok(read(page));
@@ -73,12 +77,12 @@ impl Store {
         }
     }
 
-    /// The link in a branch that has the key.
+    /// Returns the child of the branch page `link` that covers `key`.
     fn child(&self, link: &Link, key: B256) -> Result<Link, StoreError> {
         self.page(link, |page| branch::links_from(link.prefix, page, key).next().expect("each key has one"))
     }
 
-    /// The links in a branch that are below a prefix.
+    /// Returns the children of the branch page `link` that lie under `prefix`.
     fn children(&self, link: &Link, prefix: Prefix) -> Result<Vec<Link>, StoreError> {
         self.page(link, |page| {
             let links = branch::links_from(link.prefix, page, prefix.bits);
@@ -98,7 +102,7 @@ impl Store {
         })
     }
 
-    /// Reads a page from the disk. `check` decodes it and compares its hash.
+    /// Reads a page from disk, bypassing the cache. `check` must decode the page and verify its hash.
     fn load<T>(&self, link: &Link, check: impl FnOnce(&[u8]) -> Option<T>) -> Result<T, StoreError> {
         let page = match link.pack {
             0 => check(&[]),
@@ -125,11 +129,11 @@ struct Manifest {
     commitment: Commitment,
     top: Link,
     leaves: u64,
-    /// The bytes of all pages and all code.
+    /// The total size of all live pages and all code, in bytes.
     bytes: u64,
-    /// The number of updates that were written in format 1.
+    /// The number of checkpoints that this store wrote in the old format 1.
     generation: u64,
-    /// Format 1 lacks this field.
+    /// The bookkeeping for the packs in which pages are stored. Manifests of format 1 do not have this field.
     packs: Packs,
 }
 
@@ -148,7 +152,7 @@ impl Manifest {
     }
 }
 
-/// The stored state after one block.
+/// An immutable, on-disk checkpoint of the state after one block.
 pub(crate) struct Version {
     store: Arc<Store>,
     manifest: Manifest,
@@ -177,17 +181,19 @@ impl Version {
         self.manifest.leaves
     }
 
-    /// The bytes of all pages and all code.
+    /// Returns the total size of the checkpoint's pages and code, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.manifest.bytes
     }
 
-    /// About the same, with the replaced pages that wait for cleaning.
+    /// Returns the approximate size of the stored data in bytes, including obsolete pages that await garbage
+    /// collection.
     pub(crate) fn stored_bytes(&self) -> u64 {
         self.manifest.bytes.max(self.manifest.packs.bytes)
     }
 
-    /// Whether the store has pages of format 1. They are slower to read, and no cleaning removes them.
+    /// Returns true if the store has pages in the old format 1, which are slower to read and are never
+    /// garbage-collected.
     pub(crate) fn has_unpacked_pages(&self) -> bool {
         self.manifest.generation > 0
     }
@@ -205,13 +211,13 @@ impl Version {
         Ok(self.store.pages.page(&code_key(hash))?.map(Bytes::from))
     }
 
-    /// The hashes of all code. Later versions' code is among it.
+    /// Returns the hashes of all stored code, including code added by later checkpoints.
     pub(crate) fn code_hashes(&self) -> Result<Vec<B256>, StoreError> {
         let keys = self.store.pages.keys(&[CODE])?;
         Ok(keys.iter().filter_map(|key| B256::try_from(&key[1..]).ok()).collect())
     }
 
-    /// Every leaf in the order of the keys. It leaves the cache as it is.
+    /// Iterates over all entries of the checkpoint in key order, bypassing the page cache.
     pub(crate) fn items(&self) -> impl Iterator<Item = Result<Entry, StoreError>> + '_ {
         let mut ahead = vec![self.manifest.top];
         let mut open = Vec::new().into_iter();
@@ -252,8 +258,8 @@ impl ColdPart for Version {
     }
 }
 
-/// The value of a read that execution depends on. If it failed, there is no answer at all, because "an empty account"
-/// would be a fork. The store has sounded its alarm, and the thread unwinds.
+/// Unwraps the result of a state read, and unwinds the thread if the read failed. Falling back to an empty
+/// account would fork the chain. The store has already reported the failure through its callback.
 pub(crate) fn or_stop<T>(read: Result<T, StoreError>) -> T {
     read.unwrap_or_else(|error| stop(&error))
 }
@@ -266,7 +272,7 @@ fn code_key(hash: &B256) -> Vec<u8> {
     [&[CODE], hash.as_slice()].concat()
 }
 
-/// Splits off the first elements, as long as they belong.
+/// Removes and returns the leading elements of `all` for which `belongs` is true.
 fn take_while<'a, T>(all: &mut &'a [T], belongs: impl Fn(&T) -> bool) -> &'a [T] {
     let count = all.iter().take_while(|one| belongs(one)).count();
     all.split_off(..count).unwrap_or_default()

@@ -1,33 +1,39 @@
-//! Packs: sled's values, each with a few pages that were written together.
+//! Defines packs, the values stored in sled. Each pack holds a few state tree pages that were written
+//! together.
 //!
-//! Packs are numbered, and form a queue. New ones are added at its end, and the oldest are removed after their live pages
-//! were copied, as in a log-structured file system. So sled never loads a leaf of its own tree in order to change it.
+//! Packs are numbered, and form a queue as in a log-structured file system. New packs are appended, and
+//! garbage collection (*cleaning*) copies the live pages out of the oldest packs and then deletes them. As a
+//! result, sled never has to load one of its own leaves just to modify it.
 
 use serde::{Deserialize, Serialize};
 
 use crate::compact::Input;
 use crate::trie::cold::Prefix;
 
-/// The number of the first pack. A link with a lower one is of format 1, where each page is a value of its own.
+/// The number of the first pack. A lower number in a link denotes the old format 1, in which each page is a
+/// separate database value.
 pub(super) const FIRST_PACK: u64 = 1 << 63;
-/// A pack is closed at this size. sled reads about eight values at once, so larger packs cost time and memory.
+/// The size at which a pack of pages is closed, in bytes. sled reads about eight values at once, so larger
+/// packs cost time and memory.
 pub(super) const PACK_BYTES: usize = if cfg!(test) { 200 } else { 2_560 };
-/// Cleaning begins when the packs are so many times as large as their live pages.
+/// The ratio of stored bytes to live bytes above which garbage collection of old packs starts.
 const SPACE_FACTOR: u64 = 2;
-/// For each byte that a checkpoint replaces, the next one cleans at most so many.
+/// The maximum number of bytes that a checkpoint garbage-collects for each byte that the previous checkpoint
+/// made obsolete.
 const CLEANING_FACTOR: u64 = 2;
 
-/// The queue of packs, as a manifest has it.
+/// The bounds and size of the queue of packs (stored groups of pages), as recorded in a checkpoint's
+/// manifest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Packs {
-    /// Those below this one were removed.
+    /// The number of the oldest pack that has not been deleted.
     pub(super) stored_from: u64,
-    /// This version needs none below this one.
+    /// The number of the oldest pack that this checkpoint needs.
     pub(super) first: u64,
     pub(super) next: u64,
-    /// The bytes of the pages from `first` on, live or not.
+    /// The total size of the live and obsolete pages in the packs from `first` on, in bytes.
     pub(super) bytes: u64,
-    /// The bytes of the pages that were replaced since the last cleaning.
+    /// The total size of the pages made obsolete since the last garbage collection, in bytes.
     pub(super) replaced_bytes: u64,
 }
 
@@ -38,7 +44,7 @@ impl Default for Packs {
 }
 
 impl Packs {
-    /// How many bytes are to be left after the next cleaning.
+    /// Returns the total size, in bytes, to which the next garbage collection should shrink the packs.
     pub(super) fn cleaning_goal(&self, live_bytes: u64) -> u64 {
         self.bytes.saturating_sub(CLEANING_FACTOR * self.replaced_bytes).max(SPACE_FACTOR * live_bytes)
     }
@@ -48,8 +54,8 @@ pub(super) fn key(pack: u64) -> Vec<u8> {
     [b"q".as_slice(), &pack.to_be_bytes()].concat()
 }
 
-/// Adds a page to a pack: its prefix's length and bits, its own length, and its parts. No pack has a prefix twice. Returns
-/// the page's length.
+/// Appends a page to a pack, and returns the page's length. The encoding is the prefix length, the prefix
+/// bits, the page length and the concatenated `parts`. Prefixes must be unique within a pack.
 pub(super) fn append(pack: &mut Vec<u8>, prefix: Prefix, parts: &[&[u8]]) -> u64 {
     let length: usize = parts.iter().map(|part| part.len()).sum();
     pack.push(prefix.length);
@@ -59,7 +65,7 @@ pub(super) fn append(pack: &mut Vec<u8>, prefix: Prefix, parts: &[&[u8]]) -> u64
     length as u64
 }
 
-/// The pages in a pack, up to the first malformed one.
+/// Iterates over the pages in a pack, stopping at the first malformed page.
 pub(super) fn pages(pack: &[u8]) -> impl Iterator<Item = (Prefix, &[u8])> {
     let mut input = Input(pack);
     std::iter::from_fn(move || {

@@ -1,4 +1,5 @@
-//! The stored tree and a trie with cold links, against a trie in memory. The keys are chosen, as an attacker would.
+//! Compares the stored tree and a partly loaded trie with a complete in-memory trie, using adversarially
+//! chosen keys.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Writes the next version of the stored state.
+//! Writes a new checkpoint (version) of the stored state, and garbage-collects old pages along the way.
 
 use synod_types::{B256, Commitment, Header, mutant};
 
@@ -11,11 +11,11 @@ use crate::state::item::Item;
 use crate::store::{StoreError, Write};
 use crate::trie::cold::Prefix;
 
-/// Pages are written in batches of about this size.
+/// The approximate size of each batch of writes to the database, in bytes.
 const BATCH_BYTES: usize = if cfg!(test) { 2 * 1024 } else { 32 * 1024 };
 
 impl Versions {
-    /// Begins the next version as a copy of the newest. There is one update at a time.
+    /// Starts a new checkpoint based on the newest checkpoint. Only one update may be in progress at a time.
     pub(crate) fn update(&self) -> Update<'_> {
         let mut update = self.begin_anew();
         if let Some(Version { manifest, .. }) = self.newest().as_deref() {
@@ -26,7 +26,8 @@ impl Versions {
         update
     }
 
-    /// Begins the next version as an empty state. Cleaning removes the pages of the newest one in time.
+    /// Starts a new checkpoint from an empty state. Garbage collection eventually deletes the previous
+    /// checkpoint's pages.
     pub(crate) fn begin_anew(&self) -> Update<'_> {
         Update {
             versions: self,
@@ -42,21 +43,23 @@ impl Versions {
     }
 }
 
-/// A version that is being written. If it is dropped, the newest one is unchanged.
+/// A checkpoint of the state that is being written. Dropping the update leaves the current checkpoint
+/// unchanged.
 pub(crate) struct Update<'a> {
     versions: &'a Versions,
     top: Link,
     leaves: u64,
     bytes: u64,
     packs: Packs,
-    /// The pack with the number `packs.next`.
+    /// The pack that is currently being filled with pages. It will be stored under the number `packs.next`.
     open_pack: Vec<u8>,
     batch: Vec<Write>,
     batch_bytes: usize,
     replaced: Vec<Key>,
 }
 
-/// A page in a pack that is being cleaned. If the tree still links to it, it is copied.
+/// A page from a pack that is being garbage-collected. The page is copied to a new pack if the tree still
+/// references it.
 struct Cleaned<'a> {
     prefix: Prefix,
     pack: u64,
@@ -64,7 +67,8 @@ struct Cleaned<'a> {
 }
 
 impl Update<'_> {
-    /// Applies changes that are sorted by key.
+    /// Applies state changes, which must be sorted by tree key, and performs any garbage collection that is
+    /// due.
     pub(crate) fn apply(&mut self, changes: &[(B256, Option<Item>)]) -> Result<(), StoreError> {
         self.versions.sweep()?;
         let first = self.packs.first;
@@ -74,6 +78,7 @@ impl Update<'_> {
         for (pack, bytes) in (first..).zip(&oldest) {
             cleaned.extend(pack::pages(bytes).map(|(prefix, bytes)| Cleaned { prefix, pack, bytes }));
         }
+        // Sort the collected pages like the changes, so that one pass over the tree handles both.
         cleaned.sort_by_key(|page| page.prefix.bits);
         self.change(self.top, changes, &cleaned, &mut top)?;
         self.top = top[0];
@@ -86,7 +91,8 @@ impl Update<'_> {
         self.put(code_key(hash), code.to_vec())
     }
 
-    /// Makes this the newest version, if it is the state after the block.
+    /// Publishes the update as the newest checkpoint, and flushes the database. Fails if the result does not
+    /// match the block's state root.
     pub(crate) fn publish(mut self, header: Header, commitment: Commitment) -> Result<(), StoreError> {
         let Self { versions, top, leaves, bytes, packs, .. } = self;
         if top.hash != commitment.state_root {
@@ -113,7 +119,8 @@ impl Update<'_> {
         versions.pages().flush()
     }
 
-    /// Takes the packs out of this version that are due for cleaning.
+    /// Removes the packs that are due for garbage collection from this checkpoint's queue, and returns their
+    /// contents.
     fn take_oldest_packs(&mut self) -> Result<Vec<Vec<u8>>, StoreError> {
         let goal = self.packs.cleaning_goal(self.bytes);
         let store = &self.versions.store;
@@ -129,7 +136,8 @@ impl Update<'_> {
         Ok(oldest)
     }
 
-    /// Applies the changes below a link, copies its live pages out of cleaned packs, and adds the links that take its place.
+    /// Recursively applies `changes` to the subtree at `link`, and relocates its live pages out of the packs
+    /// being collected. Appends the links that replace `link` to `links`.
     fn change(
         &mut self,
         link: Link,
@@ -162,7 +170,8 @@ impl Update<'_> {
         Ok(())
     }
 
-    /// Copies a bucket as it is. Whoever reads it later compares its hash.
+    /// Copies an unchanged leaf page to the current pack without decoding it. The page's hash is verified
+    /// when it is next read.
     fn move_bucket(&mut self, link: Link, cleaned: &[Cleaned<'_>]) -> Result<Link, StoreError> {
         let page = cleaned.iter().find(|page| page.pack == link.pack && page.prefix == link.prefix);
         let page = page.ok_or_else(|| self.versions.store.damaged())?;
@@ -170,7 +179,7 @@ impl Update<'_> {
         Ok(Link { pack: self.packs.next, ..link })
     }
 
-    /// Notes that this version no longer has a page.
+    /// Records that the page at `link`, of size `bytes`, is obsolete in the new checkpoint.
     fn replace(&mut self, link: &Link, bytes: usize) {
         self.bytes = self.bytes.saturating_sub(bytes as u64);
         self.packs.replaced_bytes += bytes as u64;
@@ -186,6 +195,8 @@ impl Update<'_> {
         let old = self.versions.store.bucket(link)?;
         self.replace(link, old.encoded().iter().map(|part| part.len()).sum());
         self.leaves = self.leaves.saturating_sub(old.leaves() as u64);
+        // Try an incremental update first. Rebuild from the entries if the bucket becomes empty or has to be
+        // split.
         let new = (changes.len() <= BUCKET_LEAVES).then(|| old.changed(changes));
         match new.filter(|new| (1..=BUCKET_LEAVES).contains(&new.leaves())) {
             Some(new) => links.push(self.write_bucket(link.prefix, &new)?),
@@ -194,7 +205,7 @@ impl Update<'_> {
         Ok(())
     }
 
-    /// Writes all leaves with a prefix, as one bucket if they fit.
+    /// Writes the entries under `prefix` as one leaf page, or splits them recursively if there are too many.
     fn place(&mut self, prefix: Prefix, entries: &[Entry], links: &mut Vec<Link>) -> Result<(), StoreError> {
         match entries.len() {
             0 => links.push(Link { prefix, ..Link::default() }),
@@ -204,6 +215,8 @@ impl Update<'_> {
                 for (half, entries) in halves(prefix, entries) {
                     self.place(half, entries, links)?;
                 }
+                // Branch pages exist only at byte boundaries. Elsewhere, the new links become part of the
+                // enclosing branch.
                 if prefix.length.is_multiple_of(8) {
                     let below = links.split_off(first);
                     links.push(self.write_branch(prefix, &below)?);

@@ -1,4 +1,5 @@
-//! The newest version of the stored state, and the removal of what only older ones need.
+//! Tracks the newest checkpoint (version) of the stored state, and deletes the data of older checkpoints once
+//! no reader uses them.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
@@ -10,7 +11,7 @@ use super::pack::{self, FIRST_PACK};
 use super::{MANIFEST_KEY, Manifest, Store, Version};
 use crate::store::{Pages, StoreError};
 
-/// So many packs are removed in one batch.
+/// The number of obsolete packs that are deleted per write batch.
 const REMOVALS: u64 = 64;
 
 pub(crate) struct Versions {
@@ -21,17 +22,17 @@ pub(crate) struct Versions {
 }
 
 struct Older {
-    /// Oldest first.
+    /// The superseded checkpoints whose data has not been deleted yet, oldest first.
     versions: VecDeque<Replaced>,
-    /// The packs below this one were removed.
+    /// The number of the oldest pack that has not been deleted.
     stored_from: u64,
 }
 
-/// A replaced version, which readers may still hold.
+/// A superseded checkpoint, which readers may still be using.
 struct Replaced {
     version: Weak<Version>,
     first_pack: u64,
-    /// The pages that the next version lacks.
+    /// The cache keys of the pages that the following checkpoint made obsolete.
     pages: Vec<Key>,
 }
 
@@ -57,7 +58,8 @@ impl Versions {
         self.newest.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Writes the manifest of a version whose pages are written, and makes it the newest.
+    /// Writes a checkpoint's manifest, which atomically makes it the newest checkpoint. All of its pages must
+    /// already be written.
     pub(super) fn install(&self, mut manifest: Manifest, replaced: Vec<Key>) -> Result<(), StoreError> {
         let mut older = self.older();
         manifest.packs.stored_from = older.stored_from;

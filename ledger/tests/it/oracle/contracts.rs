@@ -1,4 +1,4 @@
-//! Transactions that run code: revm executes them on a copy of the naive state.
+//! Executes the reference ledger's contract transactions with revm, on a copy of its state.
 
 use alloy_primitives::B256;
 use revm::context::result::ExecutionResult;

@@ -1,7 +1,9 @@
-//! A second, naive ledger (oracle A2): maps, 128-bit money, everything hashed anew for each block. It shares the
-//! vocabulary of `synod-types` with the real one and nothing else. Its rules are written from the pages of `execution`,
-//! `execution::contract`, `execution::fees`, `execution::rewards` and `trie`. Transactions that run code are executed
-//! by revm ([`contracts`]).
+//! A simple, independent reference ledger (oracle A2), which uses plain maps and 128-bit amounts, and
+//! rehashes everything for each block.
+//!
+//! It shares only the types of `synod-types` with the real ledger. Its rules follow the documentation of
+//! `execution`, `execution::contract`, `execution::fees`, `execution::rewards` and `trie`. Transactions that
+//! run code are executed by revm ([`contracts`]).
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 mod contracts;

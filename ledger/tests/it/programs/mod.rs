@@ -1,5 +1,5 @@
-//! Small contracts, each for something that a ledger can get wrong, in the machine's own assembly. They read
-//! their call data as words; some call the contract that the first word names.
+//! Small test contracts in VM assembly, each of which exercises a behaviour that a ledger could get wrong.
+//! They read their call data as words, and some call the address in the first word.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 use synod_types::Bytes;

@@ -1,6 +1,7 @@
-//! Authorizations (EIP-7702): an account signs that calls of it shall run another account's code.
+//! Defines EIP-7702 authorizations, with which an account delegates its code to another address.
 //!
-//! An invalid authorization does not make its transaction invalid. It is skipped, so its numbers are kept as signed.
+//! An invalid authorization is skipped, and does not invalidate its transaction. Its fields are therefore
+//! kept exactly as signed, even if they are out of range.
 
 use alloy_primitives::{Address, B256, U8, U64, U256, keccak256};
 use alloy_rlp::Encodable;
@@ -9,24 +10,24 @@ use serde::{Deserialize, Serialize};
 use super::request::{append_list, number};
 use super::{EthereumKey, EthereumSignature};
 
-/// The first byte of what an account signs.
+/// The prefix byte of the signed message in an EIP-7702 authorization.
 const MAGIC: u8 = 5;
 
-/// A signed authorization. Its JSON is that of Ethereum's tools.
+/// A signed EIP-7702 authorization. Its JSON form matches that of Ethereum tools.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Json", into = "Json")]
 pub struct Authorization {
-    /// The chain on which it is valid; 0 means all chains.
+    /// The id of the chain on which the authorization is valid, or 0 for all chains.
     pub chain_id: U256,
-    /// The account whose code shall run. The zero address ends a delegation.
+    /// The address whose code the signer delegates to. The zero address clears the delegation.
     pub address: Address,
     /// The signer's nonce when the authorization is applied.
     pub nonce: u64,
-    /// 0 or 1 in a valid signature.
+    /// The signature's recovery id, which is 0 or 1 if the signature is valid.
     pub y_parity: u8,
-    /// The signature's first half.
+    /// The `r` value of the ECDSA signature.
     pub r: U256,
-    /// Its second half.
+    /// The `s` value of the ECDSA signature.
     pub s: U256,
 }
 
@@ -39,7 +40,8 @@ impl Authorization {
         Self { y_parity: u8::from(is_odd), r: r.into(), s: s.into(), ..unsigned }
     }
 
-    /// The account that signed it; `None` if the signature is invalid, or has the high s (EIP-2).
+    /// Recovers the account that signed the authorization. Returns `None` if the signature is invalid or has
+    /// a high `s` value (EIP-2).
     pub fn authority(&self) -> Option<Address> {
         let is_odd = bool::try_from(self.y_parity).ok()?;
         EthereumSignature::new(self.r.into(), self.s.into(), is_odd)?.recover(&self.signing_hash())
@@ -51,7 +53,7 @@ impl Authorization {
         keccak256(bytes)
     }
 
-    /// Appends it as an item of a transaction's list.
+    /// Appends the authorization's RLP encoding to `out`.
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         let mut fields = self.encode_fields();
         self.y_parity.encode(&mut fields);
@@ -69,7 +71,8 @@ impl Authorization {
     }
 }
 
-/// All numbers are hex. Tools leave the signature out when they only estimate gas, and some write `v` too.
+/// The JSON form of an authorization, with hex numbers. Tools omit the signature when they estimate gas, and
+/// some also write the parity as `v`.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Json {

@@ -1,7 +1,7 @@
-//! Reads the bytes of an Ethereum transaction strictly, so that each transaction has only one form.
+//! Decodes Ethereum transactions strictly, so that each transaction has only one valid encoding.
 //!
-//! Numbers have no leading zeros, lengths are in their shortest form, and nothing follows the last field. The
-//! result, written again, must give the same bytes (CRY-4).
+//! Numbers must have no leading zeros, lengths must be in their shortest form, and nothing may follow the
+//! last field. Re-encoding the result must reproduce the input (CRY-4).
 
 use alloy_primitives::{Address, B256, Bytes, U256};
 use alloy_rlp::Header;
@@ -10,7 +10,7 @@ use super::{Authorization, EthereumError, EthereumKind, EthereumRequest, Ethereu
 use crate::number::Gas;
 use crate::transaction::AccessListItem;
 
-/// The content and the signature of a signed transaction's raw bytes.
+/// Decodes a raw signed transaction into its unsigned content and its signature.
 pub(super) fn decode(raw: &Bytes) -> Result<(EthereumRequest, EthereumSignature), EthereumError> {
     let first = *raw.first().ok_or(malformed("the transaction", "is empty"))?;
     let (kind, list) = match first {
@@ -130,7 +130,7 @@ fn authorizations(items: &mut Items<'_>) -> Result<Vec<Authorization>, EthereumE
     if list.is_empty() { Err(malformed("the authorization list", "is empty (EIP-7702)")) } else { Ok(list) }
 }
 
-/// The items of a list that have not been read yet.
+/// A cursor over the remaining items of an RLP list.
 struct Items<'a> {
     field: &'static str,
     rest: &'a [u8],
@@ -154,7 +154,7 @@ impl<'a> Items<'a> {
         })
     }
 
-    /// A number's bytes, the most significant first.
+    /// Reads an RLP integer, and returns it as `N` big-endian bytes.
     fn number<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], EthereumError> {
         let digits = self.string(field)?;
         if digits.first() == Some(&0) {

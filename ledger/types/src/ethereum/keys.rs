@@ -1,4 +1,4 @@
-//! secp256k1 keys and signatures, as Ethereum's accounts have them.
+//! Implements the secp256k1 keys and signatures of Ethereum accounts.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ pub struct EthereumKey {
 }
 
 impl EthereumKey {
-    /// The key with these 32 bytes; `None` if they are 0 or not below the curve's order.
+    /// Creates a secret key from 32 bytes. Returns `None` if the value is 0, or is not below the curve order.
     pub fn from_bytes(bytes: &[u8; 32]) -> Option<Self> {
         SecretKey::from_byte_array(*bytes).ok().map(Self::new)
     }
@@ -25,27 +25,28 @@ impl EthereumKey {
         Self { public: PublicKey::from_secret_key_global(&secret), secret }
     }
 
-    /// The 32 bytes, for key files only.
+    /// Returns the secret key's bytes. Use this only to write key files.
     pub fn to_bytes(&self) -> Zeroizing<[u8; 32]> {
         Zeroizing::new(self.secret.secret_bytes())
     }
 
-    /// The account that it owns.
+    /// Returns the address of the account that this key controls.
     pub fn address(&self) -> Address {
         address_of(&self.public)
     }
 
-    /// The public key, in the short form of 33 bytes.
+    /// Returns the public key in its 33-byte compressed form.
     pub fn public_bytes(&self) -> [u8; 33] {
         self.public.serialize()
     }
 
-    /// The sum of this key and `number`. BIP-32 derives an account's keys in this way.
+    /// Adds the scalar `number` to this key, as BIP-32 child key derivation requires. Returns `None` if the
+    /// scalar or the result is invalid.
     pub fn plus(&self, number: &[u8; 32]) -> Option<Self> {
         self.secret.add_tweak(&Scalar::from_be_bytes(*number).ok()?).ok().map(Self::new)
     }
 
-    /// Signs a hash. Of the two possible values of s, it takes the lower one.
+    /// Signs a hash, producing a signature with a low `s` value (EIP-2).
     pub fn sign(&self, hash: &B256) -> EthereumSignature {
         let signed = SECP256K1.sign_ecdsa_recoverable(Message::from_digest(hash.0), &self.secret);
         let (recovery, bytes) = signed.serialize_compact();
@@ -70,16 +71,16 @@ impl fmt::Debug for EthereumKey {
 /// A secp256k1 signature from which its key can be recovered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EthereumSignature {
-    /// The first half.
+    /// The `r` value of the ECDSA signature.
     pub r: B256,
-    /// The second half, the lower of the two possible values (EIP-2).
+    /// The `s` value of the ECDSA signature, in the lower half of the curve order (EIP-2).
     pub s: B256,
-    /// Whether the point of `r` has an odd y.
+    /// True if the curve point for `r` has an odd y coordinate (the recovery id).
     pub is_odd: bool,
 }
 
 impl EthereumSignature {
-    /// The signature with these numbers, if both are within the curve's order and s is the lower value.
+    /// Creates a signature. Returns `None` unless `r` and `s` are valid scalars and `s` is low (EIP-2).
     pub(super) fn new(r: B256, s: B256, is_odd: bool) -> Option<Self> {
         let order = U256::from_be_bytes(CURVE_ORDER);
         let is_within =
@@ -87,7 +88,7 @@ impl EthereumSignature {
         (is_within(r, order - U256::ONE) && is_within(s, order >> 1)).then_some(Self { r, s, is_odd })
     }
 
-    /// The account that signed `hash`.
+    /// Recovers the address of the account that signed `hash`.
     pub(super) fn recover(&self, hash: &B256) -> Option<Address> {
         let recovery = if self.is_odd { RecoveryId::One } else { RecoveryId::Zero };
         let signature =

@@ -1,13 +1,13 @@
-//! Transactions as Ethereum's tools sign them: with secp256k1, in RLP.
+//! Supports Ethereum transactions, which are RLP-encoded and signed with secp256k1.
 //!
-//! Four types are read: legacy ones (EIP-155), those with an access list (EIP-2930), those with a base fee and a tip
-//! (EIP-1559), and those that set accounts' code (EIP-7702). Their raw bytes are kept unchanged. The id is the Keccak-256
-//! of these bytes (CRY-3), so that MetaMask, cast and ethers find what they sent.
+//! Four types are accepted: legacy (EIP-155), access list (EIP-2930), dynamic fee (EIP-1559) and set code
+//! (EIP-7702). The raw bytes are kept unchanged, and the transaction id is their Keccak-256 (CRY-3), so that
+//! MetaMask, cast and ethers can find the transactions they sent.
 //!
-//! An Ethereum signature does not name its key. The sender is recovered from it, which costs as much as
-//! checking it. So our encoding has the sender in front of the raw bytes. [`EthereumTransaction::recover`] must
-//! give the same account. It runs once for each transaction that enters the pool, and readers of a block need not
-//! repeat it.
+//! An Ethereum transaction does not contain its sender, and recovering the sender is as expensive as
+//! verifying a signature. The canonical encoding therefore stores the sender in front of the raw bytes.
+//! [`EthereumTransaction::recover`] must yield the same account. That check runs once, when a transaction
+//! enters the mempool, and readers of a stored block need not repeat it.
 
 mod authorization;
 mod decode;
@@ -23,38 +23,39 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::codec::fixed;
 
-/// Why bytes are not an Ethereum transaction that the ledger accepts.
+/// The reason why raw bytes were rejected as an Ethereum transaction.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EthereumError {
-    /// Not the RLP of a transaction.
+    /// The bytes are not the valid RLP encoding of a transaction.
     #[error("not an Ethereum transaction: {field} {problem}")]
     Malformed {
-        /// The part that is wrong.
+        /// The name of the malformed field.
         field: &'static str,
-        /// The problem with it.
+        /// A description of what is wrong with the field.
         problem: &'static str,
     },
-    /// A blob transaction.
+    /// The transaction is a blob transaction (EIP-4844), which is not supported.
     #[error("this network does not accept blob transactions (EIP-4844, type 3)")]
     Blobs,
-    /// A transaction that sets an account's code, on a network whose fork lacks them.
+    /// The transaction is a set-code transaction (EIP-7702), which the network's fork does not support.
     #[error(
         "this network does not accept transactions that set an account's code (EIP-7702, type 4): its fork is Cancun"
     )]
     SetCode,
-    /// A transaction of an unknown type.
+    /// The transaction has an unknown type byte.
     #[error("this network does not accept transactions of type {0}: sign one of type 0, 1, 2 or 4")]
     UnknownType(u8),
-    /// No key belongs to the signature.
+    /// No public key can be recovered from the signature.
     #[error("the signature is invalid: it belongs to no key")]
     BadSignature,
 }
 
-/// A signed transaction of an Ethereum tool.
+/// A signed transaction in Ethereum's format.
 #[derive(Debug, Clone)]
 pub struct EthereumTransaction {
     sender: Address,
-    /// Whether the sender was recovered from the signature. If not, a peer or a file named it.
+    /// True if `sender` was recovered from the signature, and false if it is only claimed by the encoding
+    /// from a peer or file.
     is_recovered: bool,
     raw: Bytes,
     request: EthereumRequest,
@@ -62,14 +63,14 @@ pub struct EthereumTransaction {
 }
 
 impl EthereumTransaction {
-    /// Reads the bytes that a tool sends, and recovers their sender.
+    /// Decodes a raw transaction, as sent with `eth_sendRawTransaction`, and recovers its sender.
     pub fn from_raw(raw: Bytes) -> Result<Self, EthereumError> {
         let (request, signature) = decode::decode(&raw)?;
         let sender = signature.recover(&request.signing_hash()).ok_or(EthereumError::BadSignature)?;
         Ok(Self { sender, is_recovered: true, raw, request, signature })
     }
 
-    /// The sender, recovered from the signature.
+    /// Returns the sender recovered from the signature, or `None` if the signature is invalid.
     pub fn recover(&self) -> Option<Address> {
         if self.is_recovered {
             return Some(self.sender);
@@ -77,38 +78,38 @@ impl EthereumTransaction {
         self.signature.recover(&self.request.signing_hash())
     }
 
-    /// The sender that the encoding names.
+    /// Returns the sender stored with the transaction, without checking it against the signature.
     pub fn sender(&self) -> Address {
         self.sender
     }
 
-    /// The bytes as the tool sent them.
+    /// Returns the raw signed transaction, exactly as it was submitted.
     pub fn raw(&self) -> &Bytes {
         &self.raw
     }
 
-    /// The signed content.
+    /// Returns the transaction's fields without the signature.
     pub fn request(&self) -> &EthereumRequest {
         &self.request
     }
 
-    /// The signature.
+    /// Returns the transaction's signature.
     pub fn signature(&self) -> &EthereumSignature {
         &self.signature
     }
 
-    /// The Keccak-256 of the raw bytes.
+    /// Returns the transaction hash, the Keccak-256 of the raw bytes.
     pub fn hash(&self) -> B256 {
         keccak256(&self.raw)
     }
 
-    /// The length of its canonical encoding, in bytes.
+    /// Returns the length of the transaction's canonical encoding, in bytes.
     pub(crate) fn encoded_length(&self) -> usize {
         size_of::<Address>() + size_of::<u64>() + self.raw.len()
     }
 }
 
-/// The raw bytes determine everything else but the sender.
+/// Compares only the sender and the raw bytes, which determine the other fields.
 impl PartialEq for EthereumTransaction {
     fn eq(&self, other: &Self) -> bool {
         (self.sender, &self.raw) == (other.sender, &other.raw)
@@ -117,7 +118,7 @@ impl PartialEq for EthereumTransaction {
 
 impl Eq for EthereumTransaction {}
 
-/// The form in which it is stored and sent.
+/// The serialised form of an Ethereum transaction, on disk and between peers.
 #[derive(Serialize, Deserialize)]
 struct Stored {
     #[serde(with = "fixed")]

@@ -1,4 +1,5 @@
-//! The content of an Ethereum transaction, and its encoding: for signing, and signed.
+//! Defines the unsigned content of an Ethereum transaction, and its RLP encodings for signing and for
+//! submission.
 
 use alloy_primitives::{Address, B256, Bytes, U256, keccak256};
 use alloy_rlp::{Encodable, Header};
@@ -10,18 +11,18 @@ use crate::transaction::{AccessListItem, Body};
 /// The types of Ethereum transactions that the ledger accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EthereumKind {
-    /// With one price for gas. The signature names the chain (EIP-155).
+    /// Type 0, with a single gas price. The chain id is part of the signature (EIP-155).
     Legacy,
-    /// The same with an access list (EIP-2930).
+    /// Type 1, with a single gas price and an access list (EIP-2930).
     AccessList,
-    /// With a highest fee and a tip (EIP-1559), and an access list.
+    /// Type 2, with a maximum fee, a tip and an access list (EIP-1559).
     DynamicFee,
-    /// The same with authorizations, which set accounts' code (EIP-7702).
+    /// Type 4, a dynamic-fee transaction with authorizations that set accounts' code (EIP-7702).
     SetCode,
 }
 
 impl EthereumKind {
-    /// The number of the type. It is the first byte of all but legacy ones.
+    /// Returns the EIP-2718 type number, which is the first byte of every non-legacy transaction.
     pub fn number(self) -> u8 {
         match self {
             Self::Legacy => 0,
@@ -31,7 +32,7 @@ impl EthereumKind {
         }
     }
 
-    /// Whether it names a tip and a highest fee. The others have one price.
+    /// Returns true if this type has a separate tip and maximum fee, instead of a single gas price.
     pub fn has_tip(self) -> bool {
         matches!(self, Self::DynamicFee | Self::SetCode)
     }
@@ -40,18 +41,18 @@ impl EthereumKind {
 /// An Ethereum transaction without its signature.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EthereumRequest {
-    /// The type.
+    /// The transaction type.
     pub kind: EthereumKind,
-    /// The chain that it is for. Legacy transactions from before EIP-155 name none.
+    /// The id of the target chain, or `None` for a legacy transaction from before EIP-155.
     pub chain_id: Option<u64>,
     /// The number of the sender's earlier transactions.
     pub nonce: u64,
-    /// The highest tip for a unit of gas, in wei. Types without [a tip](EthereumKind::has_tip) have one
-    /// price, which is both this and [`Self::max_fee`].
+    /// The maximum tip (priority fee), in wei per gas. For types without [a tip](EthereumKind::has_tip), this
+    /// field and [`Self::max_fee`] both hold the gas price.
     pub max_tip: u128,
-    /// The highest price for a unit of gas, in wei, including the tip.
+    /// The maximum total fee, in wei per gas, including the tip.
     pub max_fee: u128,
-    /// The most gas that the transaction may use.
+    /// The maximum gas that the transaction may use.
     pub gas_limit: Gas,
     /// The recipient; `None` creates a contract.
     pub to: Option<Address>,
@@ -59,14 +60,15 @@ pub struct EthereumRequest {
     pub value: U256,
     /// The input of a call, or the code that creates a contract.
     pub data: Bytes,
-    /// The declared accesses. Legacy transactions have none.
+    /// The EIP-2930 access list, which is empty for legacy transactions.
     pub access_list: Vec<AccessListItem>,
-    /// The authorizations of [`EthereumKind::SetCode`], at least one. Other types have none.
+    /// The EIP-7702 authorizations. The list is non-empty for [`EthereumKind::SetCode`], and empty for other
+    /// types.
     pub authorizations: Vec<Authorization>,
 }
 
 impl EthereumRequest {
-    /// The content that all kinds of transactions share.
+    /// Returns the fields that native and Ethereum transactions have in common.
     #[inline]
     pub fn body(&self) -> Body<'_> {
         Body {
@@ -83,14 +85,14 @@ impl EthereumRequest {
         }
     }
 
-    /// Signs it.
+    /// Signs the transaction with `key`.
     pub fn sign(self, key: &EthereumKey) -> EthereumTransaction {
         let signature = key.sign(&self.signing_hash());
         let raw = self.encode_signed(&signature).into();
         EthereumTransaction { sender: key.address(), is_recovered: true, raw, request: self, signature }
     }
 
-    /// The hash that is signed.
+    /// Returns the hash that the sender signs.
     pub fn signing_hash(&self) -> B256 {
         let mut fields = self.encode_fields();
         if let (EthereumKind::Legacy, Some(chain_id)) = (self.kind, self.chain_id) {
@@ -101,7 +103,7 @@ impl EthereumRequest {
         keccak256(self.envelope(&fields))
     }
 
-    /// The bytes that tools send.
+    /// Returns the raw encoding of the transaction with `signature`.
     pub(super) fn encode_signed(&self, signature: &EthereumSignature) -> Vec<u8> {
         let mut fields = self.encode_fields();
         let parity = u64::from(signature.is_odd);
@@ -116,7 +118,8 @@ impl EthereumRequest {
         self.envelope(&fields)
     }
 
-    /// All fields but the signature's, in the order of their kind.
+    /// Returns the RLP encoding of all fields except the signature, in the order that the transaction's type
+    /// defines.
     fn encode_fields(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(192 + self.data.len());
         if self.kind != EthereumKind::Legacy {
@@ -155,7 +158,7 @@ impl EthereumRequest {
         append_list(&items, out);
     }
 
-    /// The list of these fields, after the number of the type.
+    /// Wraps encoded fields in an RLP list, preceded by the type byte unless this is a legacy transaction.
     fn envelope(&self, fields: &[u8]) -> Vec<u8> {
         let mut out = Vec::with_capacity(fields.len() + 8);
         if self.kind != EthereumKind::Legacy {
@@ -171,7 +174,7 @@ pub(super) fn append_list(payload: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(payload);
 }
 
-/// A number's bytes without leading zeros, as RLP has them.
+/// Strips the leading zeros from a big-endian integer, as RLP requires.
 pub(super) fn number(bytes: &[u8]) -> &[u8] {
     &bytes[bytes.iter().take_while(|byte| **byte == 0).count()..]
 }

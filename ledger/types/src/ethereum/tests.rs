@@ -1,4 +1,5 @@
-//! Envelopes are read strictly, and each is its signer's alone.
+//! Tests that Ethereum transactions are decoded strictly, and cannot be attributed to anyone but their
+//! signer.
 
 use super::*;
 use crate::codec;

@@ -1,17 +1,17 @@
-//! The values that a genesis may have.
+//! Validates the values in a genesis document.
 
 use alloy_primitives::U256;
 
 use super::{CHAIN_ID_LIMIT, Genesis, GenesisError};
 
-/// The lowest cap on a transaction's gas. A change of the committee must fit below it.
+/// The minimum value of the per-transaction gas cap. It leaves enough gas for a committee change.
 const LEAST_TRANSACTION_GAS: u64 = 1_000_000;
 
 impl Genesis {
-    /// Checks the limits that the rest of the system relies on.
+    /// Checks that all genesis values are within the ranges that the rest of the system relies on.
     ///
     /// # Errors
-    /// [`GenesisError::Value`].
+    /// Fails with [`GenesisError::Value`] for the first invalid field.
     pub fn check(&self) -> Result<(), GenesisError> {
         let demand = |holds: bool, field: &'static str, problem: &str| {
             if holds { Ok(()) } else { Err(GenesisError::Value { field, problem: problem.to_owned() }) }

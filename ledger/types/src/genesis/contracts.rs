@@ -1,4 +1,5 @@
-//! Contracts that exist from the first block on: their code, storage and nonce. Their balances are in `alloc`.
+//! Defines the code, storage and nonce of contracts that are predeployed in the genesis. Their balances are
+//! in `alloc`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,29 +16,30 @@ use crate::committee::COMMITTEE_ADDRESS;
 /// The address of the CREATE2 deployer that Foundry, Hardhat and ERC-4337 bundlers use.
 pub const CREATE2_DEPLOYER: Address = address!("4e59b44847b379578588920cA78FbF26c0B4956C");
 
-/// The longest code, in bytes. It is the limit for deployed contracts (EIP-170).
+/// The maximum code size of a genesis contract in bytes, the same as for deployed contracts (EIP-170).
 const CODE_LIMIT: usize = 24_576;
-/// Nonces stay below this, so no account can reach the last one.
+/// The exclusive upper bound for genesis nonces, which keeps any account from reaching the maximum nonce.
 const NONCE_LIMIT: u64 = 1 << 63;
 
-/// The first code, storage and nonce of an account.
+/// The initial code, storage and nonce of an account that is predeployed in the genesis.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Contract {
-    /// Its nonce. A deployed contract begins with 1.
+    /// The account's initial nonce. A normally deployed contract starts with 1.
     pub nonce: u64,
-    /// Its code.
+    /// The contract's runtime bytecode.
     pub code: Bytes,
-    /// Its storage, by slot.
+    /// The contract's initial storage values, by slot.
     #[serde(deserialize_with = "each_key_once")]
     pub storage: BTreeMap<B256, B256>,
 }
 
 impl Contract {
-    /// The contract at [`CREATE2_DEPLOYER`]. It takes a salt and init code, and returns the new address.
+    /// Returns the contract to predeploy at [`CREATE2_DEPLOYER`]. The contract takes a salt and init code,
+    /// and returns the new address.
     ///
-    /// The 69 bytes are the deployed code of Arachnid's `deterministic-deployment-proxy`, as Ethereum has it at that
-    /// address. Tools compare them.
+    /// Its 69 bytes are the runtime code of Arachnid's `deterministic-deployment-proxy`, exactly as deployed
+    /// on Ethereum, because tools compare the code.
     pub fn create2_deployer() -> Self {
         let code = bytes!(
             "7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffe0"
@@ -54,7 +56,8 @@ impl Contract {
         } else if self.nonce >= NONCE_LIMIT {
             "its nonce must be below 2^63"
         } else if self.nonce == 0 && self.code.is_empty() && !self.storage.is_empty() {
-            // The ledger takes such an account for free, and a contract created there would find old storage.
+            // The ledger would treat this address as unused, so a contract created there would inherit the
+            // storage.
             "it has storage, so it needs code or a nonce"
         } else {
             return Ok(());
@@ -64,7 +67,7 @@ impl Contract {
     }
 }
 
-/// Reads a map and refuses equal keys. Serde's own maps silently keep the last of them.
+/// Deserialises a map, and rejects duplicate keys. By default, serde would silently keep the last value.
 pub(crate) fn each_key_once<'de, D, K, V>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
 where
     D: Deserializer<'de>,

@@ -1,7 +1,7 @@
-//! The fields of a genesis that JSON and the canonical encoding write differently.
+//! Serde adapters for the genesis fields whose JSON form differs from their canonical binary encoding.
 
-/// Rules that a genesis may leave out. The canonical encoding has a rule's name before its value, so no two sets of
-/// rules have the same bytes.
+/// Serialisers for optional genesis fields. The canonical encoding prefixes each value with its field name,
+/// so that different sets of fields never produce the same bytes.
 pub(super) mod named {
     use serde::{Serialize, Serializer};
 
@@ -19,7 +19,7 @@ pub(super) mod named {
     named!(fork unprotected_transactions contracts transaction_gas consortium);
 }
 
-/// A `u128` as a decimal string in JSON.
+/// A serde adapter that writes a `u128` as a decimal string in JSON.
 pub(super) mod decimal {
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -46,7 +46,8 @@ pub(super) mod decimal {
     }
 }
 
-/// In JSON, addresses with checksums and decimal strings of wei; in the canonical encoding, plain bytes.
+/// A serde adapter for the genesis balances. JSON uses checksummed addresses and decimal strings of wei, and
+/// the canonical encoding uses raw bytes.
 pub(super) mod allocation {
     use std::collections::BTreeMap;
 
@@ -87,7 +88,8 @@ pub(super) mod allocation {
         deserializer.deserialize_map(Balances)
     }
 
-    /// Reads one entry after the other. A map would silently keep only the last of two equal keys.
+    /// A serde visitor for the genesis balances that rejects duplicate addresses, which a plain map would
+    /// silently overwrite.
     struct Balances;
 
     impl<'de> Visitor<'de> for Balances {
@@ -118,7 +120,8 @@ pub(super) mod allocation {
         }
     }
 
-    /// An amount needs a digit, but the parser reads an empty text as 0.
+    /// Parses a decimal amount of wei. At least one digit is required, because the underlying parser reads an
+    /// empty string as 0.
     fn wei(text: &str) -> Option<U256> {
         let has_digit = text.bytes().any(|byte| byte.is_ascii_digit());
         U256::from_str_radix(text, 10).ok().filter(|_| has_digit)

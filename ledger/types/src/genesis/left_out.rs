@@ -1,5 +1,5 @@
-//! A genesis without its first balances and contracts. A node needs them only for its first state, and a million of them
-//! would stay in its memory for years.
+//! Lets a node drop the initial balances and contracts from its in-memory genesis. They are needed only to
+//! build the initial state, and there may be a million of them.
 
 use std::fmt;
 use std::ops::Deref;
@@ -9,10 +9,11 @@ use alloy_primitives::{B256, U256};
 
 use super::Genesis;
 
-/// Gives the whole genesis again.
+/// A callback that reloads the complete genesis.
 pub type Reload = Arc<dyn Fn() -> Arc<Genesis> + Send + Sync>;
 
-/// Stands for the entries that a genesis in memory lacks.
+/// A placeholder for the balances and contracts dropped from an in-memory genesis. It keeps the genesis hash,
+/// the total supply and a way to reload them.
 #[derive(Clone)]
 pub struct LeftOut {
     pub(super) hash: B256,
@@ -35,7 +36,8 @@ impl PartialEq for LeftOut {
 impl Eq for LeftOut {}
 
 impl Genesis {
-    /// A copy without `alloc` and `contracts`, with the same hash. Only [`Genesis::whole`] has these two then.
+    /// Returns a copy of the genesis without `alloc` and `contracts`, but with the same hash.
+    /// [`Genesis::whole`] restores them through `reload`.
     #[doc(hidden)]
     #[must_use]
     pub fn lean(&self, reload: Reload) -> Self {
@@ -58,7 +60,7 @@ impl Genesis {
         }
     }
 
-    /// The genesis with all its entries.
+    /// Returns the complete genesis, reloading its balances and contracts if they were dropped from memory.
     #[doc(hidden)]
     pub fn whole(&self) -> Box<dyn Deref<Target = Self> + '_> {
         match &self.left_out {

@@ -1,20 +1,20 @@
-//! Independent SHA-256 compressions, side by side in the lanes of vector registers.
+//! Computes independent SHA-256 compressions in parallel, in the lanes of SIMD registers.
 //!
-//! The rounds are plain Rust over arrays, which the compiler turns into vector instructions. With SHA-NI, two
-//! compressions take turns instead. `synod bench root` shows their speed.
+//! The rounds are plain Rust over arrays, which the compiler vectorises. On CPUs with SHA-NI, two
+//! compressions are interleaved instead. `synod bench root` measures the speed.
 //!
 //! # Safety
 //!
-//! A function with `target_feature` is unsafe to call only because the CPU must have that feature. Each call
-//! follows the check for it. No pointer is dereferenced.
+//! A function with `target_feature` is unsafe to call only because the CPU must support that feature. Every
+//! call is preceded by a runtime check for the feature, and no raw pointer is dereferenced.
 #![allow(unsafe_code)]
 
 use sha2::block_api::compress256;
 
-/// How many compressions run side by side.
+/// The number of SHA-256 compressions that are computed in parallel.
 pub(super) const LANES: usize = 16;
 
-/// Whether lanes are faster here than one message after another.
+/// Returns true if parallel hashing is faster on this CPU than hashing one message at a time.
 pub(super) fn are_faster() -> bool {
     #[cfg(target_arch = "x86_64")]
     return is_x86_feature_detected!("avx2");
@@ -22,10 +22,10 @@ pub(super) fn are_faster() -> bool {
     false
 }
 
-/// Compresses each block into the state at the same place.
+/// Applies the SHA-256 compression function to each state and the block at the same index.
 ///
 /// # Panics
-/// If their numbers differ.
+/// Panics if the slices differ in length.
 pub fn compress_each(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
     assert_eq!(states.len(), blocks.len(), "each state has one block");
     for (states, blocks) in states.chunks_mut(LANES).zip(blocks.chunks(LANES)) {
@@ -51,10 +51,11 @@ mod x86 {
     use super::super::words::{ROUND_CONSTANTS, round, small_sigma0, small_sigma1};
     use super::LANES;
 
-    /// Fewer compressions are faster one by one.
+    /// The minimum number of compressions for which the SIMD kernels beat sequential hashing.
     const FEWEST: usize = 4;
 
-    /// Does the compressions if vectors pay here, and returns whether it did.
+    /// Runs the compressions with SHA-NI or SIMD, and returns true. Returns false, without doing anything, if
+    /// neither is available or worthwhile.
     pub(super) fn compress(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
         let pays = states.len() >= FEWEST && super::are_faster();
         by_sha_ni(states, blocks) || (pays && (by_avx512(states, blocks) || by_avx2(states, blocks)))
@@ -74,7 +75,8 @@ mod x86 {
         is_here
     }
 
-    /// Two compressions. While one waits for the result of two rounds, the other does its own.
+    /// Computes two SHA-256 compressions with SHA-NI, interleaving them to hide the latency of the round
+    /// instructions.
     #[target_feature(enable = "sha,sse4.1")]
     fn in_turns(states: &mut [[u32; 8]; 2], blocks: &[[u8; 64]; 2]) {
         let vector = |[a, b, c, d]: [u32; 4]| _mm_setr_epi32(a as i32, b as i32, c as i32, d as i32);
@@ -145,7 +147,8 @@ mod x86 {
         is_here
     }
 
-    /// Up to [`LANES`] compressions. Each row holds the same word of all lanes.
+    /// Computes up to [`LANES`] compressions at once. The data is transposed so that each row holds the same
+    /// word of all lanes, which lets the compiler vectorise the loops.
     #[inline(always)]
     #[allow(clippy::needless_range_loop)]
     fn side_by_side(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {

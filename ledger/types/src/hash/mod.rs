@@ -1,4 +1,4 @@
-//! SHA-256, domain tags, and the Merkle root of a list.
+//! Provides SHA-256 for single messages and batches, and the Merkle root of a list.
 
 mod lanes;
 pub mod words;
@@ -15,9 +15,9 @@ use crate::codec;
 #[allow(deprecated)]
 pub use crate::deprecated::{list_leaf, root_of_leaves};
 
-/// SHA-256 of the concatenated parts.
+/// Returns the SHA-256 hash of the concatenated `parts`.
 pub fn sha256(parts: &[&[u8]]) -> B256 {
-    // Without SHA-NI, `sha2` has only portable code. The assembly of `ring` is half again as fast.
+    // Without SHA-NI, `sha2` falls back to portable code. The assembly in `ring` is about 50% faster.
     #[cfg(target_arch = "x86_64")]
     if !is_x86_feature_detected!("sha") {
         let mut hasher = ring::digest::Context::new(&ring::digest::SHA256);
@@ -33,8 +33,8 @@ pub fn sha256(parts: &[&[u8]]) -> B256 {
     B256::new(hasher.finalize().into())
 }
 
-/// The SHA-256 of the bytes that `write` appends for each item. Short messages of similar length are hashed
-/// side by side, if that is faster on this CPU.
+/// Returns one SHA-256 hash per item, of the bytes that `write` produces for the item. Short messages of
+/// similar length are hashed in parallel if the CPU supports it.
 pub fn sha256_each<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
     if lanes::are_faster() {
         return side_by_side(items, write);
@@ -81,8 +81,8 @@ fn pad_into(blocks: &mut Vec<[u8; 64]>, message: &[u8]) {
     *length = (8 * message.len() as u64).to_be_bytes();
 }
 
-/// Appends the digests of up to [`LANES`] padded messages, each between two of `starts`. They go side by side until the
-/// shortest one ends.
+/// Hashes up to [`LANES`] padded messages, whose boundaries in `blocks` are given by `starts`, and appends
+/// the digests. The messages are processed in parallel until the shortest ends, and then individually.
 fn hash_group(blocks: &[[u8; 64]], starts: &[usize], digests: &mut Vec<B256>) {
     let messages = starts.windows(2).map(|ends| &blocks[ends[0]..ends[1]]);
     let Some(shortest) = messages.clone().map(<[_]>::len).min() else { return };
@@ -102,32 +102,32 @@ fn hash_group(blocks: &[[u8; 64]], starts: &[usize], digests: &mut Vec<B256>) {
     }
 }
 
-/// A state of SHA-256 as a digest.
+/// Converts SHA-256's internal state words to digest bytes.
 #[inline]
 pub fn digest_of(state: [u32; 8]) -> B256 {
     B256::from_slice(state.map(u32::to_be_bytes).as_flattened())
 }
 
-/// SHA-256 of SHA-256, as Bitcoin hashes its headers.
+/// Returns the double SHA-256 hash of `bytes`, which Bitcoin uses for headers.
 pub fn sha256d(bytes: &[u8]) -> B256 {
     sha256(&[sha256(&[bytes]).as_slice()])
 }
 
-/// The Merkle root of a list of byte strings (transactions, receipts).
+/// Returns the Merkle root of a list of byte strings, such as transactions or receipts.
 ///
-/// Leaves, inner nodes and the list itself have separate tags, and the root includes the length. So no inner
-/// node can be taken for a leaf, and no list for another (CVE-2012-2459; POW-6). An odd last node moves up
-/// without a partner.
+/// Leaves, inner nodes and the root use different domain tags, and the root also covers the list's length. An
+/// inner node therefore cannot pass as a leaf, and different lists cannot share a root (CVE-2012-2459;
+/// POW-6). An unpaired last node is promoted to the next level unchanged.
 pub fn list_root<T: AsRef<[u8]>>(items: impl IntoIterator<Item = T>) -> B256 {
     root_above(leaves_of(items, |item, bytes| bytes.extend_from_slice(item.as_ref())))
 }
 
-/// The [`list_root`] of the values' canonical bytes.
+/// Returns the [`list_root`] of the values' canonical encodings.
 pub fn encoded_root<T: Serialize>(values: &[T]) -> B256 {
     root_above(leaves_of(values, |value, bytes| codec::encode_into(bytes, value)))
 }
 
-/// The leaves of a list.
+/// Returns the Merkle leaf hash of each item, as encoded by `write`.
 pub(crate) fn leaves_of<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
     sha256_each(items, |item, bytes| {
         bytes.extend_from_slice(LEAF_TAG);
@@ -137,7 +137,7 @@ pub(crate) fn leaves_of<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T,
 
 pub(crate) const LEAF_TAG: &[u8] = b"synod/list/leaf/v1";
 
-/// The root above a list's leaves.
+/// Returns the Merkle root of a list, given its leaf hashes.
 pub(crate) fn root_above(mut level: Vec<B256>) -> B256 {
     let length = level.len() as u64;
     while level.len() > 1 {
@@ -146,7 +146,7 @@ pub(crate) fn root_above(mut level: Vec<B256>) -> B256 {
     root_with_length(level.first().copied().unwrap_or(B256::ZERO), length)
 }
 
-/// The parents of the nodes of one level.
+/// Computes the next level of a Merkle tree by hashing adjacent pairs of nodes.
 pub(crate) fn level_above(level: &[B256]) -> Vec<B256> {
     let (pairs, odd) = level.as_chunks();
     let mut above = sha256_each(pairs, |[left, right], bytes| {
@@ -209,7 +209,7 @@ mod tests {
         }
     }
 
-    /// The value comes from another implementation of the format.
+    /// Checks the list root against a fixed value computed by an independent implementation.
     #[test]
     fn the_root_of_a_long_list_never_changes() {
         let root = list_root((0..75_u8).map(|number| vec![number; 3 * usize::from(number)]));

@@ -1,9 +1,9 @@
-//! SHA-256's constants, and its functions on single words.
+//! Defines the constants and word-level functions of SHA-256 (FIPS 180-4, sections 4.1.2, 4.2.2 and 5.3.3).
 //!
-//! See FIPS 180-4, sections 4.1.2, 4.2.2 and 5.3.3. Single digests come from libraries. These parts are for
-//! code that computes many at once: [`sha256_each`](super::sha256_each), and the miner's kernels.
+//! Single hashes are computed by libraries. These building blocks are for code that computes many hashes at
+//! once: [`sha256_each`](super::sha256_each) and the miner's kernels.
 
-/// The 64 round constants (section 4.2.2).
+/// The 64 round constants of SHA-256 (FIPS 180-4, section 4.2.2).
 pub const ROUND_CONSTANTS: [u32; 64] = [
     0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5,
     0xd807aa98, 0x12835b01, 0x243185be, 0x550c7dc3, 0x72be5d74, 0x80deb1fe, 0x9bdc06a7, 0xc19bf174,
@@ -15,26 +15,27 @@ pub const ROUND_CONSTANTS: [u32; 64] = [
     0x748f82ee, 0x78a5636f, 0x84c87814, 0x8cc70208, 0x90befffa, 0xa4506ceb, 0xbef9a3f7, 0xc67178f2,
 ];
 
-/// The initial state (section 5.3.3).
+/// The initial hash state of SHA-256 (FIPS 180-4, section 5.3.3).
 pub const INITIAL_STATE: [u32; 8] =
     [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
 
-/// The first padding word: the single bit after the message.
+/// The first word of SHA-256's padding: a 1 bit followed by zeros.
 pub const PADDING: u32 = 0x8000_0000;
 
-/// σ0 of the message schedule (equation 4.6).
+/// Computes the function σ0 of SHA-256's message schedule (FIPS 180-4, equation 4.6).
 #[inline(always)]
 pub const fn small_sigma0(x: u32) -> u32 {
     x.rotate_right(7) ^ x.rotate_right(18) ^ (x >> 3)
 }
 
-/// σ1 of the message schedule (equation 4.7).
+/// Computes the function σ1 of SHA-256's message schedule (FIPS 180-4, equation 4.7).
 #[inline(always)]
 pub const fn small_sigma1(x: u32) -> u32 {
     x.rotate_right(17) ^ x.rotate_right(19) ^ (x >> 10)
 }
 
-/// One round (section 6.2.2, step 3) over the state a..h, with the round constant already added to the word.
+/// Computes one SHA-256 round (FIPS 180-4, section 6.2.2, step 3). The caller adds the round constant to the
+/// schedule word.
 #[inline(always)]
 pub const fn round(state: [u32; 8], word_plus_constant: u32) -> [u32; 8] {
     let [a, b, c, d, e, f, g, h] = state;

@@ -1,4 +1,4 @@
-//! A proof of an account that anyone can check offline, given a header that they trust.
+//! Defines accounts, and Merkle proofs of accounts that anyone can verify offline against a trusted header.
 
 use crate::codec::fixed;
 use crate::{Address, B256, BlockHash, Commitment, Header, U256};
@@ -7,39 +7,42 @@ use serde::{Deserialize, Serialize};
 use super::path::{Proof, ProofError};
 use crate::hash::sha256;
 
-/// An account. An empty one (no nonce, no balance, no code) is the same as an absent one (EIP-161).
+/// The state of an account. An account with zero nonce, zero balance and no code is treated as nonexistent
+/// (EIP-161).
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Account {
-    /// How many transactions it has sent.
+    /// The account's nonce, which is the sequence number of its next transaction.
     pub nonce: u64,
-    /// The balance that it can spend, in wei.
+    /// The account's spendable balance, in wei.
     #[serde(with = "fixed")]
     pub balance: U256,
-    /// The hash of its code. It is boxed, because nearly all accounts have none.
+    /// The hash of the account's code, if any. The hash is boxed to save memory, because nearly all accounts
+    /// have no code.
     #[serde(with = "boxed")]
     pub code_hash: Option<Box<B256>>,
 }
 
 impl Account {
-    /// An account that has only received money.
+    /// Creates an account with the given balance, a nonce of 0 and no code.
     #[inline]
     pub fn funded(balance: U256) -> Self {
         Self { nonce: 0, balance, code_hash: None }
     }
 
-    /// Whether this account is the same as an absent one.
+    /// Returns true if the account has zero nonce, zero balance and no code.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.nonce == 0 && self.balance.is_zero() && self.code_hash.is_none()
     }
 
-    /// Whether it is a contract.
+    /// Returns true if the account has code.
     #[inline]
     pub fn has_code(&self) -> bool {
         self.code_hash.is_some()
     }
 
-    /// The bytes that the state tree commits to: nonce, balance, code hash (zeros without code).
+    /// Returns the bytes that the state tree commits to: the nonce, the balance, and the code hash (zeros if
+    /// there is no code).
     #[inline]
     pub fn to_leaf_bytes(&self) -> [u8; 72] {
         let mut bytes = [0; 72];
@@ -52,39 +55,39 @@ impl Account {
     }
 }
 
-/// An account, proved by a block's state root.
+/// A Merkle proof of an account's state at one block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountProof {
-    /// The block's header. The checker must make sure that it is on the chain: by its work, by a certificate,
-    /// or by its hash from a trusted source.
+    /// The block's header. The verifier must separately establish that the header is on the chain, through
+    /// its proof of work, a certificate, or a trusted hash.
     pub header: Header,
-    /// The header's commitment.
+    /// The block fields that the header commits to, including the state root.
     pub commitment: Commitment,
     /// The account's address.
     #[serde(with = "fixed")]
     pub address: Address,
-    /// The account. An absent account is the empty one.
+    /// The claimed account state, which is empty if the account does not exist.
     pub account: Account,
-    /// The path in the state tree.
+    /// The Merkle path from the state root to the account.
     pub proof: Proof,
 }
 
-/// Why a proof is refused.
+/// The reason why an account proof is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AccountProofError {
-    /// The commitment is not the header's.
+    /// The commitment does not match its hash in the header.
     #[error("the commitment does not match the header")]
     Commitment,
-    /// The path is wrong.
+    /// The Merkle path is invalid.
     #[error(transparent)]
     Walk(#[from] ProofError),
-    /// The path proves another value.
+    /// The Merkle path is valid, but proves a different account state than the claimed state.
     #[error("the state root has another value for this account")]
     OtherValue,
 }
 
 impl AccountProof {
-    /// Checks the proof. Returns the hash of the block whose state holds this account.
+    /// Verifies the proof, and returns the hash of the block for which it holds.
     pub fn verify(&self) -> Result<BlockHash, AccountProofError> {
         if self.commitment.digest() != self.header.commitment {
             return Err(AccountProofError::Commitment);
@@ -101,12 +104,12 @@ impl AccountProof {
 #[doc(hidden)]
 pub const ACCOUNT_TAG: &[u8] = b"synod/state/account/v1";
 
-/// An account's key.
+/// Returns an account's key in the state tree.
 pub fn account_key(address: &Address) -> B256 {
     sha256(&[ACCOUNT_TAG, address.as_slice()])
 }
 
-/// The hash of an account's value, or `None` for the empty account, which has no leaf.
+/// Returns an account's value hash in the state tree, or `None` for an empty account, which has no leaf.
 pub fn account_value(account: &Account) -> Option<B256> {
     (!account.is_empty()).then(|| sha256(&[&account.to_leaf_bytes()]))
 }

@@ -1,11 +1,10 @@
-//! The trie's hashes: one SHA-256 compression for each inner node and for each leaf.
+//! Defines the hashes of the state trie, which take one SHA-256 compression per inner node or leaf.
 //!
-//! SHA-256 of `block ‖ content`, both of 64 bytes, takes two compressions and a third for the padding. Here
-//! the first block is a constant that names the kind of node (and an inner node's split depth), so the state
-//! after it is computed once. All contents have 64 bytes, so no padding is needed to tell lengths apart. A
-//! hash then takes only one compression of the content, starting from the constant's midstate. To find two
-//! contents or two kinds with equal results, one would have to find a collision of SHA-256's compression
-//! function.
+//! A standard SHA-256 of `tag block ‖ content`, each 64 bytes long, would take two compressions plus one for
+//! the padding. Here the tag block is a constant that identifies the node's kind (and an inner node's split
+//! depth), so the state after it (the midstate) is precomputed. All contents have the same length, so no
+//! padding is needed. Finding two contents or kinds with the same hash would require a collision in SHA-256's
+//! compression function.
 
 use std::sync::LazyLock;
 
@@ -17,38 +16,38 @@ use sha2::block_api::compress256;
 const INNER_TAG: &[u8] = b"synod/trie/inner/v1";
 const LEAF_TAG: &[u8] = b"synod/trie/leaf/v1";
 
-/// The state after an inner node's tag block, for each split depth.
+/// The precomputed SHA-256 midstates for inner trie nodes, one per split depth.
 static INNER: LazyLock<[[u32; 8]; 256]> =
     LazyLock::new(|| std::array::from_fn(|depth| midstate(INNER_TAG, depth as u8)));
 
-/// The state after a leaf's tag block.
+/// The precomputed SHA-256 midstate for trie leaves.
 static LEAF: LazyLock<[u32; 8]> = LazyLock::new(|| midstate(LEAF_TAG, 0));
 
-/// The midstates of inner nodes, fetched once for a batch.
+/// Returns the SHA-256 midstates for inner trie nodes, indexed by split depth.
 #[inline]
 pub fn inner_midstates() -> &'static [[u32; 8]; 256] {
     &INNER
 }
 
-/// The midstate of leaves.
+/// Returns the SHA-256 midstate for trie leaves.
 #[inline]
 pub fn leaf_midstate() -> [u32; 8] {
     *LEAF
 }
 
-/// An inner node that splits at bit `depth`. The hash covers the depth and both children, in order.
+/// Returns the hash of an inner trie node, which covers its split `depth` and both child hashes.
 #[inline]
 pub fn inner_hash(depth: u8, left: &B256, right: &B256) -> B256 {
     compress(INNER[usize::from(depth)], &joined(left, right))
 }
 
-/// A leaf. The hash covers the whole key and the hash of the value.
+/// Returns the hash of a trie leaf, which covers its whole key and its value hash.
 #[inline]
 pub fn leaf_hash(key: &B256, value_hash: &B256) -> B256 {
     compress(*LEAF, &joined(key, value_hash))
 }
 
-/// Two hashes as the 64 bytes of one block.
+/// Concatenates two hashes into one 64-byte SHA-256 input block.
 #[inline]
 pub fn joined(first: &B256, second: &B256) -> [u8; 64] {
     let mut content = [0; 64];
@@ -57,19 +56,19 @@ pub fn joined(first: &B256, second: &B256) -> [u8; 64] {
     content
 }
 
-/// The root of a trie without leaves.
+/// Returns the root hash of an empty trie.
 pub fn empty_root() -> B256 {
     sha256(&[b"synod/trie/empty/v1"])
 }
 
-/// One compression of `content` under `state`.
+/// Applies one SHA-256 compression to `content`, starting from `state`.
 #[inline]
 pub fn compress(mut state: [u32; 8], content: &[u8; 64]) -> B256 {
     compress256(&mut state, std::slice::from_ref(content));
     digest_of(state)
 }
 
-/// Bit `depth` of a key, the most significant first.
+/// Returns bit number `depth` of a key, counting from the most significant bit.
 #[inline]
 pub fn bit(key: &B256, depth: u8) -> usize {
     usize::from(key.0[usize::from(depth / 8)] >> (7 - depth % 8) & 1)

@@ -1,13 +1,15 @@
-//! Proofs that items stand at given places of a list with a [`list_root`](crate::hash::list_root).
+//! Builds and verifies Merkle multiproofs, which show that items are at given indexes of a list with a known
+//! [`list_root`](crate::hash::list_root).
 //!
-//! A proof holds the hashes that cannot be computed from the items: level by level from the leaves, and from left to right.
+//! A proof contains the hashes that cannot be computed from the items, ordered by level from the leaves
+//! upwards, and from left to right.
 
 use serde::Serialize;
 
 use crate::hash::{leaves_of, level_above, root_with_length};
 use crate::{B256, Bytes, codec};
 
-/// The proof for the values at `indexes`, which must increase.
+/// Returns a Merkle multiproof for the values at `indexes`, which must be strictly increasing.
 pub fn prove<T: Serialize>(values: &[T], indexes: &[u32]) -> Vec<B256> {
     let mut level = leaves_of(values, |value, bytes| codec::encode_into(bytes, value));
     let mut known = indexes.to_vec();
@@ -22,7 +24,8 @@ pub fn prove<T: Serialize>(values: &[T], indexes: &[u32]) -> Vec<B256> {
     proof
 }
 
-/// The root of a list of `length` that has `items` at `indexes`. `None` without items, or if the parts do not fit.
+/// Computes the root of a list of `length` entries from the `items` at `indexes` and their multiproof.
+/// Returns `None` if there are no items, or if the arguments are inconsistent.
 pub fn root(length: u32, indexes: &[u32], items: &[Bytes], proof: &[B256]) -> Option<B256> {
     if indexes.len() != items.len()
         || !indexes.is_sorted_by(|one, next| one < next)

@@ -1,4 +1,4 @@
-//! Proofs against the roots in a block's commitment. Checking them needs no ledger.
+//! Merkle proofs against the roots in a block's commitment, which can be verified without a ledger.
 
 pub mod account;
 #[doc(hidden)]

@@ -1,10 +1,11 @@
-//! Proofs that a key has a value or is absent, checked offline against a root.
+//! Defines Merkle proofs that a key of the state tree has a given value or is absent. They are verified
+//! offline against a root.
 //!
-//! A proof is the path towards the key: for each inner node its split depth and the hash of the other side,
-//! then the leaf at the end. The checker hashes its way up from that leaf, and takes the sides from the bits
-//! of the *requested* key. If the leaf has the requested key, its value is proved. If it has another key, the
-//! requested one is proved absent: a key that is present is always the leaf at the end of its own path. The
-//! hashes include the depths, so a false proof cannot use other bits.
+//! A proof is the lookup path of the key: the split depth and sibling hash of each inner node, and the leaf
+//! at the end. The verifier hashes upwards from that leaf, choosing sides by the bits of the *requested* key.
+//! If the leaf has the requested key, its value is proven. Otherwise the key is proven absent, because the
+//! path of a present key always ends at its own leaf. The hashes cover the depths, so a forged proof cannot
+//! substitute other bits.
 
 use crate::B256;
 use crate::codec::{self, DecodeError, fixed};
@@ -12,40 +13,40 @@ use serde::{Deserialize, Serialize};
 
 use super::hash::{self, bit, empty_root};
 
-/// The largest encoded proof, in bytes: 256 steps, a leaf, and counts.
+/// The maximum encoded size of a proof in bytes, enough for 256 steps, a leaf and the length fields.
 pub const PROOF_LIMIT: usize = 256 * 33 + 128;
 
-/// The path towards a key.
+/// A Merkle proof of a key's value or absence in the state tree.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proof {
-    /// From the root downwards.
+    /// The inner nodes on the key's path, from the root downwards.
     pub steps: Vec<Step>,
     /// The leaf at the end of the path; `None` in an empty trie.
     pub end: Option<End>,
 }
 
-/// One inner node on the path.
+/// One inner node on the path of a Merkle proof.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
-    /// The bit at which the node splits.
+    /// The index of the key bit at which the node splits.
     pub depth: u8,
-    /// The hash of the side that the path does not take.
+    /// The hash of the node's child that is not on the path.
     #[serde(with = "fixed")]
     pub sibling: B256,
 }
 
-/// The leaf at the end of a path.
+/// The leaf at the end of a Merkle proof's path.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
-    /// Its key.
+    /// The leaf's key, which differs from the requested key in a proof of absence.
     #[serde(with = "fixed")]
     pub key: B256,
-    /// The hash of its value.
+    /// The hash of the leaf's value.
     #[serde(with = "fixed")]
     pub value_hash: B256,
 }
 
-/// Why a proof is refused.
+/// The reason why a Merkle proof is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProofError {
     /// The hashes do not match the root.
@@ -57,16 +58,17 @@ pub enum ProofError {
     /// The key's path would not end at the leaf in the proof.
     #[error("the proof's leaf is not on the key's path")]
     Astray,
-    /// There are steps, but an empty tree has none.
+    /// The proof has no leaf, which implies an empty tree, but it has inner nodes.
     #[error("the proof has steps but no leaf")]
     NoLeaf,
 }
 
 impl Proof {
-    /// Returns what `root` proves about `key`: the hash of its value, or `None` when it is absent.
+    /// Verifies the proof against `root`. Returns the hash of the value under `key`, or `None` if the key is
+    /// proven absent.
     ///
     /// # Errors
-    /// [`ProofError`] when the proof shows neither.
+    /// Fails with a [`ProofError`] if the proof is invalid.
     pub fn verify(&self, root: &B256, key: &B256) -> Result<Option<B256>, ProofError> {
         let Some(end) = &self.end else {
             return self.verify_empty(root);
@@ -97,12 +99,12 @@ impl Proof {
         if *root == empty_root() { Ok(None) } else { Err(ProofError::WrongRoot) }
     }
 
-    /// The canonical bytes.
+    /// Returns the proof's canonical encoding.
     pub fn to_bytes(&self) -> Vec<u8> {
         codec::encode(self)
     }
 
-    /// Reads canonical bytes, at most [`PROOF_LIMIT`] of them.
+    /// Decodes a proof from its canonical encoding, which is limited to [`PROOF_LIMIT`] bytes.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         codec::decode::<Self, PROOF_LIMIT>(bytes)
     }

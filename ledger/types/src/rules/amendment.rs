@@ -1,6 +1,7 @@
-//! Amendments, and the text that carries them in a change of the committee.
+//! Defines rule amendments, and their text encoding within a committee change.
 //!
-//! Each amendment has exactly one spelling, and any other text is a rule that this release does not know.
+//! Each amendment has exactly one valid spelling. Any other text is treated as a rule that this release does
+//! not know.
 
 use std::fmt;
 
@@ -9,43 +10,44 @@ use alloy_primitives::{Address, U256};
 use super::{NodeId, Role, Setting, Settings, is_node_name};
 use crate::address::format_address;
 
-/// Stands before each amendment.
+/// The separator that precedes each amendment in the text of a committee change.
 const SEPARATOR: &str = "; ";
 
 /// One change of a chain's rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Amendment {
-    /// Gives a rule another value.
+    /// Sets a chain rule to a new value.
     Set(Setting),
-    /// Lists a node under a name, in place of any other node with that name.
+    /// Adds a node to the allowlist under a name, replacing any other node with that name.
     AllowNode(String, NodeId),
-    /// Takes the node with this name off the list.
+    /// Removes the node with this name from the allowlist.
     DenyNode(String),
-    /// Lists an account, or changes what it is listed for.
+    /// Adds an account to the allowlist, or changes its role.
     AllowAccount(Address, Role),
-    /// Takes an account off the list.
+    /// Removes an account from the allowlist.
     DenyAccount(Address),
-    /// Makes this many wei for an account.
+    /// Mints the given amount of wei to an account.
     Mint(Address, U256),
 }
 
-/// The terms of an epoch, besides its members: the text in
+/// The consensus protocol and rule amendments of a committee change, parsed from
 /// [`CommitteeChange::ordering`](crate::committee::CommitteeChange::ordering).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Terms {
-    /// The protocol's name.
+    /// The name of the consensus protocol.
     pub ordering: String,
     /// The amendments, in the order in which they apply.
     pub amendments: Vec<Amendment>,
 }
 
 impl Amendment {
-    /// The names of all amendments that are no [`Setting`].
+    /// The names of the amendments that are not a [`Setting`].
     const OTHER_KEYS: [&'static str; 6] =
         ["allow_node", "deny_node", "allow_account", "allow_deployer", "deny_account", "mint"];
 
-    /// Its name. A release that knows the name can apply it, unless it is a fork's, which has its value in it.
+    /// Returns the name by which releases advertise support for this amendment. For a fork the name includes
+    /// the value, because each fork needs its own support.
     pub fn name(&self) -> String {
         match self {
             Self::Set(fork @ Setting::Fork(_)) => fork.to_string(),
@@ -53,7 +55,8 @@ impl Amendment {
         }
     }
 
-    /// The names of all amendments that this release knows. `settings` may be any.
+    /// Returns the names of all amendments that this release supports. The values in `settings` do not
+    /// matter.
     pub fn known_names(settings: &Settings) -> Vec<String> {
         let forks = crate::ForkName::ALL.map(Setting::Fork);
         let plain = settings.each().into_iter().filter(|setting| !matches!(setting, Setting::Fork(_)));
@@ -61,7 +64,7 @@ impl Amendment {
         settings.chain(Self::OTHER_KEYS.map(str::to_owned)).collect()
     }
 
-    /// The setting, if it is one.
+    /// Returns the new rule value if this is a `Set` amendment.
     pub fn setting(&self) -> Option<Setting> {
         match self {
             Self::Set(setting) => Some(*setting),
@@ -109,7 +112,8 @@ impl fmt::Display for Amendment {
 }
 
 impl Terms {
-    /// Reads the text. `None` if it has an amendment that this release does not know.
+    /// Parses a protocol name followed by amendments. Returns `None` if this release does not know one of the
+    /// amendments.
     pub fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split(SEPARATOR);
         let ordering = parts.next()?.to_owned();
@@ -117,7 +121,7 @@ impl Terms {
         Some(Self { ordering, amendments: parts.map(exact).collect::<Option<_>>()? })
     }
 
-    /// The settings among the amendments.
+    /// Iterates over the rule values that the amendments set.
     pub fn settings(&self) -> impl Iterator<Item = Setting> {
         self.amendments.iter().filter_map(Amendment::setting)
     }

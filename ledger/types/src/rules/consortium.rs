@@ -1,4 +1,5 @@
-//! The part of a genesis that only committees have: who may take part, and whether money is needed or made.
+//! Defines the genesis section for consortium networks, which covers allowlists, free transactions and
+//! minting. These rules require a committee.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,60 +12,62 @@ use super::NodeId;
 use crate::committee::NAME_LIMIT;
 use crate::genesis::{GenesisError, each_key_once};
 
-/// The most listed nodes.
+/// The maximum number of nodes on the allowlist.
 pub const NODES_LIMIT: usize = 256;
 
-/// The first rules of a consortium. The default is an open network with fees and a fixed supply.
+/// The initial permissioning, fee and minting rules of a consortium network. The default is an open network
+/// with fees and a fixed supply.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Consortium {
-    /// Whether only members and listed nodes may connect.
+    /// True if only committee members and allowlisted nodes may connect.
     pub closed: bool,
-    /// Whether the base fee is 0.
+    /// True if the network charges no transaction fees.
     pub free: bool,
-    /// Whether a quorum may make money. This never changes.
+    /// True if a quorum of the committee may mint new coins. This rule cannot be amended.
     pub mintable: bool,
-    /// Who may send transactions.
+    /// The accounts that may send transactions.
     pub senders: Who,
-    /// Whose transactions may create contracts.
+    /// The accounts whose transactions may create contracts.
     pub deployers: Who,
-    /// The listed nodes, by name.
+    /// The initial node allowlist, by name.
     #[serde(deserialize_with = "each_key_once")]
     pub nodes: BTreeMap<String, NodeId>,
-    /// The listed accounts.
+    /// The initial account allowlist, with each account's role.
     #[serde(deserialize_with = "each_key_once")]
     pub accounts: BTreeMap<Address, Role>,
 }
 
-/// The accounts that may do something.
+/// The set of accounts that hold a permission, such as sending or deploying.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Who {
-    /// Every account.
+    /// Every account has the permission.
     #[default]
     All,
-    /// The accounts that are listed for it.
+    /// Only allowlisted accounts with a sufficient role have the permission.
     Listed,
 }
 
-/// What an account is listed for.
+/// The permission level of an account on the allowlist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Sending transactions.
+    /// The account may send transactions.
     Send = 1,
-    /// Sending transactions, and creating contracts.
+    /// The account may send transactions and create contracts.
     Deploy = 2,
 }
 
-/// Whether a listed node may have this name: letters, digits, `-`, `_` and `.`, at most [`NAME_LIMIT`] of them.
+/// Returns true if `name` is valid for an allowlisted node: 1 to [`NAME_LIMIT`] ASCII letters, digits, `-`,
+/// `_` or `.`.
 pub fn is_node_name(name: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     (1..=NAME_LIMIT).contains(&name.len()) && name.bytes().all(is_plain)
 }
 
 impl Consortium {
-    /// Whether a genesis may leave it out.
+    /// Returns true if all rules have their defaults, in which case the section is omitted from the genesis.
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }

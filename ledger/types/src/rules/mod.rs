@@ -1,13 +1,14 @@
-//! The rules that a committee can change while its chain runs.
+//! Defines the chain rules that a committee can amend on a running network.
 //!
-//! - [`Settings`]: the rules with one value each, such as a block's gas. The genesis gives the first ones.
-//! - [`Consortium`]: the part of a genesis that says who may take part, and whether money is needed or made.
-//! - [`Amendment`]: one change. It travels in a change of the committee, and holds from the next epoch on.
+//! - [`Settings`] holds the single-valued rules, such as the block gas limit. The genesis sets their initial
+//!   values.
+//! - [`Consortium`] is the genesis section for allowlists, free transactions and minting.
+//! - [`Amendment`] is one rule change. It is part of a committee change, and takes effect in the next epoch.
 //!
-//! **How amendments are encoded.** A change of the committee names the next ordering as text, and amendments follow that
-//! name: `pbft; closed=true; fork=osaka`. Every release since 728a9f0 stops before a block in which a quorum chose an
-//! ordering that it cannot read. So it also stops before a rule that it does not know. Any other encoding would be a
-//! failed transaction there, and the node would go on under the old rules.
+//! **Encoding.** A committee change names the next ordering (consensus protocol) as text, and amendments are
+//! appended to that name: `pbft; closed=true; fork=osaka`. Every release since 728a9f0 stops before a block
+//! in which a quorum chose an ordering that it cannot parse, so it also stops before an unknown rule. With
+//! any other encoding, an older release would see a failed transaction and continue under the old rules.
 
 mod amendment;
 mod consortium;

@@ -1,4 +1,4 @@
-//! The identity of a node in a closed network's list.
+//! Defines the identity of a node on a closed network's allowlist.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,14 +6,15 @@ use std::str::FromStr;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// The bytes before the key in a peer id: identity multihash, 36 bytes, key type 1, 32 bytes.
+/// The bytes that precede the public key in a libp2p peer id. They declare an identity multihash of 36 bytes,
+/// with an ed25519 key (type 1) of 32 bytes.
 const PREFIX: [u8; 6] = [0x00, 0x24, 0x08, 0x01, 0x12, 0x20];
 
-/// The public key of a node's connections. It is written as a peer id (`12D3KooW…`).
+/// The public key that authenticates a node's connections. Its text form is a libp2p peer id (`12D3KooW…`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeId(pub [u8; 32]);
 
-/// The text is not a peer id.
+/// The error for a string that is not a valid peer id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a peer id begins with 12D3KooW and has 52 characters")]
 pub struct NodeIdError;

@@ -1,7 +1,7 @@
-//! The rules with one value each, and the values that an amendment may give them.
+//! Defines the single-valued chain rules, and the ranges within which an amendment may set them.
 //!
-//! These bounds decide whether a change of the committee is valid, so they are part of the consensus. They are tighter
-//! than those of a genesis: under any allowed values, the largest change of the committee fits into a block.
+//! These ranges decide whether a committee change is valid, so they are part of consensus. They are narrower
+//! than the ranges for a genesis, and guarantee that the largest committee change still fits into a block.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -13,115 +13,119 @@ use crate::fork::ForkName;
 use crate::genesis::{Fees, Genesis, Limits};
 use crate::number::Gas;
 
-/// The least pays for the largest change of the committee. The most keeps a block's execution within minutes.
+/// The allowed range of the block and transaction gas limits. The minimum covers the largest committee
+/// change, and the maximum keeps a block's execution within minutes.
 const GAS: RangeInclusive<u64> = 1_000_000..=1_000_000_000;
-/// The least holds the largest transaction.
+/// The allowed range of the block size limit, in bytes. The minimum fits the largest transaction.
 const BYTES: RangeInclusive<u64> = 256 * 1024..=4 * 1024 * 1024;
 const TRANSACTIONS: RangeInclusive<u64> = 1..=10_000;
-/// At the most, 10,000 gwei, a change of the committee costs less than 10 SYN.
+/// The allowed range of the minimum base fee, in wei per gas. Even at the maximum of 10,000 gwei, a committee
+/// change costs less than 10 SYN.
 const FLOOR: RangeInclusive<u64> = 1..=10_000_000_000_000;
 const TARGET: RangeInclusive<u64> = 1_000_000..=1_000_000_000_000;
 const PERIOD_MS: RangeInclusive<u64> = 1..=3_600_000;
 
-/// One rule with a value.
+/// One amendable chain rule, together with a value for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Setting {
-    /// [`Limits::block_gas`].
+    /// The block gas limit ([`Limits::block_gas`]).
     BlockGas(u64),
-    /// [`Limits::block_bytes`].
+    /// The maximum size of a block's transactions, in bytes ([`Limits::block_bytes`]).
     BlockBytes(u32),
-    /// [`Limits::block_transactions`].
+    /// The maximum number of transactions per block ([`Limits::block_transactions`]).
     BlockTransactions(u32),
-    /// [`Limits::transaction_gas`].
+    /// The optional gas cap for one transaction ([`Limits::transaction_gas`]).
     TransactionGas(Option<u64>),
-    /// [`Settings::free`].
+    /// Whether transactions are free of charge ([`Settings::free`]).
     Free(bool),
-    /// [`Fees::base_fee_floor`].
+    /// The minimum base fee, in wei per gas ([`Fees::base_fee_floor`]).
     BaseFeeFloor(u64),
-    /// [`Fees::target_gas_per_second`].
+    /// The gas usage per second at which the base fee stays constant ([`Fees::target_gas_per_second`]).
     TargetGasPerSecond(u64),
-    /// [`Fees::period_ms`].
+    /// The interval between base fee adjustments, in milliseconds ([`Fees::period_ms`]).
     FeePeriodMs(u64),
-    /// [`Settings::fork`].
+    /// The active EVM fork ([`Settings::fork`]).
     Fork(ForkName),
-    /// [`Settings::ethereum_transactions`].
+    /// Whether Ethereum transactions are valid ([`Settings::ethereum_transactions`]).
     EthereumTransactions(bool),
-    /// [`Settings::closed`].
+    /// Whether only members and allowlisted nodes may connect ([`Settings::closed`]).
     Closed(bool),
-    /// [`Settings::senders`].
+    /// The accounts that may send transactions ([`Settings::senders`]).
     Senders(Who),
-    /// [`Settings::deployers`].
+    /// The accounts that may deploy contracts ([`Settings::deployers`]).
     Deployers(Who),
 }
 
-/// The values of all these rules.
+/// The values of all single-valued chain rules that a committee can amend.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
-    /// The limits of a block.
+    /// The gas, size and transaction count limits of a block.
     pub limits: Limits,
-    /// Whether the base fee is 0. Then `fees` has no effect.
+    /// True if the network charges no transaction fees, in which case `fees` has no effect.
     pub free: bool,
     /// The parameters of the base fee.
     pub fees: Fees,
-    /// The fork of the virtual machine.
+    /// The active EVM fork.
     pub fork: ForkName,
-    /// Whether transactions of Ethereum's tools are valid.
+    /// True if transactions in Ethereum's formats are valid.
     pub ethereum_transactions: bool,
-    /// Whether only members and listed nodes may connect.
+    /// True if only committee members and allowlisted nodes may connect.
     pub closed: bool,
-    /// Who may send transactions.
+    /// The accounts that may send transactions.
     pub senders: Who,
-    /// Whose transactions may create contracts.
+    /// The accounts whose transactions may create contracts.
     pub deployers: Who,
 }
 
-/// Why the rules cannot change so. No receipt contains these texts.
+/// The reason why a rule amendment is not allowed. These messages never appear in receipts, so they are safe
+/// to reword.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RuleError {
-    /// A value is too low or too high.
+    /// A rule's value is outside its allowed range.
     #[error(
         "{key} must be from {least} to {most}: with other values a committee may be unable to decide, or to change back"
     )]
     OutOfBounds {
-        /// The rule.
+        /// The name of the rule.
         key: &'static str,
-        /// The lowest value.
+        /// The minimum allowed value.
         least: u64,
-        /// The highest value.
+        /// The maximum allowed value.
         most: u64,
     },
-    /// One transaction could have more gas than a block.
+    /// The per-transaction gas cap would exceed the block gas limit.
     #[error("transaction_gas ({cap}) would be above block_gas ({block}): set both in one change")]
     CapAboveBlock {
-        /// The cap for one transaction.
+        /// The per-transaction gas cap.
         cap: Gas,
-        /// A block's gas.
+        /// The block gas limit.
         block: Gas,
     },
-    /// The fork would go back.
+    /// The amendment would downgrade the EVM from the given fork.
     #[error("the fork cannot go back from {0}: contracts and accounts may rely on it")]
     ForkGoesBack(ForkName),
-    /// Anybody could send for nothing.
+    /// The network would have neither fees nor a sender allowlist, which is allowed only on test networks.
     #[error("a network without fees needs senders=listed, because anybody could fill its chain for nothing")]
     FreeForAll,
-    /// The genesis has a fixed supply.
+    /// The genesis does not allow minting.
     #[error("this network's genesis does not allow minting, and that cannot change")]
     NotMintable,
-    /// Sums of money could overflow.
+    /// The total minted amount would reach 2^128 wei, which risks arithmetic overflow.
     #[error("all minted money together must stay below 2^128 wei")]
     TooMuchMoney,
-    /// The list of nodes is full.
+    /// The node allowlist is full.
     #[error("at most 256 nodes can be listed")]
     TooManyNodes,
-    /// A node would have two names, and `deny node` would leave it listed.
+    /// The peer id is already allowlisted under the given name. With two names, `deny node` would not remove
+    /// the node.
     #[error("this peer id is listed as {0} already")]
     NodeIsListed(String),
 }
 
 impl Setting {
-    /// The rule's name.
+    /// Returns the rule's name, such as `block_gas`.
     pub fn key(self) -> &'static str {
         match self {
             Self::BlockGas(_) => "block_gas",
@@ -140,7 +144,7 @@ impl Setting {
         }
     }
 
-    /// The value as text.
+    /// Returns the rule's value as text.
     pub fn value(self) -> String {
         match self {
             Self::BlockGas(number)
@@ -156,7 +160,7 @@ impl Setting {
         }
     }
 
-    /// Reads what [`Self::key`] and [`Self::value`] wrote.
+    /// Parses a rule from the strings that [`Self::key`] and [`Self::value`] produce.
     pub fn parse(key: &str, value: &str) -> Option<Self> {
         Some(match key {
             "block_gas" => Self::BlockGas(value.parse().ok()?),
@@ -177,10 +181,10 @@ impl Setting {
         })
     }
 
-    /// Checks the value by itself.
+    /// Checks that the value is within its allowed range, independently of other rules.
     ///
     /// # Errors
-    /// [`RuleError::OutOfBounds`].
+    /// Fails with [`RuleError::OutOfBounds`] if the value is out of range.
     pub fn check(self) -> Result<(), RuleError> {
         let (value, bounds) = match self {
             Self::BlockGas(gas) | Self::TransactionGas(Some(gas)) => (gas, GAS),
@@ -203,7 +207,7 @@ impl fmt::Display for Setting {
 }
 
 impl Settings {
-    /// The first values.
+    /// Returns the initial rule values defined by `genesis`.
     pub fn of(genesis: &Genesis) -> Self {
         let consortium = &genesis.consortium;
         Self {
@@ -218,7 +222,7 @@ impl Settings {
         }
     }
 
-    /// Each rule with its value.
+    /// Returns every rule with its current value.
     pub fn each(&self) -> [Setting; 13] {
         [
             Setting::Closed(self.closed),
@@ -237,7 +241,7 @@ impl Settings {
         ]
     }
 
-    /// Sets a value without any check.
+    /// Sets one rule without validating the value.
     pub fn set(&mut self, setting: Setting) {
         match setting {
             Setting::BlockGas(gas) => self.limits.block_gas = Gas(gas),
@@ -256,7 +260,7 @@ impl Settings {
         }
     }
 
-    /// The values after these changes.
+    /// Applies `changes` to a copy of the rules, and validates the result.
     pub fn amended(
         &self,
         changes: impl IntoIterator<Item = Setting>,
@@ -280,7 +284,7 @@ impl Settings {
         Ok(next)
     }
 
-    /// The lowest base fee, in wei for each unit of gas.
+    /// Returns the minimum base fee in wei per gas, which is 0 on a network without fees.
     pub fn least_base_fee(&self) -> u128 {
         if self.free { 0 } else { self.fees.base_fee_floor.into() }
     }

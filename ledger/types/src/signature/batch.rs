@@ -1,12 +1,13 @@
-//! The batch equation of ZIP-215, with a memory of keys.
+//! Implements ZIP-215 batch verification, with a cache of decompressed public keys.
 //!
-//! For signatures (R, s) by keys A, with challenges k and random weights z of 128 bits:
+//! For signatures (R, s) by keys A, with challenges k and random 128-bit weights z, the batch equation is:
 //!
 //! ```text
 //! [8] (Σ [z]R + Σ [z·k]A − [Σ z·s]B) = 0
 //! ```
 //!
-//! `ed25519-zebra` checks the same equation, but computes each key's point again in every batch. That square root
+//! `ed25519-zebra` checks the same equation, but computes each key's point again in every batch. That square
+//! root
 //! is a third of the work, and accounts sign more than once. All curve arithmetic is `curve25519-dalek`'s.
 
 use std::sync::{Mutex, PoisonError};
@@ -21,20 +22,23 @@ use sha2::{Digest, Sha512};
 use super::{Claim, verify};
 use crate::keys::PublicKey;
 
-/// Up to this many claims, single checks are as fast as smaller batches.
+/// The largest batch size for which signatures are verified individually, because batching would not be
+/// faster.
 const SINGLY: usize = 4;
 
-/// The points of keys that signed lately, about 200 bytes each. Threads may share it. It saves time and changes no
-/// result, so a flood of new keys costs only that saving. The default remembers nothing.
+/// A thread-safe cache of recent signers' decompressed public keys, at about 200 bytes per key.
+///
+/// The cache never affects results, so a flood of new keys only removes the speed-up. The default cache has
+/// no capacity.
 #[derive(Debug, Default)]
 pub struct KnownKeys(Box<[Mutex<Pair>]>);
 
-/// The two places that a key can have, the newer one first.
+/// One set of the two-way associative key cache, with the newer entry first.
 type Pair = [Option<Box<(PublicKey, EdwardsPoint)>>; 2];
 
-/// One signature's part of the equation.
+/// The decoded values that one signature contributes to the batch equation.
 struct Term<'a> {
-    /// Its place in the batch.
+    /// The signature's index in the original batch.
     place: usize,
     claim: &'a Claim<'a>,
     a: EdwardsPoint,
@@ -44,20 +48,22 @@ struct Term<'a> {
 }
 
 impl KnownKeys {
-    /// Remembers at most this many keys.
+    /// Creates a cache that holds at most `keys` public keys.
     pub fn new(keys: usize) -> Self {
         Self((0..keys / 2).map(|_| Mutex::default()).collect())
     }
 
-    /// Returns the result of each claim. It equals that of [`verify`], whatever else is in the batch.
+    /// Verifies a batch of signatures, and returns for each whether it is valid. Each result equals that of
+    /// [`verify`], regardless of the rest of the batch.
     ///
-    /// One equation covers the whole batch. If it fails, each half is checked, down to single signatures.
-    /// `randomness` must be unpredictable for the signers, since it weights the equation.
+    /// One equation covers the whole batch. If it fails, the batch is bisected down to single signatures.
+    /// `randomness` supplies the equation's weights, and must be unpredictable to the signers.
     pub fn verify_batch(&self, claims: &[Claim<'_>], randomness: &mut dyn CryptoRng) -> Vec<bool> {
         if claims.len() <= SINGLY {
             return claims.iter().map(is_valid).collect();
         }
-        // The signatures of one key share its point, so they stand together.
+        // Group the signatures by key, so that each key is decompressed once and appears once in the
+        // equation.
         let mut places: Vec<usize> = (0..claims.len()).collect();
         places.sort_unstable_by_key(|place| prefix(&claims[*place].key));
         let mut terms = Vec::with_capacity(claims.len());
@@ -70,7 +76,8 @@ impl KnownKeys {
         verdicts
     }
 
-    /// The key's point; `None` if its bytes are not a point.
+    /// Returns the key's decompressed curve point, using the cache. Returns `None` if the key is not a valid
+    /// point.
     fn point(&self, key: &PublicKey) -> Option<EdwardsPoint> {
         let compute = || CompressedEdwardsY(key.0).decompress();
         let Some(at) = prefix(key).checked_rem(self.0.len() as u64) else { return compute() };
@@ -91,7 +98,8 @@ impl<'a> Term<'a> {
     }
 }
 
-/// A signature's R and s, and its challenge k. `None` if R is not a point, or s is not below the group's order.
+/// Decodes a signature's R and s, and computes its challenge k. Returns `None` if R is not a curve point, or
+/// if s is not below the group order.
 pub(super) fn parts(claim: &Claim<'_>) -> Option<(EdwardsPoint, Scalar, Scalar)> {
     let r = claim.signature.0.first_chunk()?;
     let s = claim.signature.0.last_chunk()?;
@@ -104,7 +112,7 @@ pub(super) fn parts(claim: &Claim<'_>) -> Option<(EdwardsPoint, Scalar, Scalar)>
     ))
 }
 
-/// Marks the valid signatures among `terms`.
+/// Verifies `terms` as a batch, bisecting on failure, and records each signature's result in `verdicts`.
 fn judge(terms: &[Term<'_>], verdicts: &mut [bool], randomness: &mut dyn CryptoRng) {
     if terms.len() <= SINGLY {
         terms.iter().for_each(|term| verdicts[term.place] = is_valid(term.claim));
@@ -169,7 +177,8 @@ mod tests {
         claims.iter().map(|claim| term(claim).expect("well formed")).collect()
     }
 
-    /// Single checks would hide an equation that never holds.
+    /// Tests the batch equation directly, because the fallback to single verification would hide an equation
+    /// that always fails.
     #[test]
     fn the_equation_holds_for_valid_signatures_of_repeated_keys() {
         let claims = claims([1, 1, 1, 2, 3, 3, 1]);

@@ -1,7 +1,8 @@
-//! Checks single signatures of a key that signs all the time, such as a member's.
+//! Speeds up single-signature verification for frequently used keys, such as those of committee members.
 //!
-//! The equation is ZIP-215's, `[8]([s]B − [k]A − R) = 0`. With tables of the multiples of B and A, each product is a sum of 43
-//! points and needs no doubling. Nothing here is secret. All curve arithmetic is `curve25519-dalek`'s.
+//! The equation is that of ZIP-215, `[8]([s]B − [k]A − R) = 0`. With precomputed multiples of B and A, each
+//! product is a sum of 43 points and needs no doubling. All inputs are public, so the code need not be
+//! constant-time. `curve25519-dalek` provides the curve arithmetic.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{LazyLock, OnceLock};
@@ -15,33 +16,36 @@ use super::batch::parts;
 use super::{Claim, ReadyKey, Signature};
 use crate::keys::PublicKey;
 
-/// The bits of a digit. A digit is between −`HALF` and `HALF`.
+/// The window width for scalar multiplication, in bits. Each signed digit lies between −`HALF` and `HALF`.
 const BITS: usize = 6;
 const HALF: usize = 1 << (BITS - 1);
-/// The digits of a scalar, which has 253 bits. The last one has room for a carry.
+/// The number of signed digits in a 253-bit scalar, with space in the last digit for a carry.
 const DIGITS: usize = 253 / BITS + 1;
-/// A key gets its table after this many checks. By then they have cost twice as much as the table does.
+/// The number of verifications after which a key's table is precomputed. By then, they have cost twice as
+/// much as building the table.
 const PLAIN_CHECKS: u32 = 16;
 
 static BASE: LazyLock<Multiples> = LazyLock::new(|| Multiples::of(ED25519_BASEPOINT_POINT));
 
-/// A key that gets a table of 220 kB once it is used often. That saves time, and changes no result.
+/// A public key that builds a 220 kB table of precomputed multiples once it is used often. The table speeds
+/// up verification without changing its results.
 #[derive(Debug)]
 pub struct TabledKey {
     key: PublicKey,
     plain: ReadyKey,
     checks: AtomicU32,
-    /// `None` if the key's bytes are not a point.
+    /// The lazily built table of the key's multiples, which is `None` if the key is not a valid curve point.
     table: OnceLock<Option<Multiples>>,
 }
 
 impl TabledKey {
-    /// The key, still without its table.
+    /// Prepares `key` for verification, without building its table yet.
     pub fn new(key: &PublicKey) -> Self {
         Self { key: *key, plain: ReadyKey::new(key), checks: AtomicU32::new(0), table: OnceLock::new() }
     }
 
-    /// Gives the same result as [`verify`](super::verify) with the original key.
+    /// Returns true if `signature` of `message` is valid for this key. The result always equals that of
+    /// [`verify`](super::verify).
     pub fn verify(&self, message: &[u8], signature: &Signature) -> bool {
         if self.table.get().is_none() && self.checks.fetch_add(1, Ordering::Relaxed) < PLAIN_CHECKS {
             return self.plain.verify(message, signature);
@@ -59,7 +63,8 @@ impl TabledKey {
     }
 }
 
-/// For each digit's place, the point times that place's value, times 1 to [`HALF`].
+/// The precomputed multiples of a curve point P: `d · 2^(BITS·i) · P` for each digit position i and each d
+/// from 1 to [`HALF`].
 #[derive(Debug)]
 struct Multiples(Vec<EdwardsPoint>);
 
@@ -74,7 +79,7 @@ impl Multiples {
     }
 
     fn times(&self, scalar: &Scalar) -> EdwardsPoint {
-        // The points are copied first, so that the processor fetches them from memory side by side.
+        // Copy all table entries before adding them, so that their memory loads overlap.
         let digits = digits(scalar);
         let terms: [_; DIGITS] = std::array::from_fn(|place| {
             self.0[place * HALF + usize::from(digits[place].unsigned_abs()).saturating_sub(1)]
@@ -87,7 +92,7 @@ impl Multiples {
     }
 }
 
-/// The signed digits, the lowest first.
+/// Splits a scalar into signed digits of `BITS` bits, least significant first.
 fn digits(scalar: &Scalar) -> [i8; DIGITS] {
     let byte = |at: usize| scalar.as_bytes().get(at).copied().unwrap_or(0);
     let mut carry = 0;

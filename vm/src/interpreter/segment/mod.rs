@@ -1,10 +1,12 @@
-//! Segments: runs of instructions without a branch, translated to operations on registers once they are hot.
+//! Speeds up hot code by translating *segments* (branch-free runs of instructions) into register operations.
 //!
-//! The interpreter spends most of its time on mispredicted dispatches, and two in three instructions only push, move
-//! or drop an item. A segment has no operation for those, and checks the stack limits once, at its start.
+//! The interpreter spends most of its time on mispredicted dispatch, and two thirds of all instructions only
+//! push, move or drop a stack item. A segment needs no operations for those instructions, and checks the
+//! stack limits only once, at its start.
 //!
-//! No result depends on what is translated. If the check fails, the interpreter runs the instructions and finds the
-//! exact halt. Each operation first charges for the instructions before it, so it sees the same gas as when interpreted.
+//! Translation never affects results. If the stack check fails, the interpreter runs the instructions instead
+//! and finds the exact halt. Each operation first charges the gas of the preceding instructions, so it sees
+//! the same remaining gas as when interpreted.
 
 mod translate;
 
@@ -19,56 +21,61 @@ use alloy_primitives::U256;
 use std::ops::Range;
 pub(super) use translate::is_translated;
 
-/// A place on the stack or above it, counted from the deepest item that the segment uses.
+/// The index of a virtual register: a stack slot or a scratch slot above the stack, counted from the deepest
+/// item that the segment uses.
 type Register = u8;
 pub(super) const REGISTERS: usize = 1 << Register::BITS;
-/// Holds the constant of the running operation.
+/// The register that holds the current operation's constant operand.
 const CONSTANT: Register = Register::MAX;
-/// The operation that copies its input.
+/// The opcode that represents a register-to-register copy in translated code.
 const COPY: u8 = op::DUP1;
 
 pub(super) struct Segment {
-    /// Where it starts: see [`Code::cache_position`].
+    /// The segment's cache key: the [`Code::cache_position`] of its code plus its starting program counter.
     position: u64,
-    /// The stack heights at its start with which no instruction underflows or overflows.
+    /// The range of initial stack heights for which no instruction in the segment underflows or overflows the
+    /// stack.
     heights: Range<usize>,
-    /// How many items it leaves in place of the `heights.start` that it takes.
+    /// The number of stack items that the segment leaves in place of the `heights.start` items that it
+    /// consumes.
     outputs: usize,
     operations: Box<[Operation]>,
-    /// The base gas of the instructions after the last operation.
+    /// The base gas of the instructions that follow the segment's last operation.
     closing_gas: u16,
     end: End,
     end_operand: Register,
-    /// The position after its last instruction.
+    /// The program counter after the segment's last instruction.
     next_pc: usize,
 }
 
 struct Operation {
     opcode: u8,
-    /// The base gas of all instructions since the previous operation, including this one.
+    /// The base gas of this operation's instruction, and of all instructions eliminated since the previous
+    /// operation.
     base_gas: u16,
     inputs: [Register; 3],
     output: Register,
     constant: U256,
 }
 
-/// What follows the last operation.
+/// The way in which control leaves a translated segment.
 #[derive(Clone, Copy)]
 enum End {
-    /// An instruction for the interpreter.
+    /// The next instruction cannot be translated, so the interpreter takes over.
     Interpret,
-    /// Another segment: this one has reached a limit of its size.
+    /// The segment reached a size limit, and execution falls through to the next segment.
     Continue,
-    /// `JUMP` to the place in the operand.
+    /// A `JUMP` to the dynamic destination in the `end_operand` register.
     Jump,
-    /// `JUMPI` to a constant, valid place. The operand is the condition.
+    /// A `JUMPI` to a constant, valid destination. The condition is in the `end_operand` register.
     Branch { if_zero: bool, target: usize },
 }
 
-/// The hot segments of all contracts, in a direct-mapped cache. It starts again empty when it is full.
+/// A direct-mapped cache of the translated code segments of all contracts. The cache is cleared when it is
+/// full.
 #[derive(Default)]
 pub(crate) struct Segments {
-    /// Whether to translate at the first visit.
+    /// True if code is translated on its first execution, instead of once it is hot.
     pub(crate) is_eager: bool,
     lines: Vec<Line>,
     segments: Vec<Segment>,
@@ -84,10 +91,12 @@ struct Line {
 impl Segments {
     const LINES: usize = 1 << 15;
     const LIMIT_BYTES: usize = 4 << 20;
-    /// A translation takes this many misses in a row on one line, so their gas pays for it.
+    /// The number of consecutive misses on a cache line after which a segment is translated. The gas paid for
+    /// those executions covers the cost of translating.
     const HOT: u16 = 32;
 
-    /// The segment that starts at `pc`, if it is hot.
+    /// Returns the translated segment that starts at `pc`, translating it if it has just become hot. Returns
+    /// `None` for cold code.
     #[inline(always)]
     pub(super) fn find(&mut self, code: &Code, pc: usize) -> Option<&Segment> {
         let position = code.cache_position? + pc as u64;
@@ -114,7 +123,7 @@ impl Segments {
         self.segments.get(usize::from(line.segment))
     }
 
-    /// Runs segments from the frame's position, until the interpreter must go on.
+    /// Runs translated segments from the frame's program counter, until the interpreter must take over.
     #[inline(never)]
     pub(super) fn run<T>(
         &mut self,
@@ -149,7 +158,7 @@ impl Segments {
 }
 
 impl Operation {
-    /// Runs the operation. Returns the gas left.
+    /// Executes the register operation, and returns the remaining gas.
     #[inline(always)]
     fn run<T>(
         &self,
@@ -162,7 +171,8 @@ impl Operation {
         registers[usize::from(CONSTANT)] = self.constant;
         let input = |n: usize| registers[usize::from(self.inputs[n])];
         let output = usize::from(self.output);
-        // Each arm stores its own result: a value of the whole `match` would take a detour through memory.
+        // Each arm stores its own result, because the compiler would pass a value of the whole `match`
+        // through memory.
         match self.opcode {
             op::ADD => registers[output] = input(0).wrapping_add(input(1)),
             op::MUL => registers[output] = input(0).wrapping_mul(input(1)),

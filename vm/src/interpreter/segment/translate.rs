@@ -1,4 +1,4 @@
-//! Translates a segment by running its instructions on a stack of symbolic values.
+//! Translates EVM instructions into register operations, by executing them symbolically.
 
 use super::{CONSTANT, COPY, End, Operation, Register, Segment, arithmetic};
 use crate::code::Code;
@@ -6,28 +6,31 @@ use crate::interpreter::STACK_LIMIT;
 use crate::opcode::{self as op, Opcode};
 use alloy_primitives::U256;
 
-/// A segment sees this many items below the top of the stack, and this many slots in all.
+/// The number of existing stack items that a translated segment can access. `SLOTS` also counts the items
+/// that it pushes.
 const DEPTH: usize = 48;
 const SLOTS: usize = 80;
 const INSTRUCTION_LIMIT: usize = 256;
-/// Each slot, each operation and a copy for each slot need a register. The last instruction may need three.
+/// The maximum number of operations per segment. It leaves a register for each stack slot, for a copy of each
+/// slot, and for the three operations that the last instruction may add.
 const OPERATION_LIMIT: usize = CONSTANT as usize - 2 * SLOTS - 3;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Value {
-    /// What this slot held at the start.
+    /// The value that the given stack slot held at the start of the segment.
     Slot(usize),
     /// The result of the operation with this index.
     Result(usize),
     Constant(U256),
 }
 
-/// An operation before it has registers.
+/// A translated operation with symbolic operands, before registers are assigned.
 struct Draft {
     opcode: u8,
     base_gas: u16,
     inputs: [Option<Value>; 3],
-    /// The slot for its result; otherwise the result gets a register of its own.
+    /// The stack slot that receives the operation's result, or `None` if the result goes to a scratch
+    /// register.
     slot: Option<usize>,
 }
 
@@ -36,18 +39,19 @@ struct Translator<'c> {
     pc: usize,
     stack: Vec<Value>,
     drafts: Vec<Draft>,
-    /// Base gas that no draft charges yet.
+    /// The accumulated base gas that has not yet been assigned to an operation.
     pending_gas: u16,
     end_operand: Option<Value>,
 }
 
-/// Returns whether a segment always goes on after this instruction.
+/// Returns true if the instruction can be translated without ending the segment.
 pub(in crate::interpreter) const fn is_translated(opcode: u8) -> bool {
     matches!(opcode, op::ADD..=op::MULMOD | op::SIGNEXTEND | op::LT..=op::SAR | op::KECCAK256 | op::JUMPDEST
         | op::CALLER..=op::CALLDATASIZE | op::POP..=op::MSTORE | op::SLOAD | op::SSTORE | op::PUSH0..=op::SWAP16)
 }
 
-/// The segment that starts at `pc`. It follows jumps to constant places.
+/// Translates the segment of `code` that starts at `pc`, following unconditional jumps to constant
+/// destinations.
 #[cold]
 pub(super) fn segment(code: &Code, pc: usize, position: u64) -> Segment {
     let stack = (0..DEPTH).map(Value::Slot).collect();
@@ -97,7 +101,7 @@ pub(super) fn segment(code: &Code, pc: usize, position: u64) -> Segment {
 }
 
 impl Translator<'_> {
-    /// Translates one instruction. Returns the end of the segment, if this is it.
+    /// Translates one instruction. If the instruction ends the segment, returns how control continues.
     fn instruction(&mut self, opcode: u8, row: Opcode) -> Option<End> {
         let data = &self.code.padded()[self.pc + 1..][..row.immediate.into()];
         self.pc += 1 + data.len();
@@ -131,12 +135,13 @@ impl Translator<'_> {
         None
     }
 
-    /// The top item, if it is a constant and a jump may land there.
+    /// Returns the top stack item as a code offset, if it is a constant and a valid jump destination.
     fn target(&self) -> Option<usize> {
         self.code.destination(&self.stack.last()?.constant()?)
     }
 
-    /// A branch absorbs the `ISZERO`s before it, unless the stack keeps their results.
+    /// Translates a conditional jump. Directly preceding `ISZERO` operations are folded into the condition,
+    /// unless their results are still on the stack.
     fn branch(&mut self, mut condition: Value, target: usize) -> End {
         let mut if_zero = false;
         while let Some(&Draft { opcode: op::ISZERO, base_gas, inputs: [Some(input), ..], .. }) =
@@ -153,7 +158,7 @@ impl Translator<'_> {
         End::Branch { if_zero, target }
     }
 
-    /// Makes sure that the value is still in a register after [`Self::write_back`].
+    /// Ensures that `value` survives [`Self::write_back`], by copying it to a scratch register if necessary.
     fn preserve(&mut self, value: Value) -> Value {
         match value {
             Value::Result(_) => value,
@@ -164,7 +169,7 @@ impl Translator<'_> {
 
     fn compute(&mut self, opcode: u8, mut inputs: [Option<Value>; 3]) -> Value {
         if let [Some(Value::Constant(a)), Some(Value::Constant(b)), None] = inputs {
-            // Compilers build masks and offsets from constants with these.
+            // Fold the operations with which compilers build masks and offsets from constants.
             match opcode {
                 op::ADD => return Value::Constant(a.wrapping_add(b)),
                 op::MUL => return Value::Constant(a.wrapping_mul(b)),
@@ -173,7 +178,7 @@ impl Translator<'_> {
                 _ => {}
             }
         }
-        // An operation has room for one constant.
+        // An operation can embed only one constant, so load any others into registers first.
         for input in inputs.iter_mut().flatten().filter(|input| input.constant().is_some()).skip(1) {
             *input = self.copy(*input, None);
         }
@@ -186,14 +191,14 @@ impl Translator<'_> {
         Value::Result(self.drafts.len() - 1)
     }
 
-    /// Adds a copy, and returns its result.
+    /// Emits an operation that copies `value` to `slot` or to a scratch register, and returns the copy.
     fn copy(&mut self, value: Value, slot: Option<usize>) -> Value {
         self.drafts.push(Draft { opcode: COPY, base_gas: 0, inputs: [Some(value), None, None], slot });
         Value::Result(self.drafts.len() - 1)
     }
 
-    /// Puts the final values into their slots. An operation writes straight to its slot if no later one reads what was
-    /// there. The other values are copied at the end, when all reads of slots are over.
+    /// Arranges for the segment's final values to end up in their stack slots. An operation writes directly
+    /// to its slot if no later operation reads the slot's old value. All other values are copied at the end.
     fn write_back(&mut self, lowest: usize) {
         let mut changed = Vec::new();
         for slot in lowest..self.stack.len() {

@@ -1,4 +1,5 @@
-//! Programs: mostly well-formed statements with operands at hand, a few wild ones.
+//! Generates random EVM programs. Most statements are well formed and have valid operands, and a few are
+//! arbitrary.
 
 use super::scene::{PEOPLE, contract, signer};
 use super::{Piece, Random, compile};

@@ -1,7 +1,8 @@
-//! Random but mostly meaningful scenes for differential fuzzing: a world of contracts and a transaction.
+//! Generates random but mostly meaningful test cases (scenes) for differential fuzzing. A scene is a set of
+//! contracts and one transaction.
 //!
-//! A scene is a pure function of its seed. Programs are lists of [`Piece`]s, which can be left out one by
-//! one, so that a failing scene can be made small.
+//! Each scene is a pure function of its seed. Programs are lists of [`Piece`]s that can be removed
+//! individually, so that a failing scene can be minimised.
 
 #![allow(dead_code, unreachable_pub)]
 

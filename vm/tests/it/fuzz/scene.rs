@@ -1,5 +1,5 @@
-//! Scenes: four contracts, a few people, a block and one transaction. Even seeds run in Cancun, odd ones
-//! in Osaka.
+//! Builds fuzzing scenes, each with four contracts, a few plain accounts, a block and one transaction. Even
+//! seeds use Cancun, and odd seeds use Osaka.
 
 use super::generator::Generator;
 use super::{Piece, Random, compile};

@@ -1,4 +1,4 @@
-//! Making a failing scene small: pieces are left out as long as it still fails.
+//! Minimises a failing fuzzing scene by removing program pieces for as long as it still fails.
 
 use super::Piece;
 use super::scene::Scene;

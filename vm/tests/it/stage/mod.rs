@@ -1,4 +1,4 @@
-//! A small stage for tests that are written by hand: contracts in assembly, one sender, one block.
+//! A small fixture for tests with fixed scenarios: contracts in assembly, one sender and one block.
 
 #![allow(dead_code, unused_imports, unreachable_pub)]
 

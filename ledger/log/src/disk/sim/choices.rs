@@ -1,16 +1,17 @@
-//! A small seeded generator (SplitMix64) for the simulated disk's choices: equal seeds give equal disks.
+//! A small seeded random number generator (SplitMix64) that makes the simulated disk's behaviour
+//! reproducible.
 
-/// A stream of choices from a seed.
+/// A deterministic random number generator (SplitMix64) for simulations.
 #[derive(Debug, Clone)]
 pub struct Choices(u64);
 
 impl Choices {
-    /// The stream of this seed.
+    /// Creates a generator from `seed`.
     pub fn new(seed: u64) -> Self {
         Choices(seed)
     }
 
-    /// The next 64 bits.
+    /// Returns the next 64 random bits.
     pub fn bits(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut bits = self.0;
@@ -19,13 +20,13 @@ impl Choices {
         bits ^ (bits >> 31)
     }
 
-    /// A number below `end`, or 0 when `end` is 0.
+    /// Returns a random number in `0..end`, or 0 if `end` is 0.
     pub fn below(&mut self, end: u64) -> u64 {
         // The high half of the product avoids a division, and is unbiased enough for choosing faults.
         ((u128::from(self.bits()) * u128::from(end)) >> 64) as u64
     }
 
-    /// True once in `n` calls on average.
+    /// Returns true with a probability of 1 in `n`.
     pub fn once_in(&mut self, n: u64) -> bool {
         self.below(n) == 0
     }

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::machine::Machine;
 use crate::disk::{DiskError, DiskFile};
 
-/// An open file of a [`super::SimDisk`]. After a power cut or a kill, every operation returns
-/// [`DiskError::PowerLost`].
+/// An open file of a [`super::SimDisk`]. After a simulated power failure or process kill, every operation
+/// fails with [`DiskError::PowerLost`].
 #[derive(Debug)]
 pub struct SimFile {
     pub(super) machine: Arc<Mutex<Machine>>,

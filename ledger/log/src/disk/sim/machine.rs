@@ -1,5 +1,5 @@
-//! The state of the simulated disk: two images of each file and of the names, counters, and the effect of a
-//! power cut.
+//! Holds the state of the simulated disk, and implements its operations and power failures. Each file and the
+//! directory entries exist in two versions, cached and durable.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -8,14 +8,14 @@ use super::choices::Choices;
 use super::faults::{Faults, PowerCut};
 use crate::disk::{DiskError, Operation};
 
-/// The unit that a disk writes whole, more or less.
+/// The sector size in bytes. A disk usually, but not always, writes a sector atomically.
 pub(super) const SECTOR: usize = 512;
-/// The largest simulated file. A larger offset is the caller's bug, and must not use up all memory.
+/// The maximum size of a simulated file, which keeps a buggy write offset from exhausting memory.
 const FILE_LIMIT: u64 = 1 << 32;
-/// The system's number for an I/O error.
+/// The `errno` value for an I/O error.
 const EIO: i32 = 5;
 
-/// The durable state of a machine.
+/// A snapshot of the durable files on a simulated machine.
 #[derive(Debug, Clone, Default)]
 pub struct Image {
     files: BTreeMap<u64, Vec<u8>>,
@@ -23,7 +23,7 @@ pub struct Image {
 }
 
 impl Image {
-    /// A file's bytes by its full name.
+    /// Returns the content of the file with the full path `name`.
     pub(super) fn bytes(&self, name: &str) -> Option<&[u8]> {
         self.files.get(self.names.get(name)?).map(Vec::as_slice)
     }
@@ -47,9 +47,9 @@ pub(super) struct Machine {
 
 #[derive(Debug, Default)]
 pub(super) struct FileState {
-    /// The bytes that a reader sees.
+    /// The file content that readers see, as in the page cache.
     pub(super) cache: Vec<u8>,
-    /// The bytes that remain after a power cut.
+    /// The file content that is guaranteed to survive a power failure.
     pub(super) durable: Vec<u8>,
     unsynced: Vec<Write>,
 }
@@ -74,7 +74,7 @@ enum NameChange {
     Remove {
         name: String,
     },
-    /// Both end with a slash.
+    /// The renaming of a directory. Both paths end with a slash.
     RenameFolder {
         from: String,
         to: String,
@@ -209,7 +209,7 @@ impl Machine {
         let Some(file) = self.files.get_mut(&id) else { return Ok(()) };
         for write in std::mem::take(&mut file.unsynced) {
             if failed {
-                // The write counts as clean from now on, but is on the disk only by luck.
+                // As on Linux, the pages are now marked clean, although they may not have reached the disk.
                 write.apply_torn(&mut file.durable, &mut self.choices);
             } else {
                 write.apply(&mut file.durable);
@@ -275,7 +275,8 @@ impl Machine {
         if self.powered { Ok(()) } else { Err(DiskError::PowerLost) }
     }
 
-    /// Counts an operation that changes the disk. The operation at the crash point fails.
+    /// Counts an operation that modifies the disk, and cuts the power if the configured crash point has been
+    /// reached.
     fn begin(&mut self) -> Result<(), DiskError> {
         if self.faults.power_off_after.is_some_and(|last| self.operations >= last) {
             self.powered = false;
@@ -291,8 +292,8 @@ impl Machine {
     }
 
     fn strikes(&mut self, per_million: u64) -> bool {
-        // Make no random choice for a fault that is off, so that turning one on does not change the others'
-        // choices.
+        // A disabled fault draws no random number, so that it does not affect the random sequence of other
+        // faults.
         per_million > 0 && self.choices.below(1_000_000) < per_million
     }
 
@@ -341,8 +342,8 @@ impl NameChange {
             NameChange::Remove { name } => {
                 names.remove(name);
             }
-            // If the new name is taken, the folder stays: no file system moves a folder over another one with
-            // files.
+            // No file system renames a directory over a non-empty one, so the rename has no effect in that
+            // case.
             NameChange::RenameFolder { from, to } => {
                 if names.keys().any(|name| name.starts_with(to)) {
                     return;
@@ -388,7 +389,7 @@ impl Write {
         }
     }
 
-    /// Keeps an arbitrary set of the sectors that the write touches, most of them on average.
+    /// Applies a random subset of the write's sectors to `image`, two thirds of them on average.
     fn apply_sectors(&self, image: &mut Vec<u8>, choices: &mut Choices) {
         let mut start = 0;
         while start < self.bytes.len() {

@@ -1,18 +1,18 @@
-//! The simulated disk: deterministic, in memory, and as unreliable as a real disk may be.
+//! A deterministic, in-memory disk that simulates the failures of a real disk.
 //!
-//! Each file has two images: what a reader sees (the page cache) and what remains after a power cut (the
-//! durable one), with the unsynced writes between them. [`SimDisk::power_cut`] keeps none, all, or an
-//! arbitrary part of those writes: each is lost, kept, or torn at a sector or any byte, and overlapping ones
-//! take effect in any order. Names have the same two images: an unsynced creation, renaming or removal may be
-//! lost alone.
+//! Each file has two images: the page cache that readers see, and the durable image that survives a power
+//! failure. They differ by the unsynced writes. [`SimDisk::power_cut`] keeps none, all, or a random part of
+//! those writes: each write is lost, kept, or torn at a sector boundary or any byte, and overlapping writes
+//! take effect in any order. Directory entries also have two images, so each unsynced creation, rename or
+//! removal may be lost independently.
 //!
-//! [`Faults`] adds failing syncs and writes, short writes, a full disk, and a power cut after the n-th
-//! operation (so that a test can try every crash point). After a **failed sync** the written bytes stay
-//! visible and count as clean, but may never have reached the disk, as on Linux (faults S-D1 to S-D4). The
-//! methods in `rot` damage bytes at rest (S-D5).
+//! [`Faults`] adds failing syncs and writes, short writes, a full disk, and a power failure after the n-th
+//! operation, which lets a test try every crash point. After a **failed sync**, the written bytes stay
+//! visible and are marked clean, but may never reach the disk, as on Linux (faults S-D1 to S-D4). The methods
+//! in `rot` corrupt data at rest (S-D5).
 //!
-//! Clones of a [`SimDisk`] and its [`SimDisk::folder`] views share one machine, so one power cut hits the
-//! block log and the votes log at the same operation.
+//! Clones of a [`SimDisk`] and its [`SimDisk::folder`] views share one machine, so a power failure affects
+//! the block log and the vote journal at the same moment.
 
 mod choices;
 mod faults;
@@ -32,7 +32,7 @@ pub use machine::Image;
 use super::{Disk, DiskError, check_name};
 use machine::Machine;
 
-/// A folder of a simulated machine.
+/// A directory on a simulated machine.
 #[derive(Debug, Clone)]
 pub struct SimDisk {
     machine: Arc<Mutex<Machine>>,
@@ -40,63 +40,65 @@ pub struct SimDisk {
 }
 
 impl SimDisk {
-    /// An empty machine. `seed` decides what remains after failed syncs, and when random faults occur.
+    /// Creates a machine with an empty disk. `seed` determines when random faults occur, and which data
+    /// survives a failed sync.
     pub fn new(seed: u64) -> Self {
         SimDisk { machine: Arc::new(Mutex::new(Machine::new(seed))), folder: String::new() }
     }
 
-    /// A folder inside this one, on the same machine.
+    /// Returns a handle to the subdirectory `name`, on the same machine.
     pub fn folder(&self, name: &str) -> Self {
         SimDisk { machine: Arc::clone(&self.machine), folder: format!("{}{name}/", self.folder) }
     }
 
-    /// Sets the faults from now on. Operations keep being counted from the machine's creation.
+    /// Replaces the faults to inject. The operation counters are not reset.
     pub fn set_faults(&self, faults: Faults) {
         self.machine().faults = faults;
     }
 
-    /// The number of operations so far that change the disk: writes, syncs, creations, renamings, removals.
+    /// Returns the number of modifying operations so far: writes, syncs, creations, renames and removals.
     pub fn operations(&self) -> u64 {
         self.machine().operations
     }
 
-    /// The number of syncs so far, of files and folders, including failed ones.
+    /// Returns the number of file and directory syncs so far, including failed syncs.
     pub fn syncs(&self) -> u64 {
         self.machine().syncs
     }
 
-    /// The number of writes so far, including failed ones.
+    /// Returns the number of writes so far, including failed writes.
     pub fn writes(&self) -> u64 {
         self.machine().writes
     }
 
-    /// Cuts the power and switches it on again. Open handles stop working, and `cut` decides which unsynced
-    /// writes and names remain. The configured crash point is cleared.
+    /// Simulates a power failure and a reboot. Open handles stop working, and `cut` decides which unsynced
+    /// changes survive. The configured crash point is cleared.
     pub fn power_cut(&self, cut: PowerCut, choices: &mut Choices) {
         self.machine().power_cut(cut, choices);
     }
 
-    /// Kills the process but not the machine: open handles stop working, and the next process sees every
-    /// write.
+    /// Simulates killing the process while the machine stays up. Open handles stop working, but no write is
+    /// lost.
     pub fn kill(&self) {
         self.machine().kill();
     }
 
-    /// The durable state of the whole machine, which [`SimDisk::restore`] can bring back (fault S-C5, or to
-    /// branch a search).
+    /// Returns a snapshot of the machine's durable state. [`SimDisk::restore`] can return to it, to simulate
+    /// a rollback (fault S-C5) or to branch a search.
     pub fn image(&self) -> Image {
         self.machine().image()
     }
 
-    /// Restores a durable state, as restoring a virtual machine's snapshot does. Open handles stop working.
+    /// Resets the disk to `image`, like restoring a VM snapshot. Open handles stop working.
     pub fn restore(&self, image: &Image) {
         self.machine().restore(image);
     }
 
-    /// Renames a folder in one step. It is durable after a sync of the parent folder.
+    /// Atomically renames a subdirectory. The rename is durable after the parent directory is synced.
     ///
     /// # Errors
-    /// Also when the new name is taken, or when names in the folder are not synced (which no caller needs).
+    /// Fails on a simulated fault, if `from` is missing, or if `to` exists. Renaming a directory with
+    /// unsynced entries is unsupported, and also fails.
     pub(in crate::disk) fn rename_folder(&self, from: &str, to: &str) -> Result<(), DiskError> {
         let folder = |name| Ok::<_, DiskError>(format!("{}/", self.full_name(name)?));
         self.machine().rename_folder(&folder(from)?, &folder(to)?)

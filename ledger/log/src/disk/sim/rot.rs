@@ -1,7 +1,7 @@
-//! Damage at rest (S-D5): how sectors of the simulated disk may change while nobody writes them.
+//! Simulates corruption of data at rest (bit rot, fault S-D5) on the simulated disk.
 //!
-//! Each method changes both what a reader sees and what remains after a power cut. It returns false if the
-//! place does not exist.
+//! Each method changes both the cached and the durable content of a file, and returns false if the file or
+//! offset does not exist.
 
 use super::SimDisk;
 use super::machine::{FileState, Image, SECTOR};
@@ -53,7 +53,7 @@ impl SimDisk {
         })
     }
 
-    /// Cuts a file to a length.
+    /// Truncates a file to `length` bytes.
     pub fn cut(&self, name: &str, length: u64) -> bool {
         self.rot(name, |bytes| {
             let shorter = (length as usize) < bytes.len();
@@ -62,7 +62,7 @@ impl SimDisk {
         })
     }
 
-    /// A file's bytes as a reader sees them.
+    /// Returns the content of a file as readers see it, including unsynced writes.
     pub fn bytes(&self, name: &str) -> Option<Vec<u8>> {
         let name = self.full_name(name).ok()?;
         let machine = self.machine();

@@ -1,5 +1,5 @@
-//! Tests of the simulated disk: it must lose what a real disk may lose, keep what it must keep, and repeat
-//! itself for equal seeds.
+//! Tests that the simulated disk loses the data that a real disk may lose, keeps synced data, and is
+//! deterministic for a given seed.
 #![allow(clippy::unwrap_used)]
 
 use super::*;

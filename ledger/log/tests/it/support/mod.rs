@@ -1,4 +1,5 @@
-//! Shared by the log's tests: small options, payloads that depend on their frame, openings that expect one outcome.
+//! Helpers for the log's tests: options with small segments, deterministic payloads, and functions that open
+//! a log and assert the outcome.
 #![allow(dead_code, unreachable_pub)]
 
 use synod_log::disk::{Choices, Disk, Faults, PowerCut, SimDisk};
