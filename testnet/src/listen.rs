@@ -51,7 +51,9 @@ impl Listen {
         let [rpc, web] = [rpc, web].map(|own| SocketAddr::new(listen.ip, own.port()));
         let mut arguments =
             vec![format!("--rpc-listen={rpc}"), format!("--web-listen={web}"), "--page".to_owned()];
-        arguments.extend(listen.unlock_test_accounts.then(|| "--unlock-test-accounts".to_owned()));
+        if listen.unlock_test_accounts {
+arguments.push("--unlock-test-accounts".to_owned());
+}
         arguments
     }
 }

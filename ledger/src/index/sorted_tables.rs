@@ -171,7 +171,9 @@ impl SortedTables {
                 Some(Err(FOREIGN)) => return Err(FOREIGN),
                 None | Some(Err(StoreError::Damaged(_))) => set.files.remove(&file)?,
                 Some(table) => {
-                    parts.extend((first > next).then(|| Part::new(None, (next, first - 1, level))));
+                    if first > next {
+parts.push(Part::new(None, (next, first - 1, level)));
+}
                     parts.push(Part::new(Some(table?), (first, last, level)));
                 }
             }

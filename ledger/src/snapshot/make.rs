@@ -81,7 +81,9 @@ pub fn make_frozen<D: Disk>(
         let items =
             items.by_ref().take(count).map(|entry| Ok(entry?.1)).collect::<Result<_, StoreError>>()?;
         draft.add(&Chunk::Leaves { right, items }.to_bytes())?;
-        goes_on().then_some(()).ok_or(MakeError::Stopped)?;
+        if !goes_on() {
+return Err(MakeError::Stopped);
+}
     }
     let mut codes = Vec::new();
     let mut length = 0;
@@ -129,7 +131,9 @@ fn plan(commitment: &Commitment, state: &Frozen, goes_on: &dyn Fn() -> bool) -> 
         if is_last {
             counts.push(std::mem::take(&mut count));
             encoded.clear();
-            goes_on().then_some(()).ok_or(MakeError::Stopped)?;
+            if !goes_on() {
+return Err(MakeError::Stopped);
+}
         }
     }
     match marks.finish() {

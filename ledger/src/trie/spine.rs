@@ -194,7 +194,9 @@ impl Marks {
             self.left.extend(closed);
         }
         self.last = Some((leaf, self.rights.len()));
-        self.rights.extend(is_marked.then(Vec::new));
+        if is_marked {
+self.rights.push(Vec::new());
+}
     }
 
     /// Returns the tree's root, and the right siblings of each marked leaf from the root downwards.

@@ -116,7 +116,9 @@ impl Invitation {
                         | PeerProblem::OtherGenesis
                         | PeerProblem::Request(RequestError::Unsupported)
                 );
-                left.extend((!is_final).then_some(peer));
+                if !is_final {
+left.push(peer);
+}
                 problems.insert(peer, problem);
             }
         }

@@ -58,7 +58,7 @@ pub(super) async fn exchange(
 ) -> Result<Outcome, End> {
     let policy = policy.borrow().clone();
     if is_old {
-        return policy.admits(peer, &[]).then(Outcome::default).ok_or(End::NotAdmitted);
+        return if policy.admits(peer, &[]) { Ok(Outcome::default()) } else { Err(End::NotAdmitted) };
     }
     send(stream, &Credentials { is_closed: policy.guests.is_some(), proof: policy.pass.clone() }, patience)
         .await?;

@@ -128,7 +128,9 @@ fn by_age<'a>(
         senders.retain_mut(|entries| {
             let Some(entry) = entries.next() else { return false };
             let fits = room.take(entry);
-            selected.extend(fits.then_some(entry));
+            if fits {
+selected.push(entry);
+}
             is_everything &= fits;
             fits
         });

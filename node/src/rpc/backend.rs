@@ -315,7 +315,7 @@ pub trait Backend: Send + Sync + 'static {
         let page = self.history(address, cursor, limit)?;
         let unavailable =
             || Refusal::new(super::types::ErrorCode::Unavailable, "this node lists only transactions");
-        (kinds == super::types::HistoryKinds::Transactions).then_some(page).ok_or_else(unavailable)
+        if kinds == super::types::HistoryKinds::Transactions { Ok(page) } else { Err(unavailable()) }
     }
 
     /// Returns a proof of an account's state, or of its absence, at the chain tip.

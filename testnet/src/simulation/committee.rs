@@ -249,7 +249,9 @@ impl<R: Kept> MemberNode<R> {
 
     fn push(&mut self, block: &Block) {
         self.hashes.push(block.hash());
-        self.ends.extend((block.commitment.next_committee != B256::ZERO).then_some(block.height().0));
+        if block.commitment.next_committee != B256::ZERO {
+self.ends.push(block.height().0);
+}
     }
 
     fn votes(&self) -> &Votes<R> {

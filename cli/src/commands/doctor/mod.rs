@@ -102,12 +102,13 @@ impl Doctor {
         let others = found.iter().filter(|one| Some(*one) != illness.as_ref());
         warnings.extend(others.map(|one| format!("{}; {}", one.sentence, one.hint)));
         let history_from = history_from(&witnesses, status);
-        warnings.extend((history_from > 1).then(|| {
-format!(
+        if history_from > 1 {
+
+warnings.push(format!(
 "the queried nodes have the history from block {history_from} on; earlier blocks may be on other \
  nodes, or in the history/ directory of a node that skipped ahead to a snapshot"
-)
-}));
+));
+}
         let examined = match &illness {
             Some(illness) => Err(ill_of(illness)),
             None if has_committee(status) => {

@@ -47,8 +47,12 @@ pub(super) fn read(text: &str) -> Outcome<Accounts> {
             return Err(Failure::usage("funded_twice", format!("{address} is listed twice")));
         }
         let (balance, contract) = account(value).map_err(|failure| failure.at(&address.to_string()))?;
-        accounts.balances.extend((!balance.is_zero()).then_some((address, balance)));
-        accounts.contracts.extend((contract != Contract::default()).then_some((address, contract)));
+        if !balance.is_zero() {
+accounts.balances.push((address, balance));
+}
+        if contract != Contract::default() {
+accounts.contracts.push((address, contract));
+}
     }
     if seen.is_empty() { Err(refused("the file lists no accounts")) } else { Ok(accounts) }
 }

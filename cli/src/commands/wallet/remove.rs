@@ -95,7 +95,9 @@ fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
     let mut held = Vec::from_iter((!coins.is_zero()).then(|| format!("{} SYN", format_syn(coins))));
     held.extend(tokens.known.iter().map(|(token, amount)| token.told(*amount)));
     let others = (tokens.others.unwrap_or_default().len() + session.questions.left_out()) as u64;
-    held.extend((others > 0).then(|| count(others, "unknown token")));
+    if others > 0 {
+held.push(count(others, "unknown token"));
+}
     Ok(held)
 }
 

@@ -68,7 +68,9 @@ fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Opt
     if event.anonymous || topics.first() != Some(&event.selector()) || topics.len() != indexed + 1 {
         return None;
     }
-    is_small(event.inputs.iter().filter(|param| !param.indexed), data).then_some(())?;
+    if !is_small(event.inputs.iter().filter(|param| !param.indexed), data) {
+return None;
+}
     let decoded = event.decode_log_parts(topics.iter().copied(), data).ok()?;
     let mut indexed = decoded.indexed.into_iter();
     let mut body = decoded.body.into_iter();

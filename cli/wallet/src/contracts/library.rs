@@ -225,7 +225,9 @@ mod tests {
     fn linked(bytes: &[u8]) -> Bytes {
         let mut code = vec![0x60];
         for (index, byte) in bytes.iter().enumerate() {
-            code.extend((index > 0).then_some(0x61));
+            if index > 0 {
+code.push(0x61);
+}
             code.extend([*byte; 20]);
         }
         code.push(0);

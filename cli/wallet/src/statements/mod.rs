@@ -131,7 +131,9 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
             if height >= start {
                 opening = rest;
             }
-            rows.extend(is_kept.then_some(row));
+            if is_kept {
+rows.push(row);
+}
         }
         progress.say(&format!("reading the history: {}", count(seen, "item")));
         next = pages.next(PAGE).settle()?;

@@ -173,7 +173,9 @@ impl<'a> Reader<'a> {
             table.faults.add(number, failure);
         }
         table.ignored = columns.into_iter().map(|column| layout.name(column)).collect();
-        table.ignored.extend((!remarks.is_empty()).then(|| ranges(remarks)));
+        if !remarks.is_empty() {
+table.ignored.push(ranges(remarks));
+}
         Ok(candidates)
     }
 

@@ -196,7 +196,7 @@ impl Setting {
             _ => return Ok(()),
         };
         let error = RuleError::OutOfBounds { key: self.key(), least: *bounds.start(), most: *bounds.end() };
-        bounds.contains(&value).then_some(()).ok_or(error)
+        if bounds.contains(&value) { Ok(()) } else { Err(error) }
     }
 }
 

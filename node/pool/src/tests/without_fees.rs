@@ -86,7 +86,7 @@ impl AccountView for Listed {
     }
 
     fn permits(&self, transaction: &VerifiedTransaction) -> Result<(), Rejection> {
-        (transaction.sender() != address(2)).then_some(()).ok_or(Rejection::MayNotSend(address(2)))
+        if transaction.sender() != address(2) { Ok(()) } else { Err(Rejection::MayNotSend(address(2))) }
     }
 }
 

@@ -159,7 +159,7 @@ fn check_joins(
     };
     let differs =
         || refused(before.height, "of the archive is not on this node's chain: export into a new file");
-    (ours == before.hash).then_some(()).ok_or_else(differs)
+    if ours == before.hash { Ok(()) } else { Err(differs()) }
 }
 
 /// A node's chain as it was when the export began.
@@ -230,10 +230,8 @@ impl Source {
         let stored = self.ends.iter().find(|end| end.next.base == base).map(|end| end.next.clone());
         let prover =
             Prover::before(&first, Some(genesis), stored.or_else(|| next_record(&self.block(base).ok()?)))?;
-        prover
-            .knows_rules()
-            .then_some(prover)
-            .ok_or_else(|| refused(from, "belongs to a committee whose record is lost"))
+        if prover
+            .knows_rules() { Ok(prover) } else { Err(refused(from, "belongs to a committee whose record is lost")) }
     }
 
     /// Writes the settled blocks in `range` to the archive, continuing to the next certified block if

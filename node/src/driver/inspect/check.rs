@@ -166,13 +166,17 @@ fn check_log(
         // A running node may have pruned the segment during the check.
         let is_pruned = || disk(folder, name).is_ok_and(|disk| sealed.is_removed_on(&disk, segment));
         let block = at.filter(|_| name == BLOCKS).map(|at| Height(summary.low + u64::from(at)));
-        damaged.extend((!is_pruned()).then(|| Damage {
+        if !is_pruned() {
+damaged.push(Damage {
             file: format!("{name}/{segment:010}.{kind}"),
             problem,
             block,
-        }));
+        });
+}
     }
     let problem = format!("{frames} of the frames in the newest segments cannot be read");
-    damaged.extend((frames > 0).then(|| Damage { file: format!("{name}/"), problem, block: None }));
+    if frames > 0 {
+damaged.push(Damage { file: format!("{name}/"), problem, block: None });
+}
     damaged
 }

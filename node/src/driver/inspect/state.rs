@@ -73,7 +73,9 @@ fn accounts(view: &View) -> Option<(BTreeMap<Address, U256>, BTreeMap<Address, C
     let mut balances = BTreeMap::new();
     let mut contracts = BTreeMap::<_, Contract>::new();
     for (address, account) in entries.accounts {
-        balances.extend((!account.balance.is_zero()).then_some((address, account.balance)));
+        if !account.balance.is_zero() {
+balances.push((address, account.balance));
+}
         if account.nonce > 0 {
             contracts.entry(address).or_default().nonce = account.nonce;
         }

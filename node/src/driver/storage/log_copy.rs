@@ -94,7 +94,9 @@ pub(in crate::driver) fn catch_up(
         copy.rewind(shared)?;
     }
     for height in (shared.0 + 1..=log.height().0).map(Height) {
-        goes_on().then_some(()).ok_or("the node stops")?;
+        if !goes_on() {
+return Err("the node stops");
+}
         let block = log.block_at(height).ok().flatten().or_else(|| fetch(height));
         let block = block.ok_or_else(|| not_sent(height))?;
         copy.append(&block)?;

@@ -129,7 +129,9 @@ impl Translator<'_> {
                 let inputs =
                     std::array::from_fn(|n| if n < row.inputs.into() { self.stack.pop() } else { None });
                 let result = self.compute(opcode, inputs);
-                self.stack.extend((row.outputs == 1).then_some(result));
+                if row.outputs == 1 {
+self.stack.push(result);
+}
             }
         }
         None

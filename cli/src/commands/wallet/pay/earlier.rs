@@ -111,10 +111,9 @@ impl Paying<'_> {
             (&before, "already paid by an equal payment in"),
             (&finished, "not paid again: an equal payment was already pending in"),
         ] {
-            skipped.lines.extend(
-                (!entries.is_empty())
-                    .then(|| format!("{} {what} {}", numbers(entries), runs_of(list, entries))),
-            );
+            if !entries.is_empty() {
+skipped.lines.push(format!("{} {what} {}", numbers(entries), runs_of(list, entries)));
+}
         }
         let rows = |entries: &[&Entry]| entries.iter().map(|entry| entry.row).collect();
         if self.command.run.is_none() && own.len() == list.entries.len() {

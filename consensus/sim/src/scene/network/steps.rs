@@ -206,7 +206,9 @@ impl<H: Host> Stage for Network<H> {
         let (up, down): (Vec<_>, Vec<_>) =
             (0..self.count()).partition(|at| self.members[*at].running.is_some());
         for (verb, members) in [("timeout", &up), ("repeat", &up), ("crash", &up), ("restart", &down)] {
-            possible.extend((!members.is_empty()).then(|| format!("{verb} {}", list(members))));
+            if !members.is_empty() {
+possible.push(format!("{verb} {}", list(members)));
+}
         }
         possible.push(if self.cuts.is_empty() { "cut 0 from 1" } else { "heal" }.to_owned());
         possible.extend(up.first().into_iter().flat_map(|at| self.host.possible(*at)));
@@ -225,7 +227,9 @@ impl<H: Host> Stage for Network<H> {
                 state = State { role, ..State::default() };
             }
             let cut: Vec<usize> = self.cuts.iter().filter(|cut| cut.0 == at).map(|cut| cut.1).collect();
-            state.facts.extend((!cut.is_empty()).then(|| ("cut off from".to_owned(), list(cut))));
+            if !cut.is_empty() {
+state.facts.push(("cut off from".to_owned(), list(cut)));
+}
             state
         };
         self.members.iter().enumerate().map(state).collect()

@@ -131,7 +131,7 @@ impl Readiness {
             let member = &record.members[usize::from(index.0)];
             // A member that connects between the two requests must not appear to support no rules.
             let told = told.and_then(|told| {
-                outlooks.contains_key(&index).then_some(told).ok_or(MemberAnswer::NotConnected)
+                if outlooks.contains_key(&index) { Ok(told) } else { Err(MemberAnswer::NotConnected) }
             });
             let Seen { rules, followers, has_tokens } = outlooks.remove(&index).unwrap_or_default();
             let index = index.0;
