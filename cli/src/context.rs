@@ -22,10 +22,10 @@ use crate::wallet::keystore::Keystore;
 use crate::wallet::names::Names;
 use crate::wallet::network::{Network, Pin, Pinned, proven_folder, trust};
 use crate::wallet::payments::alerts;
-use crate::wallet::questions::Questions;
+use crate::wallet::query_budget::QueryBudget;
 
 /// The timeout for a node's status response, after which the next node is tried.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The global options and environment of one CLI invocation.
 #[derive(Debug)]
@@ -201,14 +201,14 @@ impl Context {
             let status = node.status().settle()?;
             return Ok((node, status));
         }
-        let failure = match node.status_within(PATIENCE) {
+        let failure = match node.status_within(TIMEOUT) {
             Err(CallError::Silent(failure) | CallError::Denied(failure)) => failure,
             answer => {
                 let status = answer.settle()?;
                 return Ok((node, status));
             }
         };
-        let ask = |node: Node| node.status_within(PATIENCE).ok().map(|status| (node, status));
+        let ask = |node: Node| node.status_within(TIMEOUT).ok().map(|status| (node, status));
         others.into_iter().find_map(ask).ok_or(failure)
     }
 
@@ -254,7 +254,7 @@ impl Context {
         }
         let decimals = (self.checking != Checking::Off).then(|| proven_folder(&home, network.genesis_hash));
         let names = Names::on(home, &network);
-        Ok(Session { node, status, network, names, questions: Questions::default(), decimals })
+        Ok(Session { node, status, network, names, questions: QueryBudget::default(), decimals })
     }
 
     /// Selects a node of any network for a read-only command. Responses are verified if the wallet has pinned
@@ -296,7 +296,7 @@ impl Context {
         };
         for node in self.named_nodes()?.into_iter().filter(|other| other.url() != first.node.url()) {
             if let Some(status) =
-                node.status_within(PATIENCE).ok().filter(|status| status.genesis_hash == pinned)
+                node.status_within(TIMEOUT).ok().filter(|status| status.genesis_hash == pinned)
             {
                 self.output.warning(format_args!(
                     "the node at {} belongs to another network; asking {} instead",

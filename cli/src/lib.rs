@@ -10,9 +10,9 @@ mod context;
 mod dropped_payments;
 mod duration;
 mod genesis;
+mod help;
 #[cfg(test)]
 mod hint_tests;
-mod help;
 mod notices;
 mod output;
 mod ownership;
@@ -40,7 +40,7 @@ use crate::client::checks::Checking;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::Output;
-use crate::wallet::terminal::NothingLeft;
+use crate::wallet::terminal::DiscardInputGuard;
 
 /// A Byzantine-tolerant blockchain node: one ledger, every way to agree on it
 #[derive(Debug, Parser)]
@@ -81,13 +81,19 @@ struct Options {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Manage keys, check balances and make payments
-    #[command(subcommand, after_help = "Examples:\n  synod wallet new alice\n  synod wallet send --from dev0 --to alice 12.5\n  synod wallet balance alice")]
+    #[command(
+        subcommand,
+        after_help = "Examples:\n  synod wallet new alice\n  synod wallet send --from dev0 --to alice 12.5\n  synod wallet balance alice"
+    )]
     Wallet(commands::wallet::Wallet),
     /// Inspect the chain's status, blocks, transactions and proofs
     #[command(subcommand, after_help = "Examples:\n  synod chain status\n  synod chain block latest")]
     Chain(commands::chain::Chain),
     /// Deploy and call contracts, and read their events and traces
-    #[command(subcommand, after_help = "Examples:\n  synod contract list\n  synod contract call token balanceOf alice")]
+    #[command(
+        subcommand,
+        after_help = "Examples:\n  synod contract list\n  synod contract call token balanceOf alice"
+    )]
     Contract(commands::contract::Contract),
     Mine(commands::mine::Mine),
     Init(Box<commands::init::Init>),
@@ -173,7 +179,7 @@ pub fn run() -> ExitCode {
             // If several lines were pasted at a password prompt, discard the rest so that the shell does not
             // execute them.
             let is_of_password = matches!(failure.code(), "wrong_password" | "password_mismatch");
-            let _left = (is_of_password && std::io::stdin().is_terminal()).then_some(NothingLeft);
+            let _left = (is_of_password && std::io::stdin().is_terminal()).then_some(DiscardInputGuard);
             context.output.failure(&failure);
             failure.exit().into()
         }

@@ -105,7 +105,11 @@ pub(crate) fn parse_node_name(text: &str) -> Result<String, String> {
     if parse_peer(text).is_ok() {
         return Err("give the node's name here; `synod chain rules` shows the listed ones, and a new one needs --peer ID".to_owned());
     }
-    if is_node_name(text) { Ok(text.to_owned()) } else { Err("a node's name has 1 to 32 ASCII letters, digits, -, _ or .".to_owned()) }
+    if is_node_name(text) {
+        Ok(text.to_owned())
+    } else {
+        Err("a node's name has 1 to 32 ASCII letters, digits, -, _ or .".to_owned())
+    }
 }
 
 #[cfg(test)]

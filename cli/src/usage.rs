@@ -11,7 +11,7 @@ use synod_api::token::redacted;
 use crate::amount;
 use crate::failure::{Exit, Failure};
 use crate::output::Output;
-use crate::wallet::terminal::NothingLeft;
+use crate::wallet::terminal::DiscardInputGuard;
 
 /// Parses the command line, and prints any help text, version, usage error or warning about amounts.
 ///
@@ -31,7 +31,7 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
             std::env::args_os().any(|word| word.to_string_lossy().contains(['\x1b', '\u{9b}', '\r']));
         // After a mistyped `wallet import`, discard pending input, so that the shell does not execute a
         // pasted recovery phrase.
-        let _left = (has("import") && std::io::stdin().is_terminal()).then_some(NothingLeft);
+        let _left = (has("import") && std::io::stdin().is_terminal()).then_some(DiscardInputGuard);
         match error.kind() {
             ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
                 // A closed pipe is not an error here.

@@ -24,16 +24,16 @@ use synod_types::{
 };
 use synod_vm::Vm;
 
-use crate::beside::beside;
+use crate::block_log::BlockHistory;
 use crate::execution::{
     Beginning, Difference, LeftOut, Outcome, Parent, Proposal, Roots, Rules, compare, execute, fees,
     receipts_root, seal,
 };
-use crate::history::BlockHistory;
 use crate::index::Index;
 use crate::index::writer::Writer;
 use crate::open_report::OpenError;
 use crate::options::Options;
+use crate::parallel::run_both;
 use crate::prove::AccountProof;
 use crate::reader::{Reader, UNPOISONED};
 use crate::recent::{Executed, Recent, included};
@@ -258,7 +258,7 @@ impl<H: BlockHistory> Ledger<H> {
             return Err(Refused::NotOnHead { parent, head }.into());
         }
         let (body, attempt) =
-            beside(is_large(block), || block.check_body(), || self.attempt(block, remembered));
+            run_both(is_large(block), || block.check_body(), || self.attempt(block, remembered));
         // A body mismatch takes precedence, because executing the wrong body says nothing about the header's
         // validity (POW-6).
         let verdict = body.map_err(Refused::Body);
@@ -418,7 +418,7 @@ impl<H: BlockHistory> Ledger<H> {
         if let Some((transaction, reason)) = outcome.left_out.first() {
             return Err(Refused::LeftOut { id: transaction.id(), reason: Box::new(reason.clone()) });
         }
-        let (receipts, inverse) = beside(
+        let (receipts, inverse) = run_both(
             is_large(block),
             || receipts_root(&outcome.receipts),
             || apply_to_tree(&mut self.trie, &self.state, &leaves::changes(&outcome.diff)),

@@ -6,9 +6,9 @@ use std::borrow::Cow;
 use synod_types::committee::EpochRecord;
 use synod_types::{Block, Height};
 
+use crate::block_log::BlockHistory;
 use crate::execution::Rules;
 use crate::execution::committee::{record_in_body, record_in_force};
-use crate::history::BlockHistory;
 use crate::reader::Reader;
 use crate::recent::Executed;
 

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use alloy_primitives::{Bloom, keccak256};
 use synod_types::{Address, B256, Block, BlockHash, Height, Log, Receipt, TransactionId, UnixMillis};
 
-use crate::history::BlockHistory;
+use crate::block_log::BlockHistory;
 use crate::reader::Reader;
 use crate::store::StoreError;
 

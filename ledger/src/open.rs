@@ -9,9 +9,9 @@ use rand_core::SeedableRng;
 use synod_types::Genesis;
 use synod_vm::Vm;
 
+use crate::block_log::BlockHistory;
 use crate::chain::Ledger;
 use crate::execution::{Beginning, Rules};
-use crate::history::BlockHistory;
 pub use crate::index::Floor;
 use crate::index::home::Home;
 use crate::index::{Broken, Index};

@@ -55,20 +55,20 @@ pub struct BlockOverride {
 
 /// A request for a read-only call (`eth_call`), with optional overrides.
 #[derive(Debug, Clone, Copy)]
-pub struct Question<'a> {
+pub struct CallQuery<'a> {
     /// The call to execute, as an unsigned transaction.
     pub call: &'a Transaction,
     /// The state and block overrides to apply during the call.
     pub overrides: Option<&'a Overrides>,
 }
 
-impl<'a> From<&'a Transaction> for Question<'a> {
+impl<'a> From<&'a Transaction> for CallQuery<'a> {
     fn from(call: &'a Transaction) -> Self {
         Self { call, overrides: None }
     }
 }
 
-impl Question<'_> {
+impl CallQuery<'_> {
     /// Calls `run` with `host` and `block`, after applying this request's overrides to them.
     pub(crate) fn on<T>(
         &self,
@@ -187,3 +187,7 @@ impl Host for Overridden<'_> {
         self.host.may_deploy(sender)
     }
 }
+
+/// The former name of [`CallQuery`].
+#[deprecated(note = "use `CallQuery`")]
+pub type Question<'a> = CallQuery<'a>;

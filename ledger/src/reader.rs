@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex, RwLock};
 
 use synod_types::{Address, Block, BlockHash, Genesis, Header, Height, Receipt, TransactionId};
 
+use crate::account_history::{Movement, MovementPlace, Movements};
+use crate::block_log::BlockHistory;
 use crate::execution::{Beginning, Rules};
-use crate::history::BlockHistory;
 use crate::index::Index;
-use crate::movements::{Movement, MovementPlace, Movements};
 use crate::options::Options;
 pub use crate::recent::Located;
 use crate::recent::{Executed, Recent};

@@ -11,8 +11,8 @@ use std::sync::{Arc, PoisonError};
 use synod_types::{Block, Height};
 use synod_vm::Vm;
 
+use crate::block_log::BlockHistory;
 use crate::execution::{BLOCK_HASHES, genesis_entries};
-use crate::history::BlockHistory;
 use crate::index::home::Home;
 use crate::index::sorted_tables::Part;
 use crate::index::writer::Writer;
@@ -38,34 +38,35 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// Verifies all index tables and marks the damaged ones, starting at table number `first`. Stops early if
-    /// `goes_on` returns false.
+    /// `keep_running` returns false.
     #[doc(hidden)]
-    pub fn scrub_tables(&self, first: usize, goes_on: &dyn Fn() -> bool) {
+    pub fn scrub_tables(&self, first: usize, keep_running: &dyn Fn() -> bool) {
         let Some(index) = self.index() else { return };
         let count = index.tables().count();
         for (kind, part) in (0..count).filter_map(|step| index.tables().nth((first % count + step) % count)) {
-            if part.verify(goes_on).is_ok() {
+            if part.verify(keep_running).is_ok() {
                 let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
                 index.set()[kind].check_file(&part);
             }
         }
     }
 
-    /// Rebuilds one damaged table on the calling thread, stopping early if `goes_on` returns false. If no
+    /// Rebuilds one damaged table on the calling thread, stopping early if `keep_running` returns false. If no
     /// earlier state is available to replay from, the unrecoverable heights are pruned from the index
     /// instead.
     ///
     /// # Errors
     /// Fails if a block cannot be read, or if the disk is full or fails. The call can be retried.
-    pub fn rebuild_table(&self, goes_on: &dyn Fn() -> bool) -> Result<(), Box<dyn Error + Send + Sync>> {
+    pub fn rebuild_table(&self, keep_running: &dyn Fn() -> bool) -> Result<(), Box<dyn Error + Send + Sync>> {
         let (Some(index), Some(home)) = (self.index(), self.options.home()) else { return Ok(()) };
         let Some((kind, part)) = index.tables().find(|(_, part)| part.is_damaged()) else { return Ok(()) };
         if index.room() < 2 * (index.version().bytes() + part.bytes()) {
             return Err(StoreError::Full.into());
         }
         // A failed account read unwinds, so catch it here to clean up the scratch index.
-        let rebuilt =
-            catch_unwind(AssertUnwindSafe(|| self.rebuild(index, kind, &part, &*home.scratch(), goes_on)));
+        let rebuilt = catch_unwind(AssertUnwindSafe(|| {
+            self.rebuild(index, kind, &part, &*home.scratch(), keep_running)
+        }));
         home.clear_scratch()?;
         index.set()[kind].remove_draft()?;
         rebuilt.unwrap_or_else(|_| Err("the scratch index cannot be read".into()))
@@ -77,7 +78,7 @@ impl<H: BlockHistory> Reader<H> {
         kind: usize,
         part: &Part,
         home: &dyn Home,
-        goes_on: &dyn Fn() -> bool,
+        keep_running: &dyn Fn() -> bool,
     ) -> Result<(), Failed> {
         let options = Options { cache_bytes: self.options.cache_bytes / 4, ..(*self.options).clone() };
         let scratch = Index::open(home, self.rules().genesis, options.cache().pages);
@@ -100,10 +101,10 @@ impl<H: BlockHistory> Reader<H> {
             }
         };
         scratch.forget_below(wanted, wanted);
-        self.execute_into(&scratch, start, Height(part.last), &options, goes_on)?;
+        self.execute_into(&scratch, start, Height(part.last), &options, keep_running)?;
         scratch.failure().cloned().map_or(Ok(()), Err)?;
         if scratch.version().height().0 == part.last
-            && let Some(draft) = set.draft_from(scratch.set()[kind], part, goes_on)?
+            && let Some(draft) = set.draft_from(scratch.set()[kind], part, keep_running)?
         {
             let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
             set.install(part, draft)?;
@@ -148,7 +149,7 @@ impl<H: BlockHistory> Reader<H> {
         start: Block,
         last: Height,
         options: &Options,
-        goes_on: &dyn Fn() -> bool,
+        keep_running: &dyn Fn() -> bool,
     ) -> Result<(), Failed> {
         let from = start.height().0;
         let missing = |height| format!("block {height} is missing");
@@ -161,7 +162,7 @@ impl<H: BlockHistory> Reader<H> {
         let mut recent = Recent::new(no_window, Arc::new(Executed::loaded(start, state.view())), older);
         let mut writer = Writer::start(scratch, CHECKPOINT, false);
         let mut vm = Vm::new();
-        for height in (from + 1..=last.0).take_while(|_| goes_on() && scratch.failure().is_none()) {
+        for height in (from + 1..=last.0).take_while(|_| keep_running() && scratch.failure().is_none()) {
             let block = self.block_at(Height(height))?.ok_or_else(|| missing(height))?;
             let executed = replay_block(&mut vm, self.rules(), &mut state, &recent, block)?;
             push(Arc::new(executed), &mut recent, &state, Some((scratch, &mut writer)), options);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use synod_types::{Block, BlockHash, Header, Height, mutant};
 use synod_vm::Vm;
 
+use crate::block_log::BlockHistory;
 use crate::execution::{BLOCK_HASHES, Beginning, Parent, Proposal, Rules, execute, genesis_entries};
-use crate::history::BlockHistory;
 use crate::index::writer::Writer;
 use crate::index::{Index, SharedPrefix};
 use crate::open_report::{IndexFound, OpenError, Unusable};

@@ -102,8 +102,8 @@ fn log_panics() {
 }
 
 /// Waits until all queued log lines are written or the timeout expires. Call this before the process exits.
-pub fn flush(patience: Duration) {
+pub fn flush(time_limit: Duration) {
     if let Some(lines) = LINES.get() {
-        lines.flush(patience);
+        lines.flush(time_limit);
     }
 }

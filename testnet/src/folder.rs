@@ -34,7 +34,7 @@ use crate::ports::{self, Ports};
 use crate::{exchange, holder};
 
 /// The timeout for acquiring the network's lock while another command holds it.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(20);
 /// The name of the marker file that exists while the network is being deleted.
 const DELETED_FILE: &str = "deleted";
@@ -167,7 +167,7 @@ impl Folder {
         loop {
             match lock.try_lock() {
                 Ok(()) => return Ok(Self { root: root.to_owned(), _lock: lock }),
-                Err(TryLockError::WouldBlock) if begun.elapsed() < PATIENCE => std::thread::sleep(POLL),
+                Err(TryLockError::WouldBlock) if begun.elapsed() < TIMEOUT => std::thread::sleep(POLL),
                 Err(TryLockError::WouldBlock) => return Err(TestnetError::Busy(root.to_owned())),
                 Err(TryLockError::Error(source)) => return Err(file_error(&path, source)),
             }

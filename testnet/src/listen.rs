@@ -52,8 +52,8 @@ impl Listen {
         let mut arguments =
             vec![format!("--rpc-listen={rpc}"), format!("--web-listen={web}"), "--page".to_owned()];
         if listen.unlock_test_accounts {
-arguments.push("--unlock-test-accounts".to_owned());
-}
+            arguments.push("--unlock-test-accounts".to_owned());
+        }
         arguments
     }
 }

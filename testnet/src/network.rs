@@ -455,8 +455,8 @@ fn wait_for_each_other(endpoints: &Endpoints, left_out: &[String]) {
     let begun = Instant::now();
     let nodes: Vec<&Endpoint> =
         endpoints.nodes.iter().filter(|node| !left_out.contains(&node.name)).collect();
-    let until = |patience: Duration, holds: fn(&Endpoint) -> bool| {
-        while begun.elapsed() < patience && !nodes.iter().all(|node| holds(node)) {
+    let until = |time_limit: Duration, holds: fn(&Endpoint) -> bool| {
+        while begun.elapsed() < time_limit && !nodes.iter().all(|node| holds(node)) {
             std::thread::sleep(Duration::from_millis(10));
         }
     };

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 pub use rustix::process::Signal;
 use rustix::process::{Pid, WaitOptions, kill_process, waitpid};
-use synod_api::client::{self, HttpError, Patience, Url, http};
+use synod_api::client::{self, HttpError, RequestTimeout, Url, http};
 use synod_api::diagnosis::ISOLATED;
 use synod_api::types::StatusView;
 use synod_node::home::{GENESIS_FILE, LOCK_FILE, is_locked, open_lock};
@@ -20,7 +20,7 @@ use crate::holder;
 use crate::listen::Listen;
 
 /// The timeout for a node to become ready or to stop.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout for a running node to respond to a status or health request.
 pub const ANSWER: Duration = Duration::from_millis(2_500);
 /// The time for which a killed process may still hold its data directory's lock.
@@ -113,7 +113,7 @@ pub fn wait_ready(child: &mut Child, endpoint: &Endpoint) -> Result<(), TestnetE
         if let Ok(Some(_)) = child.try_wait() {
             return Err(died(endpoint));
         }
-        if begun.elapsed() > PATIENCE {
+        if begun.elapsed() > TIMEOUT {
             return Err(slow(endpoint, "become ready"));
         }
         std::thread::sleep(POLL);
@@ -232,7 +232,7 @@ pub fn wait_gone(endpoint: &Endpoint, pid: i32) -> Result<(), TestnetError> {
         let _ = Pid::from_raw(pid).map(|pid| waitpid(Some(pid), WaitOptions::NOHANG));
     };
     while (exists(pid) && !is_zombie(pid)) || is_locked(&endpoint.folder) {
-        if begun.elapsed() > PATIENCE {
+        if begun.elapsed() > TIMEOUT {
             return Err(slow(endpoint, "stop"));
         }
         std::thread::sleep(POLL);
@@ -310,13 +310,14 @@ pub fn is_calm(endpoint: &Endpoint) -> bool {
 /// Calls `synod_status`, and returns `None` on an error or a timeout.
 fn status(endpoint: &Endpoint, within: Duration) -> Option<StatusView> {
     let call = client::request(1, "synod_status", serde_json::json!([]));
-    let body = http::post(&endpoint.with_token(&endpoint.rpc).ok()?, &call, Patience::of(within)).ok()?;
+    let body =
+        http::post(&endpoint.with_token(&endpoint.rpc).ok()?, &call, RequestTimeout::of(within)).ok()?;
     client::answer(&body).ok()?.ok()
 }
 
 /// Sends an HTTP GET request to a local node, and returns the whole response, including its headers.
 pub fn http_get(address: SocketAddr, path: &str) -> std::io::Result<String> {
-    http::get(&Url::at(address, path), Patience::of(ANSWER)).map_err(|error| match error {
+    http::get(&Url::at(address, path), RequestTimeout::of(ANSWER)).map_err(|error| match error {
         HttpError::Connect(error) | HttpError::Broken(error) => error,
         other => std::io::Error::other(other),
     })
@@ -326,7 +327,7 @@ fn slow(endpoint: &Endpoint, what: &'static str) -> TestnetError {
     TestnetError::Slow {
         name: endpoint.name.clone(),
         what,
-        seconds: PATIENCE.as_secs(),
+        seconds: TIMEOUT.as_secs(),
         log: log_file(endpoint),
     }
 }
@@ -349,6 +350,10 @@ pub fn last_lines(path: &Path, count: usize) -> String {
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(count)..].iter().map(|line| format!("{line}\n")).collect()
 }
+
+/// The former name of [`TIMEOUT`].
+#[deprecated(note = "use `TIMEOUT`")]
+pub const PATIENCE: Duration = TIMEOUT;
 
 #[cfg(test)]
 mod tests {

@@ -75,7 +75,7 @@ impl ChangePassword {
         }
         self.demand_stopped()?;
         // Stage every key before replacing any, so that one password opens all keys after a crash.
-        keys.iter().try_for_each(|(path, key)| write_beside(path, key, &new))?;
+        keys.iter().try_for_each(|(path, key)| write_sibling_file(path, key, &new))?;
         keys.iter().try_for_each(|(path, _)| move_into_place(path))?;
         context.output.result(&Changed {
             key_files: keys.iter().map(|(path, _)| path.display().to_string()).collect(),
@@ -136,7 +136,7 @@ fn open(path: &Path, file: &KeyFile, password: &Password) -> Outcome<Option<Secr
 
 /// Writes the re-encrypted key to its staging file. The file gets the original's owner, so that the node can
 /// read it after `sudo synod node password`.
-fn write_beside(path: &Path, key: &SecretKey, password: &Password) -> Outcome<()> {
+fn write_sibling_file(path: &Path, key: &SecretKey, password: &Password) -> Outcome<()> {
     let text = seal(&key.seed(), password)?.to_json();
     let beside = identity::resealed_path(path);
     let write = || {

@@ -77,7 +77,11 @@ struct Callers<'a> {
 }
 
 fn name(text: &str) -> Result<String, &'static str> {
-    if tokens::is_name(text) { Ok(text.to_owned()) } else { Err("a name has 1 to 32 letters, digits, - _ or .") }
+    if tokens::is_name(text) {
+        Ok(text.to_owned())
+    } else {
+        Err("a name has 1 to 32 letters, digits, - _ or .")
+    }
 }
 
 impl Token {

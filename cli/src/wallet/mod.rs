@@ -13,6 +13,6 @@ pub(crate) use synod_wallet::home::{locks, network};
 pub(crate) use synod_wallet::keys::{keystore, mnemonic, v3};
 pub(crate) use synod_wallet::names::{contacts, labels};
 pub(crate) use synod_wallet::payments::{draft, list, recipients};
-pub(crate) use synod_wallet::session::{maturity, pages, questions};
+pub(crate) use synod_wallet::session::{maturity, pages, query_budget};
 pub(crate) use synod_wallet::tokens::{asset, effect};
 pub(crate) use synod_wallet::{names, payments, statements, text, tokens};

@@ -43,14 +43,14 @@ pub(crate) enum Typed {
 }
 
 /// A terminal whose echo is disabled until this guard is dropped.
-pub(crate) struct Unseen {
+pub(crate) struct NoEchoTerminal {
     terminal: File,
     before: Termios,
     /// A lookahead byte that has been read from the terminal but not yet consumed.
     next: Option<u8>,
 }
 
-impl Unseen {
+impl NoEchoTerminal {
     /// Opens the process's controlling terminal, and disables its echo.
     ///
     /// # Errors
@@ -155,7 +155,7 @@ impl Unseen {
     }
 }
 
-impl Drop for Unseen {
+impl Drop for NoEchoTerminal {
     /// Discards the remaining input, and turns the echo on again.
     fn drop(&mut self) {
         let start = Instant::now();
@@ -182,11 +182,11 @@ pub(crate) fn is_terminal(file: &Path) -> bool {
 
 /// A guard that discards pending terminal input when dropped, in case a command exits before reading a pasted
 /// secret.
-pub(crate) struct NothingLeft;
+pub(crate) struct DiscardInputGuard;
 
-impl Drop for NothingLeft {
+impl Drop for DiscardInputGuard {
     fn drop(&mut self) {
-        drop(Unseen::begin());
+        drop(NoEchoTerminal::begin());
     }
 }
 
@@ -209,7 +209,7 @@ mod tests {
     /// Prompts for three words on a pseudo-terminal that has received the input `typed`.
     fn reads(typed: &str) -> (Typed, File, File) {
         let (mut person, program) = terminal();
-        let mut unseen = Unseen::on(program.try_clone().unwrap()).unwrap();
+        let mut unseen = NoEchoTerminal::on(program.try_clone().unwrap()).unwrap();
         person.write_all(typed.as_bytes()).unwrap();
         let next = |text: &str| match text.split_whitespace().count() {
             3.. => Next::End,

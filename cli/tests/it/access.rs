@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use synod_api::client::{HttpError, Patience, Url, WebSocket, http};
+use synod_api::client::{HttpError, RequestTimeout, Url, WebSocket, http};
 
 use crate::support::browser::Browser;
 use crate::support::net::{Net, PAY};
@@ -53,13 +53,13 @@ impl Guarded {
     }
 
     fn get(&self, user: &str, path: &str) -> String {
-        http::get(&Url::parse(&format!("{user}{}{path}", self.web)).unwrap(), patience()).unwrap()
+        http::get(&Url::parse(&format!("{user}{}{path}", self.web)).unwrap(), time_limit()).unwrap()
     }
 
     fn page_socket(&self, token: &str) -> Result<WebSocket, HttpError> {
         let web = &self.web;
         let headers = format!("Host: {web}\r\nOrigin: http://{web}\r\nAuthorization: Bearer {token}\r\n");
-        WebSocket::open_with(&Url::parse(&format!("{web}/page/rpc")).unwrap(), &headers, patience())
+        WebSocket::open_with(&Url::parse(&format!("{web}/page/rpc")).unwrap(), &headers, time_limit())
     }
 
     /// The files of the home, the node's log among them, that contain the token.
@@ -69,8 +69,8 @@ impl Guarded {
     }
 }
 
-fn patience() -> Patience<'static> {
-    Patience::of(Duration::from_secs(60))
+fn time_limit() -> RequestTimeout<'static> {
+    RequestTimeout::of(Duration::from_secs(60))
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_wrong_token_gets_nothing() {
         for line in [&["chain", "status"][..], &PAY, &["doctor"]] {
             assert_eq!(node.run(&[line, &["--rpc", &url]].concat()).error_code(1), "unauthorized");
         }
-        let socket = WebSocket::open(&Url::parse(&url).unwrap(), patience());
+        let socket = WebSocket::open(&Url::parse(&url).unwrap(), time_limit());
         assert!(matches!(socket, Err(HttpError::Unauthorized)), "{socket:?}");
         for path in ["/", "/page/main.js", "/page/settings.json", "/page/names.json", "/tx/1", "/metrics"] {
             let refused = node.get(user, path);
@@ -104,7 +104,7 @@ fn a_wrong_token_gets_nothing() {
 
     let mut page = node.page_socket(&node.token).unwrap();
     node.node_token(&["alice", "--withdraw"]);
-    assert!(matches!(page.message(patience()), Err(HttpError::Broken(_))));
+    assert!(matches!(page.message(time_limit()), Err(HttpError::Broken(_))));
     assert!(node.get(&right, "/metrics").starts_with("HTTP/1.1 401"));
     assert_eq!(node.leaks(), "");
 }

@@ -2,7 +2,7 @@
 //! members' logs.
 
 use serde_json::{Value, json};
-use synod_api::client::{self, Patience, Url, http};
+use synod_api::client::{self, RequestTimeout, Url, http};
 
 use crate::support;
 use crate::support::Home;
@@ -270,7 +270,7 @@ fn height(folder: &std::path::Path) -> Option<u64> {
     let rpc = config.split_once("[rpc]")?.1.split_once("listen = \"")?.1;
     let url = Url::parse(rpc.split_once('"')?.0).ok()?;
     let call = client::request(1, "synod_ordered", json!([]));
-    let body = http::post(&url, &call, Patience::of(std::time::Duration::from_secs(10))).ok()?;
+    let body = http::post(&url, &call, RequestTimeout::of(std::time::Duration::from_secs(10))).ok()?;
     client::answer::<Value>(&body).ok()?.ok()?["height"].as_u64()
 }
 

@@ -4,7 +4,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use synod_api::client::{self, Patience, Url, http};
+use synod_api::client::{self, RequestTimeout, Url, http};
 use synod_types::amount::{SYN, format_syn, parse_amount};
 use synod_types::{Address, U256};
 
@@ -188,7 +188,7 @@ fn pay_with_kills(rows: u64, kills: u64) {
 fn account_at(rpc: &str, address: Address) -> Value {
     let request = client::request(1, "synod_account", json!([address]));
     let body =
-        http::post(&Url::parse(rpc).unwrap(), &request, Patience::of(Duration::from_secs(60))).unwrap();
+        http::post(&Url::parse(rpc).unwrap(), &request, RequestTimeout::of(Duration::from_secs(60))).unwrap();
     client::answer(&body).unwrap().unwrap()
 }
 

@@ -102,5 +102,8 @@ fn one_members_evidence_reaches_all(net: &Net) {
     }
     let refused = net.synod(&["validator", "order", "zab", "--json"]);
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(said.contains("zab is safe only if no member is Byzantine, and node1 sent two ACCEPTED"), "{said}");
+    assert!(
+        said.contains("zab is safe only if no member is Byzantine, and node1 sent two ACCEPTED"),
+        "{said}"
+    );
 }

@@ -230,8 +230,8 @@ impl Oracle {
             if is_mended && checked["last"] == TIP && proves() {
                 break checked;
             }
-            let goes_on = process.runs() && begun.elapsed() < Duration::from_secs(240);
-            assert!(goes_on, "{checked} {:?}{}", differing.first(), logs(net.0.path()));
+            let keep_running = process.runs() && begun.elapsed() < Duration::from_secs(240);
+            assert!(keep_running, "{checked} {:?}{}", differing.first(), logs(net.0.path()));
             std::thread::sleep(Duration::from_millis(250));
         };
         assert!(checked["first"].as_u64().unwrap() <= self.base + 1, "kept blocks are gone: {checked}");

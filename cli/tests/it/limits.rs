@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use synod_api::client::{self, Patience, Url, WebSocket};
+use synod_api::client::{self, RequestTimeout, Url, WebSocket};
 
 use crate::books::write;
 use crate::support::net::Net;
@@ -66,10 +66,10 @@ fn contracts_and_files_of_strangers_spoil_nothing_else() {
         assert!([1, 2].contains(&said.code) && said.stderr.len() < 3_000, "{:.500}", said.stderr);
     }
 
-    let patience = || Patience::of(Duration::from_secs(60));
-    let mut socket = WebSocket::open(&Url::parse(&net.rpc(0)).unwrap(), patience()).unwrap();
+    let time_limit = || RequestTimeout::of(Duration::from_secs(60));
+    let mut socket = WebSocket::open(&Url::parse(&net.rpc(0)).unwrap(), time_limit()).unwrap();
     socket.send(&client::request(1, "eth_subscribe", json!(["logs"]))).unwrap();
-    let mut next = || serde_json::from_slice::<Value>(&socket.message(patience()).unwrap()).unwrap();
+    let mut next = || serde_json::from_slice::<Value>(&socket.message(time_limit()).unwrap()).unwrap();
     next();
     let filter = ask(&net.rpc(0), "eth_newFilter", json!([{}])).unwrap();
     // More events than the node holds for a subscriber at once, then a block with one.

@@ -165,7 +165,8 @@ fn a_switch_after_which_nobody_could_decide_is_refused() {
     let told = refusal(&net, &["validator", "order", "pbft"], 3);
     assert_eq!(told["code"], "not_ready", "{told}");
     let message = told["message"].as_str().unwrap();
-    let expected = "4 of 5 members must vote, and 3 are ready: node3 does not respond; node4 does not respond";
+    let expected =
+        "4 of 5 members must vote, and 3 are ready: node3 does not respond; node4 does not respond";
     assert!(message.contains(expected), "{message}");
     net.pay(1);
     // Without one of the two stopped members, the other three are enough.

@@ -162,7 +162,10 @@ impl Treasurer {
         self.proxy.hold_after(passing);
         if self.below(4) == 0 {
             let ended = self.run(&format!("{pay} --timeout 1"));
-            assert!(ended.code == 5 && ended.stderr.contains("already submitted may still be paid"), "{ended:?}");
+            assert!(
+                ended.code == 5 && ended.stderr.contains("already submitted may still be paid"),
+                "{ended:?}"
+            );
         } else {
             let mut child = self.command(pay).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
             self.net.until("the command submits", || self.proxy.is_holding());

@@ -307,7 +307,10 @@ fn money_goes_to_contracts_that_take_it_and_stays_where_none_is() {
     for refused in [net.run(&["contract", "send", "soon", "--from", "dev0"]), pay(nobody, &[])] {
         let error = refused.error(1);
         assert_eq!(error["code"], "no_code");
-        assert!(error["message"].as_str().unwrap().contains("its creation has not been included in a block"), "{error}");
+        assert!(
+            error["message"].as_str().unwrap().contains("its creation has not been included in a block"),
+            "{error}"
+        );
     }
 }
 

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 /// The most unread messages.
 const WAITING: usize = 1 << 12;
 /// The longest wait for a message.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A browser with one page.
 pub struct Browser {
@@ -94,7 +94,7 @@ impl Browser {
         self.told.write_all(format!("{message}\0").as_bytes()).unwrap();
         loop {
             let mut answer =
-                self.messages.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("{method}: no answer"));
+                self.messages.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("{method}: no answer"));
             match answer["method"].as_str() {
                 Some("Runtime.exceptionThrown") => self.complaints.push(answer.to_string()),
                 Some("Log.entryAdded") if answer["params"]["entry"]["level"] == "error" => {

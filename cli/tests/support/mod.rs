@@ -155,9 +155,9 @@ pub fn port_flags() -> Vec<String> {
 
 /// Calls a method of the node at `url`.
 pub fn ask(url: &str, method: &str, parameters: Value) -> Result<Value, synod_api::types::Refusal> {
-    use synod_api::client::{self, Patience, Url};
-    let patience = Patience::of(std::time::Duration::from_secs(60));
+    use synod_api::client::{self, RequestTimeout, Url};
+    let time_limit = RequestTimeout::of(std::time::Duration::from_secs(60));
     let body =
-        client::http::post(&Url::parse(url).unwrap(), &client::request(1, method, parameters), patience);
+        client::http::post(&Url::parse(url).unwrap(), &client::request(1, method, parameters), time_limit);
     client::answer(&body.unwrap()).unwrap()
 }

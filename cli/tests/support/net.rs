@@ -79,12 +79,12 @@ impl Net {
 
     /// The value of a series in a node's `/metrics`.
     pub fn metric(&self, node: usize, series: &str) -> Option<u64> {
-        use synod_api::client::{Patience, Url, http};
+        use synod_api::client::{RequestTimeout, Url, http};
         let text = std::fs::read_to_string(self.0.path().join("testnet/endpoints.json")).unwrap();
         let endpoints: Value = serde_json::from_str(&text).unwrap();
         let url =
             Url::parse(&format!("{}/metrics", endpoints["nodes"][node]["web"].as_str().unwrap())).unwrap();
-        let page = http::get(&url, Patience::of(std::time::Duration::from_secs(60))).ok()?;
+        let page = http::get(&url, RequestTimeout::of(std::time::Duration::from_secs(60))).ok()?;
         page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
     }
 

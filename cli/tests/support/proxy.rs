@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::Value;
-use synod_api::client::{Patience, Url, http};
+use synod_api::client::{RequestTimeout, Url, http};
 
 use super::node::read_request;
 
@@ -80,6 +80,7 @@ impl Proxy {
     }
 
     fn forward(&self, request: &Value) -> Option<Vec<u8>> {
-        http::post(&self.node, request.to_string().as_bytes(), Patience::of(Duration::from_secs(60))).ok()
+        http::post(&self.node, request.to_string().as_bytes(), RequestTimeout::of(Duration::from_secs(60)))
+            .ok()
     }
 }

@@ -4,12 +4,12 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use synod_api::client::{HttpError, Patience, Url, WebSocket};
+use synod_api::client::{HttpError, RequestTimeout, Url, WebSocket};
 
 /// The most unread messages.
 const WAITING: usize = 1 << 16;
 /// The longest wait for a message.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A subscription to the blocks of a node. A thread reads it all the time, because a node disconnects a client that
 /// does not answer its pings, and a test may be busy for long.
@@ -40,7 +40,7 @@ impl Subscriber {
     /// Follows the events until the view ends at the node's tip, which may move meanwhile.
     pub fn follow_to(&mut self, tip: impl Fn() -> String) {
         while self.view.last() != Some(&tip()) {
-            let message = self.messages.recv_timeout(PATIENCE).expect("an event, or the end of the node");
+            let message = self.messages.recv_timeout(TIMEOUT).expect("an event, or the end of the node");
             let event = &message["params"]["result"];
             let hash = event["block"]["hash"].as_str().unwrap_or_else(|| panic!("{message}")).to_owned();
             match event["kind"].as_str().unwrap() {
@@ -60,14 +60,14 @@ pub struct Socket(WebSocket);
 
 impl Socket {
     fn open(url: &str) -> Self {
-        Self(WebSocket::open(&Url::parse(url).unwrap(), Patience::of(PATIENCE)).unwrap())
+        Self(WebSocket::open(&Url::parse(url).unwrap(), RequestTimeout::of(TIMEOUT)).unwrap())
     }
 
     /// The WebSocket of a node's page, for a page of `origin`. A refusal is the answer's status line.
     pub fn of_page(url: &str, host: &str, origin: &str) -> Result<Self, String> {
         let url = Url::parse(&format!("{url}/page/rpc")).unwrap();
         let headers = format!("Host: {host}\r\nOrigin: {origin}\r\n");
-        match WebSocket::open_with(&url, &headers, Patience::of(PATIENCE)) {
+        match WebSocket::open_with(&url, &headers, RequestTimeout::of(TIMEOUT)) {
             Err(HttpError::Answer(status)) => Err(status),
             opened => Ok(Self(opened.unwrap())),
         }
@@ -78,6 +78,6 @@ impl Socket {
     }
 
     pub fn message(&mut self) -> Result<Value, HttpError> {
-        Ok(serde_json::from_slice(&self.0.message(Patience::of(PATIENCE))?).unwrap())
+        Ok(serde_json::from_slice(&self.0.message(RequestTimeout::of(TIMEOUT))?).unwrap())
     }
 }

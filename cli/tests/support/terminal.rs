@@ -52,8 +52,8 @@ impl Terminal {
     }
 
     fn read(&mut self, seconds: i64) -> bool {
-        let patience = Timespec { tv_sec: seconds, tv_nsec: 0 };
-        if poll(&mut [PollFd::new(&self.person, PollFlags::IN)], Some(&patience)).unwrap() == 0 {
+        let time_limit = Timespec { tv_sec: seconds, tv_nsec: 0 };
+        if poll(&mut [PollFd::new(&self.person, PollFlags::IN)], Some(&time_limit)).unwrap() == 0 {
             return false;
         }
         let mut bytes = [0; 4096];

@@ -13,7 +13,7 @@ use synod_types::hash::sha256;
 use synod_types::{BlockHash, Epoch, Height, Position, Signature, Slot};
 
 use crate::agreement::{self, MESSAGE_LIMIT};
-use crate::committee::{Attestation, Attested, Certificate, MemberIndex, Payload, Signatures, Standing};
+use crate::committee::{Attestation, Attested, Certificate, MemberIndex, Payload, Signatures, SyncStatus};
 use crate::{bpcon, epaxos, fast_paxos, paxos, pbft, zab};
 
 /// The maximum length of an encoding that is printed in full. Longer encodings are printed as a hash.
@@ -81,7 +81,7 @@ where
 
 fn of_pbft() -> Vec<String> {
     use pbft::messages::{
-        CarriedOver, Choice, Decision, NewView, Phase, Prepared, Standing, ViewChange, Vote,
+        CarriedOver, Choice, Decision, NewView, Phase, Prepared, ViewChange, ViewStatus, Vote,
     };
     use pbft::{Message, Record, View};
 
@@ -109,7 +109,7 @@ fn of_pbft() -> Vec<String> {
         Body(payload())
         Decided(Decision { choice, commits: signatures() })
         Certified(certificate())
-        Standing(Standing { view: View(7), is_active: true, executed: Slot(8), certified: Slot(9) })
+        Standing(ViewStatus { view: View(7), is_active: true, executed: Slot(8), certified: Slot(9) })
         Complaint(View(7))
     };
     let records = samples! { Record:
@@ -125,7 +125,7 @@ fn of_pbft() -> Vec<String> {
 }
 
 fn of_paxos() -> Vec<String> {
-    use paxos::messages::{Promise, Standing, Vote};
+    use paxos::messages::{Promise, SyncStatus, Vote};
     use paxos::{Ballot, Message, Record};
 
     let ballot = Ballot { round: 5, member: MemberIndex(1) };
@@ -148,7 +148,7 @@ fn of_paxos() -> Vec<String> {
         Body(payload())
         Attestation(attestation())
         Certified(certificate())
-        Standing(Standing { executed: Slot(8), certified: Slot(9) })
+        Standing(SyncStatus { executed: Slot(8), certified: Slot(9) })
     };
     let records = samples! { Record:
         Promised(ballot)
@@ -161,7 +161,7 @@ fn of_paxos() -> Vec<String> {
 }
 
 fn of_zab() -> Vec<String> {
-    use zab::messages::{Basis, Entry, Standing, Vote};
+    use zab::messages::{Basis, Entry, SyncStatus, Vote};
     use zab::{Message, Point, Record, State, ZabEpoch, Zxid};
 
     let epoch = ZabEpoch(5);
@@ -190,7 +190,7 @@ fn of_zab() -> Vec<String> {
         Body(payload())
         Attestation(attestation())
         Certified(certificate())
-        Standing(Standing { executed: Slot(8), certified: Slot(9) })
+        Standing(SyncStatus { executed: Slot(8), certified: Slot(9) })
     };
     let ways = [("Diff", new_leader(Basis::Diff(point))), ("Trunc", new_leader(Basis::Trunc(point)))];
     let records = samples! { Record:
@@ -232,7 +232,7 @@ fn of_fast_paxos() -> Vec<String> {
         Body(payload())
         Attestation(attestation())
         Certified(certificate())
-        Standing(Standing { executed: Slot(8), certified: Slot(9) })
+        Standing(SyncStatus { executed: Slot(8), certified: Slot(9) })
         AnyUncoordinated { ballot, from: Slot(6) }
     };
     let records = samples! { Record:
@@ -285,7 +285,7 @@ fn of_epaxos() -> Vec<String> {
         Body(payload())
         Attestation(attestation())
         Certified(certificate())
-        Standing(crate::committee::Standing { executed: Slot(8), certified: Slot(9) })
+        Standing(crate::committee::SyncStatus { executed: Slot(8), certified: Slot(9) })
     };
     let records = samples! { Record:
         Body { slot: Slot(6), payload: payload() }
@@ -298,7 +298,9 @@ fn of_epaxos() -> Vec<String> {
 }
 
 fn of_bpcon() -> Vec<String> {
-    use bpcon::messages::{CarriedOver, Choice, Decision, NewBallot, Phase, Promise, Proof, Standing, Vote};
+    use bpcon::messages::{
+        CarriedOver, Choice, Decision, NewBallot, Phase, Promise, Proof, ViewStatus, Vote,
+    };
     use bpcon::{Ballot, Message, Record};
 
     let choice = Choice { view: Ballot(5), slot: Slot(6), digest: Some(digest()) };
@@ -330,7 +332,7 @@ fn of_bpcon() -> Vec<String> {
         AskBody { digest: digest() }
         Body(payload())
         Certified(certificate())
-        Standing(Standing { view: Ballot(7), is_active: true, executed: Slot(8), certified: Slot(9) })
+        Standing(ViewStatus { view: Ballot(7), is_active: true, executed: Slot(8), certified: Slot(9) })
         Complaint(Ballot(7))
     };
     let records = samples! { Record:

@@ -92,7 +92,7 @@ pub const MUTANTS: &[Mutant] = &[
 
 /// The result of trying to detect one mutant (deliberate bug).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fate {
+pub struct MutantOutcome {
     /// The mutant's name.
     pub mutant: String,
     /// A description of the bug.
@@ -105,15 +105,15 @@ pub struct Fate {
     pub shown_by: Option<String>,
 }
 
-/// Runs seeds from 0 on, with the options of `template`, until one catches the mutant or `goes_on` returns
+/// Runs seeds from 0 on, with the options of `template`, until one catches the mutant or `keep_running` returns
 /// false.
 pub fn hunt(
     prey: &Mutant,
     template: &Options,
     run: &dyn Fn(&Options) -> Report,
-    mut goes_on: impl FnMut(u64) -> bool,
-) -> Fate {
-    let mut fate = Fate {
+    mut keep_running: impl FnMut(u64) -> bool,
+) -> MutantOutcome {
+    let mut outcome = MutantOutcome {
         mutant: prey.id.to_owned(),
         meaning: prey.meaning.to_owned(),
         oracle: None,
@@ -122,26 +122,26 @@ pub fn hunt(
     };
     if let Caught::Drill { rule, place, holds } = prey.caught {
         let is_caught = holds() && !mutant::with(prey.id, holds);
-        fate.oracle = is_caught.then(|| rule.to_owned());
-        fate.shown_by = is_caught.then(|| format!("the drill {place}"));
-        return fate;
+        outcome.oracle = is_caught.then(|| rule.to_owned());
+        outcome.shown_by = is_caught.then(|| format!("the drill {place}"));
+        return outcome;
     }
-    while fate.oracle.is_none() && goes_on(fate.seeds) {
-        let options = Options { seed: fate.seeds, mutant: Some(prey.id.to_owned()), ..template.clone() };
-        fate.seeds += 1;
+    while outcome.oracle.is_none() && keep_running(outcome.seeds) {
+        let options = Options { seed: outcome.seeds, mutant: Some(prey.id.to_owned()), ..template.clone() };
+        outcome.seeds += 1;
         let report = mutant::with(prey.id, || run(&options));
         let is_other = || {
             matches!(prey.caught, Caught::RunTwice)
                 && mutant::with(prey.id, || run(&options)).trace_hash != report.trace_hash
         };
-        fate.oracle = match &report.violation {
+        outcome.oracle = match &report.violation {
             Some(violation) => Some(violation.oracle.clone()),
             None => is_other().then(|| "A11".to_owned()),
         };
         let twice = if matches!(prey.caught, Caught::RunTwice) { ", twice" } else { "" };
-        fate.shown_by = fate.oracle.is_some().then(|| format!("{}{twice}", report.command));
+        outcome.shown_by = outcome.oracle.is_some().then(|| format!("{}{twice}", report.command));
     }
-    fate
+    outcome
 }
 
 /// Checks that a sum of work does not wrap around at 64 bits.
@@ -149,3 +149,7 @@ fn more_work_is_more() -> bool {
     let much = Work(U256::from(u64::MAX));
     much.plus(Work(U256::from(1))) > much
 }
+
+/// The former name of [`MutantOutcome`].
+#[deprecated(note = "use `MutantOutcome`")]
+pub type Fate = MutantOutcome;

@@ -18,7 +18,7 @@ use synod_types::hostile::Mutator;
 /// The maximum peak memory growth that hostile inputs may cause in a process, in bytes.
 pub const GROWTH: u64 = 64 * 1024 * 1024;
 /// The time limit for decoding one input of a few kilobytes.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The number of hostile inputs in a test: `SYNOD_HOSTILE_INPUTS`, or `default`.
 pub fn inputs(default: u64) -> u64 {
@@ -144,7 +144,7 @@ impl Decoder {
             ((self.rewrite)(input), begun.elapsed())
         };
         let (written, taken) = once();
-        if taken < PATIENCE {
+        if taken < TIMEOUT {
             return (written, taken);
         }
         (written, taken.min(once().1).min(once().1))
@@ -177,7 +177,7 @@ impl Decoder {
                 "{name}: input {number} of seed {seed} changes when it is encoded again: {input:?}"
             );
         }
-        assert!(slowest < PATIENCE, "{}: an input took {slowest:?}", self.name);
+        assert!(slowest < TIMEOUT, "{}: an input took {slowest:?}", self.name);
         memory.check(&format!("{}: {inputs} inputs, {accepted} accepted, slowest {slowest:?}", self.name));
     }
 }

@@ -95,7 +95,7 @@ impl<D: Disk> FrameLog<D> {
         self.keep_pace()?;
         let space = frame_space(payload.len());
         if self.offset + space > self.current.bytes() {
-            self.roll()?;
+            self.start_next_segment()?;
         }
         let header = FrameHeader::new(self.next_frame(), self.current.header.salt, self.previous, payload);
         fill_frame(&mut self.buffer, &header, payload);
@@ -196,7 +196,7 @@ impl<D: Disk> FrameLog<D> {
     ///
     /// # Errors
     /// Fails with [`LogError::WrongRepair`], and writes nothing, if `payload` does not match the hash chain.
-    pub fn mend(&mut self, number: FrameNumber, payload: &[u8]) -> Result<(), LogError> {
+    pub fn repair(&mut self, number: FrameNumber, payload: &[u8]) -> Result<(), LogError> {
         self.check_running()?;
         let place = find(&self.index, number, self.durable())?;
         let previous = match number == self.floor() {
@@ -216,6 +216,12 @@ impl<D: Disk> FrameLog<D> {
         fill_frame(&mut bytes, &header, payload);
         let written = segment.file.write_at(place.offset as u64, &bytes);
         self.fatal(written.and_then(|()| segment.file.sync_data()))
+    }
+
+    /// The former name of [`Self::repair`].
+    #[deprecated(note = "use `repair`")]
+    pub fn mend(&mut self, number: FrameNumber, payload: &[u8]) -> Result<(), LogError> {
+        self.repair(number, payload)
     }
 
     /// Performs one step of preallocating the next segment, and returns true if more steps remain. Call this
@@ -350,7 +356,7 @@ impl<D: Disk> FrameLog<D> {
     }
 
     /// Switches to the next segment.
-    fn roll(&mut self) -> Result<(), LogError> {
+    fn start_next_segment(&mut self) -> Result<(), LogError> {
         while !matches!(self.spare, Spare::Ready(_)) {
             let stepped = self.prepare_step();
             self.fatal_unless_full(stepped)?;

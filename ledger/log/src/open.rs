@@ -15,7 +15,7 @@ use super::layout::{FRAMES_START, FrameHeader, SegmentHeader};
 use super::marker::Marker;
 use super::place::Place;
 use super::repair::DamagedLog;
-use super::scan::{Mend, Report, Scan, TornTail, scan};
+use super::scan::{Report, Scan, SegmentRepair, TornTail, scan};
 use super::sealed::Boundary;
 use super::segment::{Listing, make_segment, open_segment, segment_name, write_headers};
 use super::{FrameNumber, LogKind, LogOptions};
@@ -121,7 +121,7 @@ pub fn open_from<D: Disk>(
         frames: scan.frames,
         torn: scan.torn.then_some(TornTail { segment: scan.end.segment, offset: scan.end.offset as u64 }),
         rolled_back_from: (scan.index.next() <= marker.at_least).then_some(marker.at_least),
-        mended: mended(&scan),
+        mended: repaired_segments(&scan),
         marker_rebuilt,
     };
     if scan.damage.is_empty() {
@@ -139,7 +139,7 @@ fn finish<D: Disk>(
     listing: &Listing,
     report: &Report,
 ) -> Result<FrameLog<D>, LogError> {
-    apply_mends(&disk, &options, &scan.mends)?;
+    apply_repairs(&disk, &options, &scan.repairs)?;
     if listing.segments.iter().any(|segment| *segment < marker.floor_segment) {
         // Pruning was interrupted. Its marker may be visible but not durable, so rewrite the marker before
         // deleting segments.
@@ -176,19 +176,19 @@ fn clear_folder<D: Disk>(disk: &D, marker: &Marker, scan: &Scan, listing: &Listi
 
 /// Applies the fixes found by the startup scan, and syncs each file once. Headers are written last, because
 /// zero-filling may overwrite them.
-fn apply_mends<D: Disk>(disk: &D, options: &LogOptions, mends: &[Mend]) -> Result<(), LogError> {
-    let mut segments: Vec<u32> = mends.iter().map(mended_segment).collect();
+fn apply_repairs<D: Disk>(disk: &D, options: &LogOptions, repairs: &[SegmentRepair]) -> Result<(), LogError> {
+    let mut segments: Vec<u32> = repairs.iter().map(repaired_segment).collect();
     segments.sort_unstable();
     segments.dedup();
     for segment in segments {
         let file = disk.open(&segment_name(segment))?;
         let mut header = None;
-        for mend in mends.iter().filter(|mend| mended_segment(mend) == segment) {
-            match *mend {
-                Mend::Blank { from, to, .. } | Mend::Lengthen { from, to, .. } => {
+        for repair in repairs.iter().filter(|repair| repaired_segment(repair) == segment) {
+            match *repair {
+                SegmentRepair::Blank { from, to, .. } | SegmentRepair::Lengthen { from, to, .. } => {
                     write_zeros(&file, from, to, options)?;
                 }
-                Mend::Headers(found) => header = Some(found),
+                SegmentRepair::Headers(found) => header = Some(found),
             }
         }
         if let Some(header) = header {
@@ -228,21 +228,22 @@ fn write_again<D: Disk>(disk: &D, number: FrameNumber, place: Place) -> Result<(
     Ok(())
 }
 
-fn mended_segment(mend: &Mend) -> u32 {
-    match mend {
-        Mend::Headers(SegmentHeader { segment, .. })
-        | Mend::Blank { segment, .. }
-        | Mend::Lengthen { segment, .. } => *segment,
+fn repaired_segment(repair: &SegmentRepair) -> u32 {
+    match repair {
+        SegmentRepair::Headers(SegmentHeader { segment, .. })
+        | SegmentRepair::Blank { segment, .. }
+        | SegmentRepair::Lengthen { segment, .. } => *segment,
     }
 }
 
 /// Returns the numbers of the segments that need a fix for any reason other than a torn write at the end of
 /// the log.
-fn mended(scan: &Scan) -> Vec<u32> {
-    let tail = |mend: &&Mend| {
-        scan.torn && matches!(mend, Mend::Blank { segment, .. } if *segment >= scan.end.segment)
+fn repaired_segments(scan: &Scan) -> Vec<u32> {
+    let tail = |repair: &&SegmentRepair| {
+        scan.torn && matches!(repair, SegmentRepair::Blank { segment, .. } if *segment >= scan.end.segment)
     };
-    let mut segments: Vec<u32> = scan.mends.iter().filter(|mend| !tail(mend)).map(mended_segment).collect();
+    let mut segments: Vec<u32> =
+        scan.repairs.iter().filter(|repair| !tail(repair)).map(repaired_segment).collect();
     segments.sort_unstable();
     segments.dedup();
     segments

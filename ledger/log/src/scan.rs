@@ -57,7 +57,7 @@ pub(super) struct Scan {
     pub(super) end: Place,
     /// The hash of the last frame.
     pub(super) previous: B256,
-    pub(super) mends: Vec<Mend>,
+    pub(super) repairs: Vec<SegmentRepair>,
     pub(super) frames: u64,
     pub(super) torn: bool,
 }
@@ -66,15 +66,15 @@ impl Scan {
     /// Returns true if the log's last segment file was truncated. A crash cannot cause this, so acknowledged
     /// frames may have been lost.
     pub(super) fn is_cut_short(&self) -> bool {
-        self.mends
+        self.repairs
             .iter()
-            .any(|mend| matches!(mend, Mend::Lengthen { segment, .. } if *segment >= self.end.segment))
+            .any(|repair| matches!(repair, SegmentRepair::Lengthen { segment, .. } if *segment >= self.end.segment))
     }
 }
 
 /// A fix to a segment file, which is applied only if the scan finds no damaged frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mend {
+pub(super) enum SegmentRepair {
     /// Write zeros over bytes that were never acknowledged.
     Blank { segment: u32, from: usize, to: usize },
     /// Pad a truncated file with zeros to its full size.
@@ -106,7 +106,7 @@ pub(super) fn scan<D: Disk>(
             damage: Vec::new(),
             end: Place { segment: marker.floor_segment, offset: FRAMES_START },
             previous: marker.floor_previous,
-            mends: Vec::new(),
+            repairs: Vec::new(),
             frames: 0,
             torn: false,
         },
@@ -175,11 +175,11 @@ impl<D: Disk> Walk<'_, D> {
         let mut rest = Vec::new();
         let mut free_from = offset;
         loop {
-            rest.extend(image.blank_mends(free_from));
+            rest.extend(image.zeroing_repairs(free_from));
             if image.segment >= self.last_segment {
                 // The bytes beyond the last frame were never acknowledged.
-                self.scan.torn = rest.iter().any(|mend| matches!(mend, Mend::Blank { .. }));
-                self.scan.mends.append(&mut rest);
+                self.scan.torn = rest.iter().any(|repair| matches!(repair, SegmentRepair::Blank { .. }));
+                self.scan.repairs.append(&mut rest);
                 return Ok(Next::End);
             }
             image = self.load(image.segment + 1)?;
@@ -187,7 +187,7 @@ impl<D: Disk> Walk<'_, D> {
             if image.good_frame(FRAMES_START, self.next(), self.previous).is_some() {
                 // No frame is missing, so the rest of the previous segment was unused, and damage there is
                 // harmless.
-                self.scan.mends.append(&mut rest);
+                self.scan.repairs.append(&mut rest);
                 return Ok(Next::Boundary(image));
             }
             if let Some((at, header)) = image.lowest_from(FRAMES_START, later) {
@@ -235,7 +235,7 @@ impl<D: Disk> Walk<'_, D> {
         };
         let intact = |offset: &usize| bytes.get(*offset..*offset + SEGMENT_HEADER) == Some(&header.encode());
         if !missing && !SEGMENT_HEADERS.iter().all(intact) {
-            self.scan.mends.push(Mend::Headers(header));
+            self.scan.repairs.push(SegmentRepair::Headers(header));
         }
         Ok(SegmentImage { segment, header, bytes, missing })
     }
@@ -325,7 +325,7 @@ impl SegmentImage {
 
     /// Returns the fixes that zero the segment from offset `start` and restore its length. In a recycled
     /// segment, stale data is left alone and only a partly written frame is zeroed.
-    fn blank_mends(&self, start: usize) -> impl Iterator<Item = Mend> + use<> {
+    fn zeroing_repairs(&self, start: usize) -> impl Iterator<Item = SegmentRepair> + use<> {
         let segment = self.segment;
         let size = self.header.bytes as usize;
         let rest = self.bytes.get(start..).unwrap_or_default();
@@ -342,8 +342,8 @@ impl SegmentImage {
             })
         };
         let end = self.bytes.len();
-        let dirty = dirty.map(|(from, to)| Mend::Blank { segment, from, to: to.min(end) });
-        let cut = (!self.missing && self.bytes.len() < size).then_some(Mend::Lengthen {
+        let dirty = dirty.map(|(from, to)| SegmentRepair::Blank { segment, from, to: to.min(end) });
+        let cut = (!self.missing && self.bytes.len() < size).then_some(SegmentRepair::Lengthen {
             segment,
             from: self.bytes.len(),
             to: size,

@@ -61,7 +61,7 @@ fn creation_gas(init_code: &Bytes) -> u64 {
 }
 
 /// Builds a block by executing transactions one at a time, and tracks the block's remaining capacity.
-pub(super) struct Room<'a> {
+pub(super) struct BlockBuilder<'a> {
     rules: &'a Rules,
     fork: &'static Fork,
     parent: Parent<'a>,
@@ -81,7 +81,7 @@ pub(super) struct Room<'a> {
     count: u32,
 }
 
-impl<'a> Room<'a> {
+impl<'a> BlockBuilder<'a> {
     /// Starts an empty block on top of `parent`.
     pub(super) fn new(
         rules: &'a Rules,

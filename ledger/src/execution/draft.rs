@@ -4,7 +4,7 @@
 use synod_types::{Address, Height, UnixMillis, VerifiedTransaction};
 use synod_vm::{Execution, Vm};
 
-use super::charge::Room;
+use super::charge::BlockBuilder;
 use super::contract::{self, Ancestors, BlockHost};
 use super::permission::Permissions;
 use super::{Parent, Rules, committee, fees, rewards};
@@ -51,9 +51,9 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         let synod_vm::Block { time_seconds, base_fee, coinbase, .. } = self.environment;
         let record = committee::record_in_force(rules, self.changes.parent());
         let time = UnixMillis(time_seconds * 1000);
-        let mut room = Room::new(rules, parent, record, time, base_fee.to(), coinbase);
+        let mut builder = BlockBuilder::new(rules, parent, record, time, base_fee.to(), coinbase);
         for transaction in transactions {
-            let _left_out = room.run(vm, transaction, &mut self.changes);
+            let _left_out = builder.run(vm, transaction, &mut self.changes);
         }
     }
 

@@ -195,12 +195,12 @@ fn open_block<'a, S: StateRead + ?Sized>(
     time: UnixMillis,
     fee_recipient: Address,
     changes: &mut DiffBuilder<'_, S>,
-) -> charge::Room<'a> {
+) -> charge::BlockBuilder<'a> {
     let height = parent.height.next().expect("no chain is 2^64 blocks long");
     rewards::mature(rules, height, changes);
     let base_fee = fees::open_period(rules, time, changes.system());
     let record = committee::record_in_force(rules, changes.parent());
-    charge::Room::new(rules, parent, record, time, base_fee, fee_recipient)
+    charge::BlockBuilder::new(rules, parent, record, time, base_fee, fee_recipient)
 }
 
 /// Asserts that a block conserves the coin supply, looking only at the changed accounts. The sum of balances,

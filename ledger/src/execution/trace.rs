@@ -38,15 +38,15 @@ pub fn trace<S: StateRead + ?Sized, T: Tracer>(
     let rules = &*rules.in_force(state);
     let mut changes = DiffBuilder::new(state);
     let time = seal::clamp_time(block.time);
-    let mut room = open_block(rules, parent, time, block.fee_recipient, &mut changes);
+    let mut builder = open_block(rules, parent, time, block.fee_recipient, &mut changes);
     for transaction in before {
         if !go_on() {
             return Ok(None);
         }
-        room.run(vm, transaction, &mut changes)?;
+        builder.run(vm, transaction, &mut changes)?;
     }
-    room.check(last, &mut changes)?;
-    Ok(Some(room.watch(vm, last, &changes, tracer)))
+    builder.check(last, &mut changes)?;
+    Ok(Some(builder.watch(vm, last, &changes, tracer)))
 }
 
 /// Executes all transactions of a block in order, calling `each` before every transaction until it returns
@@ -64,13 +64,14 @@ pub(crate) fn trace_each<S: StateRead + ?Sized, T: Tracer>(
     let rules = &*rules.in_force(state);
     let mut vm = Vm::new();
     let mut changes = DiffBuilder::new(state);
-    let mut room = open_block(rules, parent, seal::clamp_time(block.time), block.fee_recipient, &mut changes);
+    let mut builder =
+        open_block(rules, parent, seal::clamp_time(block.time), block.fee_recipient, &mut changes);
     for transaction in &block.transactions {
-        room.check(transaction, &mut changes)?;
-        if !each(transaction, &mut |tracer| room.watch(&mut vm, transaction, &changes, tracer)) {
+        builder.check(transaction, &mut changes)?;
+        if !each(transaction, &mut |tracer| builder.watch(&mut vm, transaction, &changes, tracer)) {
             break;
         }
-        room.run(&mut vm, transaction, &mut changes)?;
+        builder.run(&mut vm, transaction, &mut changes)?;
     }
     Ok(())
 }

@@ -20,8 +20,8 @@ use std::collections::BTreeSet;
 
 use synod_types::{Address, B256, BlockHash, Gas, Height, Receipt, TransactionId, U256, codec};
 
+use crate::account_history::{Movement, MovementKind, MovementPlace};
 use crate::compact::{Input, put_number};
-use crate::movements::{Movement, MovementKind, MovementPlace};
 use crate::recent::Executed;
 use crate::snapshot::named_code;
 use crate::state::item::{Item, Name};

@@ -11,7 +11,8 @@
 //! **The log may be rewound below the checkpoint**, by a deep reorganisation or while another release used
 //! the data directory. [`reconcile`] then rolls the accounts back using the historical values.
 //!
-//! **A damaged table** fails only the reads that need it, until [`crate::rebuild`] has made it again. [`check`] reads a whole index.
+//! **A damaged table** fails only the reads that need it, until [`crate::rebuild`] has regenerated it. [`check`]
+//! verifies a whole index.
 
 pub(crate) mod check;
 mod files;

@@ -9,8 +9,8 @@ use super::keys::{
     place_bytes, read_before, read_movement, read_receipt, short, six,
 };
 use super::sorted_tables::{Part, Parts};
+use crate::account_history::{Movement, MovementPlace, Movements};
 use crate::compact::Input;
-use crate::movements::{Movement, MovementPlace, Movements};
 use crate::recent::Located;
 use crate::state::HistoricalValues;
 use crate::state::System;

@@ -7,7 +7,8 @@ use synod_types::{Block, BlockHash, Genesis, Height, mutant};
 
 use super::Index;
 use super::keys::Batch;
-use crate::movements::Movement;
+use crate::state::HistoricalValues;
+use crate::account_history::Movement;
 use crate::state::item::{Item, sorted};
 use crate::state::stored::Update;
 use crate::state::{Entries, System};
@@ -69,7 +70,7 @@ impl Index {
     /// not go back that far.
     pub(crate) fn roll_back(&self, block: &Block) -> Result<bool, StoreError> {
         let Some(earlier) = self.earlier(block.height(), self.version().height())? else { return Ok(false) };
-        let mut first = HashMap::from([Item::system(earlier.system)]);
+        let mut first = HashMap::from([Item::system(earlier.system())]);
         // Changes arrive oldest first, so the first value seen for an entry is its value at `block`.
         earlier.each(&mut |(name, item)| _ = first.entry(name).or_insert(item))?;
         let mut update = self.accounts.update();

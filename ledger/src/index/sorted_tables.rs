@@ -67,10 +67,10 @@ impl Part {
         self.first > written && (self.first - written) * 4 >= self.last - written
     }
 
-    /// Verifies the table by reading every entry. Stops early if `goes_on` returns false.
-    pub(crate) fn verify(&self, goes_on: &dyn Fn() -> bool) -> Result<(), StoreError> {
+    /// Verifies the table by reading every entry. Stops early if `keep_running` returns false.
+    pub(crate) fn verify(&self, keep_running: &dyn Fn() -> bool) -> Result<(), StoreError> {
         let mut entries = self.seek(&[])?;
-        while entries.entry().is_some() && goes_on() {
+        while entries.entry().is_some() && keep_running() {
             (0..STEP).try_for_each(|_| entries.advance())?;
         }
         Ok(())
@@ -172,8 +172,8 @@ impl SortedTables {
                 None | Some(Err(StoreError::Damaged(_))) => set.files.remove(&file)?,
                 Some(table) => {
                     if first > next {
-parts.push(Part::new(None, (next, first - 1, level)));
-}
+                        parts.push(Part::new(None, (next, first - 1, level)));
+                    }
                     parts.push(Part::new(Some(table?), (first, last, level)));
                 }
             }
@@ -223,18 +223,18 @@ parts.push(Part::new(None, (next, first - 1, level)));
     }
 
     /// Copies the entries for the `damaged` table from `source` into a temporary table file. Returns `None`
-    /// if `goes_on` cancels the copy.
+    /// if `keep_running` cancels the copy.
     pub(crate) fn draft_from(
         &self,
         source: &Self,
         damaged: &Part,
-        goes_on: &dyn Fn() -> bool,
+        keep_running: &dyn Fn() -> bool,
     ) -> Result<Option<TableWriter>, StoreError> {
         let parts = source.parts();
         let narrowed = parts.iter().map(|part| Part { first: part.first.max(damaged.first), ..part.clone() });
         let mut merge = self.begin(narrowed.collect(), &self.rebuilt_draft())?;
         while merge.step()? {
-            if !goes_on() {
+            if !keep_running() {
                 return Ok(None);
             }
         }

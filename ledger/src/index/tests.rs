@@ -10,9 +10,9 @@ mod story;
 use synod_types::{Height, U256};
 
 use self::story::{Machine, Story, people};
+use crate::account_history::{MovementKind, MovementPlace, Movements};
 use crate::disk::{Disk, SimDisk};
 use crate::logs::{LogFilter, LogPlace};
-use crate::movements::{MovementKind, MovementPlace, Movements};
 use crate::state::{Record, StateRead};
 use crate::testing::{account, genesis, log_of};
 use crate::{IndexFound, Ledger, NoState, Options, RewindError};

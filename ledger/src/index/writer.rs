@@ -13,7 +13,7 @@ use crate::store::StoreError;
 
 /// The number of checkpoint intervals of small blocks that may queue up behind a busy writer before the
 /// ledger blocks.
-const PATIENCE: usize = 4;
+const BACKLOG_LIMIT: usize = 4;
 /// The interval at which an idle checkpoint writer checks for tables to prune or merge.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -55,7 +55,7 @@ impl Writer {
         let job = std::mem::take(&mut self.waiting);
         // While the backlog is small, keep queueing instead of waiting for a busy writer.
         if let Some((jobs, _)) =
-            self.thread.as_ref().filter(|_| !is_heavy && blocks < self.every.blocks * PATIENCE)
+            self.thread.as_ref().filter(|_| !is_heavy && blocks < self.every.blocks * BACKLOG_LIMIT)
         {
             match jobs.try_send(job) {
                 Err(TrySendError::Full(refused)) => self.waiting = refused,

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use synod_types::{Bytes, codec};
 
 pub(super) use crate::state::item::Item;
-use crate::trie::spine::Side;
+use crate::trie::spine::Sibling;
 
 /// The target size of a snapshot chunk, in bytes. Tests use small chunks, so that small states produce many
 /// of them.
@@ -21,7 +21,7 @@ pub(super) enum Chunk {
     Leaves {
         /// The hashes of the subtrees to the right of the chunk's last leaf, which prove the chunk against
         /// the state root.
-        right: Vec<Side>,
+        right: Vec<Sibling>,
         /// The state entries, sorted by tree key.
         items: Vec<Item>,
     },

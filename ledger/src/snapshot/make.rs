@@ -16,7 +16,7 @@ use crate::disk::Disk;
 use crate::recent::Executed;
 use crate::state::Frozen;
 use crate::store::StoreError;
-use crate::trie::spine::{Marks, Side};
+use crate::trie::spine::{Marks, Sibling};
 
 /// An error from creating a snapshot.
 #[derive(Debug, thiserror::Error)]
@@ -63,7 +63,7 @@ pub fn make<D: Disk>(
 }
 
 /// Writes a snapshot like [`make`], but from an already frozen state. Fails with [`MakeError::Stopped`] if
-/// `goes_on` returns false.
+/// `keep_running` returns false.
 #[doc(hidden)]
 pub fn make_frozen<D: Disk>(
     snapshots: &Snapshots<D>,
@@ -71,19 +71,19 @@ pub fn make_frozen<D: Disk>(
     (commitment, state): (&Commitment, &Frozen),
     headers: Vec<Header>,
     proof: &[u8],
-    goes_on: &dyn Fn() -> bool,
+    keep_running: &dyn Fn() -> bool,
 ) -> Result<Manifest, MakeError> {
     let height = commitment.height;
-    let Plan { counts, rights, code } = plan(commitment, state, goes_on)?;
+    let Plan { counts, rights, code } = plan(commitment, state, keep_running)?;
     let mut draft = snapshots.begin(height)?;
     let mut items = state.items();
     for (count, right) in counts.into_iter().zip(rights) {
         let items =
             items.by_ref().take(count).map(|entry| Ok(entry?.1)).collect::<Result<_, StoreError>>()?;
         draft.add(&Chunk::Leaves { right, items }.to_bytes())?;
-        if !goes_on() {
-return Err(MakeError::Stopped);
-}
+        if !keep_running() {
+            return Err(MakeError::Stopped);
+        }
     }
     let mut codes = Vec::new();
     let mut length = 0;
@@ -109,13 +109,13 @@ struct Plan {
     /// The number of leaves in each chunk.
     counts: Vec<usize>,
     /// The Merkle proof of each chunk: the hashes of the subtrees to the right of its last leaf.
-    rights: Vec<Vec<Side>>,
+    rights: Vec<Vec<Sibling>>,
     /// The hashes of the code that the leaves reference. Only this code is included, because the store may
     /// also hold code from later blocks.
     code: BTreeSet<B256>,
 }
 
-fn plan(commitment: &Commitment, state: &Frozen, goes_on: &dyn Fn() -> bool) -> Result<Plan, MakeError> {
+fn plan(commitment: &Commitment, state: &Frozen, keep_running: &dyn Fn() -> bool) -> Result<Plan, MakeError> {
     let mut counts = Vec::new();
     let mut code = BTreeSet::new();
     let mut marks = Marks::default();
@@ -131,9 +131,9 @@ fn plan(commitment: &Commitment, state: &Frozen, goes_on: &dyn Fn() -> bool) -> 
         if is_last {
             counts.push(std::mem::take(&mut count));
             encoded.clear();
-            if !goes_on() {
-return Err(MakeError::Stopped);
-}
+            if !keep_running() {
+                return Err(MakeError::Stopped);
+            }
         }
     }
     match marks.finish() {

@@ -7,9 +7,9 @@ use synod_types::{B256, Block, Bytes, Genesis, Header, Height, U256, UnixMillis,
 
 use super::chunk::{Chunk, Item};
 use super::*;
+use crate::block_log::LoggedHistory;
 use crate::disk::{Choices, Disk, DiskFile, Faults, PowerCut, SimDisk};
 use crate::execution::Proposal;
-use crate::history::LoggedHistory;
 use crate::log::blocks::{BlockLog, OpenedBlocks, Tip};
 use crate::log::{LogOptions, Salt};
 use crate::logs::{LogFilter, LogPlace, LogsError};

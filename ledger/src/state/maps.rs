@@ -31,13 +31,13 @@ pub(super) struct Maps {
     accounts: Vec<Shard<Address, Account>>,
     records: Vec<Shard<RecordKey, Option<Record>>>,
     code: Shard<B256, Bytes>,
-    behind: Option<Behind>,
+    behind: Option<BackingStore>,
     bytes: AtomicUsize,
 }
 
 /// The on-disk checkpoint that backs the in-memory maps, with the cache's bookkeeping.
 #[derive(Debug)]
-struct Behind {
+struct BackingStore {
     version: RwLock<Arc<Version>>,
     /// True if the maps hold every account, slot and reward, so that a cache miss needs no disk read.
     is_complete: AtomicBool,
@@ -63,8 +63,12 @@ impl Maps {
     pub(super) fn before(self, version: Arc<Version>, is_complete: bool, room_bytes: usize) -> Self {
         let version = RwLock::new(version);
         let evictions = AtomicU64::new(0);
-        let behind =
-            Behind { version, is_complete: is_complete.into(), evictions, room_bytes: room_bytes.into() };
+        let behind = BackingStore {
+            version,
+            is_complete: is_complete.into(),
+            evictions,
+            room_bytes: room_bytes.into(),
+        };
         Self { behind: Some(behind), ..self }
     }
 

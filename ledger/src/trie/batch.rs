@@ -13,7 +13,7 @@ use synod_types::B256;
 use synod_types::hash::{compress_each, digest_of};
 
 use super::{Change, Leaf, Link, Slot, Trie, bit, hash};
-use crate::beside::beside;
+use crate::parallel::run_both;
 
 /// The minimum batch size for which a second thread pays off. Tests use a small value, so that they cover
 /// both cases.
@@ -70,7 +70,7 @@ impl Trie {
             let slot = Slot::Child { node: root.index(), side };
             self.part(batch, changes, slot, node.children[side])
         };
-        let (left, right) = beside(true, || below(0, all), || below(1, right));
+        let (left, right) = run_both(true, || below(0, all), || below(1, right));
         vec![left, right]
     }
 

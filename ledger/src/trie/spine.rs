@@ -3,7 +3,7 @@
 //!
 //! The path from the root to a leaf divides the tree into a left part, the leaf, and a right part. A verifier
 //! that has all leaves up to this leaf can compute the left siblings along the path. The few right siblings
-//! are sent as a proof ([`Side`]). If together they produce the root, the received leaves are exactly the
+//! are sent as a proof ([`Sibling`]). If together they produce the root, the received leaves are exactly the
 //! first leaves of the tree. This holds because a node's hash covers its depth and both children, and a
 //! leaf's hash covers its whole key and value.
 
@@ -17,7 +17,7 @@ use super::{Leaf, first_difference, hash};
 
 /// The sibling subtree at one node of a Merkle path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Side {
+pub struct Sibling {
     /// The index of the key bit at which the node splits.
     pub depth: u8,
     /// The root hash of the sibling subtree.
@@ -30,7 +30,7 @@ pub struct Side {
 #[derive(Debug, Clone, Default)]
 pub struct Spine {
     /// The left siblings on the path to the latest leaf, ordered from the root downwards.
-    left: Vec<Side>,
+    left: Vec<Sibling>,
     last: Option<Leaf>,
 }
 
@@ -50,14 +50,14 @@ impl Spine {
         while let Some(side) = self.left.pop_if(|side| side.depth > depth) {
             hash = hash::inner_hash(side.depth, &side.hash, &hash);
         }
-        self.left.push(Side { depth, hash });
+        self.left.push(Sibling { depth, hash });
         self.last = Some(leaf);
         true
     }
 
     /// Computes the tree's root, or returns `None` if no leaf has been added. `right` holds the right
     /// siblings on the latest leaf's path, from the root downwards, and is empty for the tree's last leaf.
-    pub fn root(&self, right: &[Side]) -> Option<B256> {
+    pub fn root(&self, right: &[Sibling]) -> Option<B256> {
         let mut hash = self.last.as_ref()?.hash();
         let mut left = self.left.iter().rev().peekable();
         let mut right = right.iter().rev().peekable();
@@ -79,7 +79,7 @@ impl Spine {
 /// Computes the right siblings on each leaf's Merkle path, from a stream of leaves in descending key order.
 #[derive(Debug, Clone, Default)]
 pub struct Backward {
-    right: Vec<Side>,
+    right: Vec<Sibling>,
     last: Option<Leaf>,
 }
 
@@ -96,16 +96,20 @@ impl Backward {
             while let Some(side) = self.right.pop_if(|side| side.depth > depth) {
                 hash = hash::inner_hash(side.depth, &hash, &side.hash);
             }
-            self.right.push(Side { depth, hash });
+            self.right.push(Sibling { depth, hash });
         }
         self.last = Some(leaf);
     }
 
     /// Returns the right siblings on the path to the latest leaf, from the root downwards.
-    pub fn right(&self) -> &[Side] {
+    pub fn right(&self) -> &[Sibling] {
         &self.right
     }
 }
+
+/// The former name of [`Sibling`].
+#[deprecated(note = "use `Sibling`")]
+pub type Side = Sibling;
 
 #[cfg(test)]
 mod tests {
@@ -148,7 +152,7 @@ mod tests {
     fn a_beginning_that_is_not_the_trees_is_not_proven() {
         let leaves = leaves(24);
         let root = Trie::from_leaves(leaves.clone()).root();
-        let proven = |shown: &[Leaf], right: &[Side]| {
+        let proven = |shown: &[Leaf], right: &[Sibling]| {
             let mut spine = Spine::default();
             shown.iter().all(|leaf| spine.push(*leaf)) && spine.root(right) == Some(root)
         };
@@ -178,29 +182,30 @@ mod tests {
 pub(crate) struct Marks {
     /// The left siblings on the latest leaf's path, as in a [`Spine`], each with the range of marked leaves
     /// that it contains.
-    left: Vec<(Side, Range<usize>)>,
+    left: Vec<(Sibling, Range<usize>)>,
     /// The latest leaf, and the number of marked leaves before it.
     last: Option<(Leaf, usize)>,
     /// For each marked leaf, the right siblings found so far, from the leaf upwards.
-    rights: Vec<Vec<Side>>,
+    rights: Vec<Vec<Sibling>>,
 }
 
 impl Marks {
     pub(crate) fn push(&mut self, leaf: Leaf, is_marked: bool) {
         if let Some((last, _)) = self.last {
             let depth = first_difference(&last.key, &leaf.key);
-            let closed =
-                self.close(Some(depth)).map(|(hash, first)| (Side { depth, hash }, first..self.rights.len()));
+            let closed = self
+                .close(Some(depth))
+                .map(|(hash, first)| (Sibling { depth, hash }, first..self.rights.len()));
             self.left.extend(closed);
         }
         self.last = Some((leaf, self.rights.len()));
         if is_marked {
-self.rights.push(Vec::new());
-}
+            self.rights.push(Vec::new());
+        }
     }
 
     /// Returns the tree's root, and the right siblings of each marked leaf from the root downwards.
-    pub(crate) fn finish(mut self) -> Option<(B256, Vec<Vec<Side>>)> {
+    pub(crate) fn finish(mut self) -> Option<(B256, Vec<Vec<Sibling>>)> {
         let (root, _) = self.close(None)?;
         self.rights.iter_mut().for_each(|right| right.reverse());
         Some((root, self.rights))
@@ -212,7 +217,7 @@ self.rights.push(Vec::new());
         let (mut hash, mut first) = self.last.map(|(leaf, first)| (leaf.hash(), first))?;
         while let Some((side, marks)) = self.left.pop_if(|(side, _)| Some(side.depth) > depth) {
             first = marks.start;
-            self.rights[marks].iter_mut().for_each(|right| right.push(Side { depth: side.depth, hash }));
+            self.rights[marks].iter_mut().for_each(|right| right.push(Sibling { depth: side.depth, hash }));
             hash = hash::inner_hash(side.depth, &side.hash, &hash);
         }
         Some((hash, first))

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use synod_ledger::call::{Bounds, CallError};
+use synod_ledger::call_at_block::{Bounds, CallError};
 use synod_ledger::execution::Proposal;
 use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, PAGE_BLOCKS, PAGE_LOGS, PAGE_READS};
 use synod_ledger::state::{Entries, StateRead};
@@ -53,7 +53,7 @@ fn call(chain: &Chain, to: Address, words: [u64; 2]) -> NativeTransaction {
 }
 
 /// The same call as [`call`], for a reader.
-fn question(to: Address, words: [u64; 2]) -> Transaction {
+fn query(to: Address, words: [u64; 2]) -> Transaction {
     let data = words.map(|word| U256::from(word).to_be_bytes::<32>()).concat().into();
     Transaction { sender: account(1), to: Some(to), data, gas_limit: u64::MAX, ..Transaction::default() }
 }
@@ -238,29 +238,28 @@ fn rpc_3_questions_are_answered_within_their_bounds() {
     let head = chain.head().height();
     let before = chain.view().entries();
 
-    let stored = reader.call(head, &question(store, [5, 6]), &UNHURRIED).unwrap();
+    let stored = reader.call(head, &query(store, [5, 6]), &UNHURRIED).unwrap();
     assert_eq!((stored.answer.status, stored.block_hash), (Status::Success, chain.head().hash));
     assert_eq!(chain.view().entries(), before, "a call changes nothing");
-    let reverted = reader.call(head, &question(revert, [0, 0]), &UNHURRIED).unwrap().answer;
+    let reverted = reader.call(head, &query(revert, [0, 0]), &UNHURRIED).unwrap().answer;
     assert_eq!((reverted.status, reverted.output.len()), (Status::Revert, 2_000));
-    let halted = reader.call(head, &question(endless, [0, 0]), &UNHURRIED).unwrap().answer;
+    let halted = reader.call(head, &query(endless, [0, 0]), &UNHURRIED).unwrap().answer;
     assert_eq!((halted.status, halted.gas_used), (Status::Halt(Halt::OutOfGas), UNHURRIED.gas));
     let asked = std::cell::Cell::new(0);
     let impatient = || asked.replace(asked.get() + 1) > 3;
     let hurried = Bounds { is_time_up: &impatient, ..UNHURRIED };
-    let stopped = reader.call(head, &question(endless, [0, 0]), &hurried);
+    let stopped = reader.call(head, &query(endless, [0, 0]), &hurried);
     assert!(matches!(stopped, Err(CallError::Stopped)), "{stopped:?}");
     let small = Bounds { memory_bytes: 1_000, ..UNHURRIED };
-    let stopped = reader.call(head, &question(greedy, [0, 0]), &small);
+    let stopped = reader.call(head, &query(greedy, [0, 0]), &small);
     assert!(matches!(stopped, Err(CallError::Stopped)), "{stopped:?}");
-    let halted = reader.call(head, &question(greedy, [0, 0]), &UNHURRIED).unwrap().answer;
+    let halted = reader.call(head, &query(greedy, [0, 0]), &UNHURRIED).unwrap().answer;
     assert_eq!(halted.status, Status::Halt(Halt::OutOfGas), "its memory is within the usual bound");
-    let pruned = reader.call(Height(head.0 + 1), &question(store, [0, 0]), &UNHURRIED);
+    let pruned = reader.call(Height(head.0 + 1), &query(store, [0, 0]), &UNHURRIED);
     assert!(matches!(pruned, Err(CallError::NoState(NoState::Future { .. }))));
 
     // The estimated gas is enough for the call, and a 32nd less is not.
-    let Estimate::Gas(gas) = reader.estimate(head, &question(store, [5, 6]), &UNHURRIED).unwrap().answer
-    else {
+    let Estimate::Gas(gas) = reader.estimate(head, &query(store, [5, 6]), &UNHURRIED).unwrap().answer else {
         panic!("it succeeds");
     };
     let limited = |gas| NativeTransaction { gas_limit: Gas(gas), ..call(&chain, store, [5, 6]) };
@@ -270,7 +269,7 @@ fn rpc_3_questions_are_answered_within_their_bounds() {
     let (_, receipts) = block(&mut chain, vec![first, second, third]);
     assert_eq!(receipts.iter().map(|one| one.succeeded).collect::<Vec<_>>(), [false, true, true]);
     assert!(matches!(
-        reader.estimate(head, &question(revert, [0, 0]), &UNHURRIED).unwrap().answer,
+        reader.estimate(head, &query(revert, [0, 0]), &UNHURRIED).unwrap().answer,
         Estimate::Fails(_)
     ));
 
@@ -285,15 +284,14 @@ fn rpc_3_questions_are_answered_within_their_bounds() {
     // A call at a block sees the block's own number, which the contract has stored already.
     let number = reader.slot(chain.head().height(), &environment, &B256::ZERO).unwrap().answer;
     assert_eq!(number, U256::from(chain.head().height().0));
-    let at_the_block =
-        reader.call(chain.head().height(), &question(environment, [0, 0]), &UNHURRIED).unwrap();
+    let at_the_block = reader.call(chain.head().height(), &query(environment, [0, 0]), &UNHURRIED).unwrap();
     let slots = &at_the_block.answer.diff.accounts.get(&environment);
     assert!(slots.is_none_or(|change| !change.storage.contains_key(&U256::ZERO)), "the number is the same");
 
     let old = receipts[0].transaction;
     let traced = || reader.trace(&old, CallTracer::default(), &UNHURRIED).unwrap().unwrap().execution;
     let recent = traced();
-    let answer = reader.call(Height(1), &question(store, [0, 0]), &UNHURRIED).unwrap();
+    let answer = reader.call(Height(1), &query(store, [0, 0]), &UNHURRIED).unwrap();
     let mut blocks_until = |is_reached: &dyn Fn() -> bool| {
         for _ in (0..20_000).take_while(|_| !is_reached()) {
             block(&mut chain, Vec::new());
@@ -304,12 +302,12 @@ fn rpc_3_questions_are_answered_within_their_bounds() {
     // The window drops a block once another thread has written it to the index.
     blocks_until(&|| reader.checkpoint() > Height(9) && reader.recent_block(&answer.block_hash).is_none());
     assert_eq!(traced(), recent);
-    assert_eq!(reader.call(Height(1), &question(store, [0, 0]), &UNHURRIED).unwrap().answer, answer.answer);
+    assert_eq!(reader.call(Height(1), &query(store, [0, 0]), &UNHURRIED).unwrap().answer, answer.answer);
     reader.forget_below(Height(0), Height(3));
     blocks_until(&|| reader.state_base() >= Height(3));
     let pruned = reader.trace(&old, CallTracer::default(), &UNHURRIED);
     assert!(matches!(pruned, Err(CallError::NoState(NoState::Pruned { .. }))), "{pruned:?}");
-    let pruned = reader.call(Height(1), &question(store, [0, 0]), &UNHURRIED);
+    let pruned = reader.call(Height(1), &query(store, [0, 0]), &UNHURRIED);
     assert!(matches!(pruned, Err(CallError::NoState(NoState::Pruned { .. }))));
 }
 

@@ -1,10 +1,10 @@
 //! Tests rule amendments and the allowlists for sending and deploying. No mempool filters the transactions
 //! here, so the payloads are those that a Byzantine leader could propose.
 
-use synod_ledger::call::Bounds;
+use synod_ledger::account_history::{MovementKind, MovementPlace, Movements};
+use synod_ledger::call_at_block::Bounds;
 use synod_ledger::execution::lists::{self, Register};
 use synod_ledger::execution::{LeftOut, Proposal};
-use synod_ledger::movements::{MovementKind, MovementPlace, Movements};
 use synod_ledger::state::StateRead;
 use synod_ledger::testing::{account, deploying, genesis, key, running, signed, transfer};
 use synod_ledger::{Ledger, MemoryHistory, Options};

@@ -1,10 +1,10 @@
 //! Tests the simulation of a transaction in the next block. It must see that block's number and time, and run
 //! after the sender's pending transactions.
 
-use synod_ledger::call::{Bounds, CallError};
-use synod_ledger::overrides::{AccountOverride, BlockOverride, Overrides, Question};
+use synod_ledger::call_at_block::{Bounds, CallError};
+use synod_ledger::call_in_next_block::Next;
+use synod_ledger::overrides::{AccountOverride, BlockOverride, CallQuery, Overrides};
 use synod_ledger::testing::{account, deploying, extend, genesis, key, running, signed};
-use synod_ledger::trial::Next;
 use synod_ledger::{Ledger, MemoryHistory, Options};
 use synod_types::{Address, Bytes, U256, UnixMillis, VerifiedTransaction};
 use synod_vm::{Estimate, Status, Transaction, create_address};
@@ -39,7 +39,7 @@ fn waiting(chain: &Chain, wanted: &[(Option<Address>, Bytes)]) -> Vec<VerifiedTr
     (0..).zip(wanted).map(one).collect()
 }
 
-fn question(to: Option<Address>, data: impl Into<Bytes>) -> Transaction {
+fn query(to: Option<Address>, data: impl Into<Bytes>) -> Transaction {
     Transaction { sender: account(11), to, data: data.into(), gas_limit: u64::MAX, ..Transaction::default() }
 }
 
@@ -56,11 +56,11 @@ fn a_trial_sees_the_next_block_and_the_time_now_but_never_one_before_the_tip() {
     for (now, expected) in [(seconds + 100, seconds + 100), (seconds - 100, seconds)] {
         let next =
             Next { block: Vec::new(), now: UnixMillis(now * 1000), waiting: Vec::new(), as_latest: false };
-        let tried = reader.call_next(&next, &question(None, CLOCK), &UNHURRIED).unwrap();
+        let tried = reader.call_next(&next, &query(None, CLOCK), &UNHURRIED).unwrap();
         assert_eq!((tried.height, tried.block_hash), (head.height(), head.hash));
         assert_eq!(words(&tried.answer.output), [expected, 4]);
     }
-    let at_the_tip = reader.call(head.height(), &question(None, CLOCK), &UNHURRIED).unwrap();
+    let at_the_tip = reader.call(head.height(), &query(None, CLOCK), &UNHURRIED).unwrap();
     assert_eq!(words(&at_the_tip.answer.output), [seconds, 3], "a block keeps its own");
 }
 
@@ -75,7 +75,7 @@ fn the_senders_waiting_transactions_run_first_as_far_as_they_can() {
     let all = waiting(&chain, &[create, call.clone(), call]);
     let count = |waiting: Vec<VerifiedTransaction>| {
         let next = Next { block: Vec::new(), now, waiting, as_latest: false };
-        let tried = reader.call_next(&next, &question(Some(counter), []), &UNHURRIED).unwrap().answer;
+        let tried = reader.call_next(&next, &query(Some(counter), []), &UNHURRIED).unwrap().answer;
         assert_eq!(tried.status, Status::Success);
         words(&tried.output)
     };
@@ -83,9 +83,9 @@ fn the_senders_waiting_transactions_run_first_as_far_as_they_can() {
     assert_eq!(count(vec![all[0].clone(), all[2].clone()]), [1], "the last one lacks the one before it");
     assert_eq!(count(Vec::new()), [0; 0], "there is no contract yet");
     let next = Next { block: Vec::new(), now, waiting: all, as_latest: false };
-    let created = reader.call_next(&next, &question(None, deploying(&COUNTER)), &UNHURRIED).unwrap();
+    let created = reader.call_next(&next, &query(None, deploying(&COUNTER)), &UNHURRIED).unwrap();
     assert_eq!(created.answer.created, Some(create_address(&account(11), 3)));
-    let estimate = reader.estimate_next(&next, &question(Some(counter), []), &UNHURRIED).unwrap().answer;
+    let estimate = reader.estimate_next(&next, &query(Some(counter), []), &UNHURRIED).unwrap().answer;
     assert!(matches!(estimate, Estimate::Gas(gas) if gas < 50_000), "{estimate:?}");
 }
 
@@ -102,12 +102,12 @@ fn rpc_3_all_of_a_trial_shares_one_limit_of_gas_and_time() {
         waiting: waiting(&chain, &[loops.clone(), loops.clone()]),
         as_latest: false,
     };
-    let small = reader.call_next(&next, &question(None, CLOCK), &UNHURRIED).unwrap().answer;
+    let small = reader.call_next(&next, &query(None, CLOCK), &UNHURRIED).unwrap().answer;
     assert_eq!(small.status, Status::Success, "two million are left, and enough");
-    let large = reader.call_next(&next, &question(None, ENDLESS), &UNHURRIED);
+    let large = reader.call_next(&next, &query(None, ENDLESS), &UNHURRIED);
     assert!(matches!(large, Err(CallError::Crowded)), "{large:?}");
     // PUSH0 PUSH0 REVERT: a contract's own refusal is not blamed on the waiting transactions.
-    let reverts = question(None, [0x5f, 0x5f, 0xfd]);
+    let reverts = query(None, [0x5f, 0x5f, 0xfd]);
     assert_ne!(reader.call_next(&next, &reverts, &UNHURRIED).unwrap().answer.status, Status::Success);
     assert!(matches!(reader.estimate_next(&next, &reverts, &UNHURRIED).unwrap().answer, Estimate::Fails(_)));
     let next = Next {
@@ -116,10 +116,10 @@ fn rpc_3_all_of_a_trial_shares_one_limit_of_gas_and_time() {
         waiting: waiting(&chain, &[loops.clone(), loops.clone(), loops]),
         as_latest: false,
     };
-    let none = reader.estimate_next(&next, &question(None, CLOCK), &UNHURRIED);
+    let none = reader.estimate_next(&next, &query(None, CLOCK), &UNHURRIED);
     assert!(matches!(none, Err(CallError::Crowded)), "{none:?}");
     let late = Bounds { is_time_up: &|| true, ..UNHURRIED };
-    assert!(matches!(reader.call_next(&next, &question(None, CLOCK), &late), Err(CallError::Stopped)));
+    assert!(matches!(reader.call_next(&next, &query(None, CLOCK), &late), Err(CallError::Stopped)));
 }
 
 /// Overrides give a call other code, storage, money and another block than the chain has. The chain does not change.
@@ -142,8 +142,8 @@ fn a_trial_sees_its_overrides_and_the_chain_does_not() {
     let next = Next { block: Vec::new(), now: head.time(), waiting: Vec::new(), as_latest: true };
     for (other, expected) in [(counter, vec![42]), (clock, vec![99, 5_000])] {
         let overrides = Overrides { accounts: [(contract, other), (poor, rich.clone())].into(), block };
-        let paying = Transaction { sender: poor, value: U256::from(7), ..question(Some(contract), []) };
-        let asked = Question { call: &paying, overrides: Some(&overrides) };
+        let paying = Transaction { sender: poor, value: U256::from(7), ..query(Some(contract), []) };
+        let asked = CallQuery { call: &paying, overrides: Some(&overrides) };
         let at_the_tip = reader.call(head.height(), asked, &UNHURRIED).unwrap().answer;
         let now = reader.call_next(&next, asked, &UNHURRIED).unwrap().answer;
         assert_eq!((words(&at_the_tip.output), words(&now.output)), (expected.clone(), expected));

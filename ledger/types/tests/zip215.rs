@@ -229,8 +229,8 @@ fn cry_1_one_verdict_in_every_batch_composition() {
             assert_eq!(*in_batch, expected, "batch and ZIP-215 differ on {}", what());
             held += usize::from(expected);
         }
-        tried = tried + size;
-        batches = batches + 1;
+        tried += size;
+        batches += 1;
     }
     println!("{tried} signatures in {batches} batches had one verdict each; {held} held");
     assert!(held * 4 > tried && held * 10 < tried * 9, "both verdicts are common");

@@ -20,8 +20,8 @@ mod kernel;
 #[cfg(target_arch = "x86_64")]
 mod lanes;
 mod pace;
-mod polite;
 mod portable;
+mod priority;
 #[cfg_attr(
     not(target_arch = "x86_64"),
     allow(dead_code, reason = "only the kernels for x86-64 use all of it")

@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use super::job::{Active, Work};
 use super::pace::{Pace, Share};
-use super::polite;
+use super::priority;
 use super::rate::{Counter, Snapshot};
 use super::search::{Report, Settings};
 
@@ -126,7 +126,7 @@ impl Worker {
     /// Searches jobs until the miner closes.
     pub(super) fn run(mut self) {
         if self.shared.settings.polite
-            && let Err(error) = polite::give_way()
+            && let Err(error) = priority::give_way()
         {
             tracing::warn!(%error, thread = self.index, "the mining thread could not lower its priority, and \
                                                          runs at the ordinary one");

@@ -206,8 +206,8 @@ impl Driver {
             return;
         }
         let lookup = self.lookup.clone();
-        let patience = self.clocks.connect;
-        self.looking_up.spawn(async move { (name, lookup.sockets(&endpoints, source, patience).await) });
+        let time_limit = self.clocks.connect;
+        self.looking_up.spawn(async move { (name, lookup.sockets(&endpoints, source, time_limit).await) });
     }
 
     /// Dials an address from the address book once, unless the peer is already connected or is a committee

@@ -119,7 +119,7 @@ impl Default for NetworkLimits {
 /// The network's timeouts and intervals. They are not configurable; there is one set for test networks and
 /// one for all other networks.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Clocks {
+pub(super) struct Timeouts {
     /// The delay before the first gossipsub heartbeat.
     pub(super) first_heartbeat: Duration,
     /// The interval between gossipsub heartbeats.
@@ -153,7 +153,7 @@ pub(super) const REDIAL_RESERVED: Duration = Duration::from_millis(200);
 /// The time that the node has to validate a gossiped message.
 pub(super) const VERDICT_TIME: Duration = Duration::from_secs(10);
 
-impl Clocks {
+impl Timeouts {
     pub(super) const fn of(testnet: bool) -> Self {
         if testnet { Self::TESTNET } else { Self::PUBLIC }
     }

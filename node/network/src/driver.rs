@@ -4,7 +4,7 @@
 //! The task never blocks on the rest of the node. Events reach the node through a bounded channel. Session
 //! tasks may wait for capacity in that channel, but gossip is dropped if there is none.
 
-use super::config::{Clocks, LearntPeer, NetworkLimits};
+use super::config::{LearntPeer, NetworkLimits, Timeouts};
 use super::error::dial_problem;
 use super::event::{Budget, EventSender};
 use super::health::is_damage;
@@ -65,7 +65,7 @@ pub(super) struct Driver {
     pub(super) local: PeerName,
     pub(super) genesis: B256,
     pub(super) limits: NetworkLimits,
-    pub(super) clocks: Clocks,
+    pub(super) clocks: Timeouts,
     pub(super) peers: Peers,
     pub(super) links: Arc<Links>,
     pub(super) to_node: EventSender,
@@ -334,7 +334,7 @@ impl Driver {
         let Some(link) = self.links.find(&name).filter(|link| link.is_up() && !link.is_sync_only()) else {
             return;
         };
-        let patience = self.limits.request_timeout;
+        let time_limit = self.limits.request_timeout;
         let places = link.may_ask().then(|| {
             let own = Arc::clone(&link.serving).try_acquire_owned().ok()?;
             Some((own, Arc::clone(&self.places).try_acquire_owned().ok()?))
@@ -343,7 +343,7 @@ impl Driver {
             let to_node = self.to_node.clone();
             let metrics = self.metrics.clone();
             let services = Arc::clone(&self.services);
-            let serving = Serving { subject, link, to_node, services, metrics, patience, _places: places };
+            let serving = Serving { subject, link, to_node, services, metrics, time_limit, _places: places };
             self.serving.spawn(async move {
                 let served = serving.run(stream).await;
                 (name, served.is_err_and(|error| error.is_misbehaviour()))
@@ -352,7 +352,7 @@ impl Driver {
         }
         self.metrics.request_dropped("limited");
         if self.turned_away.len() < TURNED_AWAY {
-            self.turned_away.spawn(async move { drop(request::turn_away(stream, patience).await) });
+            self.turned_away.spawn(async move { drop(request::turn_away(stream, time_limit).await) });
         }
         self.charge(name, Demerit::Eager.points(), Demerit::Eager.label());
     }

@@ -46,10 +46,10 @@ impl FrameError {
 pub(super) async fn read_length(
     stream: &mut (impl AsyncRead + Unpin),
     limit: usize,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<usize, FrameError> {
     let mut header = [0; 4];
-    within(patience, stream.read_exact(&mut header)).await?;
+    within(time_limit, stream.read_exact(&mut header)).await?;
     let length = usize::try_from(u32::from_be_bytes(header)).unwrap_or(usize::MAX);
     if length > limit { Err(FrameError::TooLong { length, limit }) } else { Ok(length) }
 }
@@ -58,10 +58,10 @@ pub(super) async fn read_length(
 pub(super) async fn read_body(
     stream: &mut (impl AsyncRead + Unpin),
     length: usize,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<Vec<u8>, FrameError> {
     let mut body = Vec::with_capacity(length.min(CHUNK));
-    within(patience, stream.take(length as u64).read_to_end(&mut body)).await?;
+    within(time_limit, stream.take(length as u64).read_to_end(&mut body)).await?;
     if body.len() == length { Ok(body) } else { Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()) }
 }
 
@@ -82,18 +82,18 @@ pub(super) fn append_length(buffer: &mut Vec<u8>, body: &[u8]) {
 pub(super) async fn write(
     stream: &mut (impl AsyncWrite + Unpin),
     buffer: &[u8],
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), FrameError> {
     for chunk in buffer.chunks(CHUNK) {
-        within(patience, stream.write_all(chunk)).await?;
+        within(time_limit, stream.write_all(chunk)).await?;
     }
-    within(patience, stream.flush()).await
+    within(time_limit, stream.flush()).await
 }
 
-async fn within<T>(patience: Duration, work: impl Future<Output = io::Result<T>>) -> Result<T, FrameError> {
-    match timeout(patience, work).await {
+async fn within<T>(time_limit: Duration, work: impl Future<Output = io::Result<T>>) -> Result<T, FrameError> {
+    match timeout(time_limit, work).await {
         Ok(done) => Ok(done?),
-        Err(_) => Err(FrameError::Stalled(patience)),
+        Err(_) => Err(FrameError::Stalled(time_limit)),
     }
 }
 
@@ -128,13 +128,13 @@ impl Hello {
     pub(super) async fn exchange(
         &self,
         stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<Self, HelloError> {
         let mut buffer = Vec::with_capacity(HELLO_LIMIT);
         append(&mut buffer, &self.encode());
-        write(stream, &buffer, patience).await?;
-        let length = read_length(stream, HELLO_LIMIT, patience).await?;
-        let theirs = Self::decode(&read_body(stream, length, patience).await?)?;
+        write(stream, &buffer, time_limit).await?;
+        let length = read_length(stream, HELLO_LIMIT, time_limit).await?;
+        let theirs = Self::decode(&read_body(stream, length, time_limit).await?)?;
         if theirs.genesis != self.genesis {
             return Err(HelloError::Genesis { theirs: theirs.genesis, ours: self.genesis });
         }

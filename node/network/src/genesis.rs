@@ -21,7 +21,7 @@ use crate::{
 /// The number of bytes of the genesis file in each response except the last.
 const CHUNK: usize = 256 * 1024;
 /// How long to keep trying to fetch the genesis. It is slightly longer than the timeout of one dial.
-const PATIENCE: Duration = Duration::from_secs(12);
+const TIMEOUT: Duration = Duration::from_secs(12);
 const RETRY: Duration = Duration::from_millis(100);
 
 /// The reason why the genesis could not be fetched from a peer.
@@ -55,13 +55,13 @@ pub enum FetchError {
 impl Network {
     /// Serves the genesis file and the current height to joining nodes, until the future is dropped.
     pub async fn serve_genesis(self, file: PathBuf, height: impl Fn() -> Height) {
-        let mut questions = self.0.services.register(Subject::Genesis);
-        while let Some(question) = questions.recv().await {
-            let Ok(offset) = question.data[..].try_into().map(u64::from_be_bytes) else { continue };
+        let mut queries = self.0.services.register(Subject::Genesis);
+        while let Some(query) = queries.recv().await {
+            let Ok(offset) = query.data[..].try_into().map(u64::from_be_bytes) else { continue };
             let file = file.clone();
             let height = height();
             if let Ok(Ok(answer)) = tokio::task::spawn_blocking(move || answer(&file, offset, height)).await {
-                question.reply.send(answer.into());
+                query.reply.send(answer.into());
             }
         }
     }
@@ -99,7 +99,7 @@ impl Invitation {
         let begun = Instant::now();
         let mut problems = BTreeMap::new();
         let mut left: Vec<PeerName> = network.links().iter().map(|link| link.name).collect();
-        while !left.is_empty() && begun.elapsed() < PATIENCE {
+        while !left.is_empty() && begun.elapsed() < TIMEOUT {
             tokio::time::sleep(RETRY).await;
             for peer in std::mem::take(&mut left) {
                 let problem = match download(&network, peer, limit)
@@ -117,8 +117,8 @@ impl Invitation {
                         | PeerProblem::Request(RequestError::Unsupported)
                 );
                 if !is_final {
-left.push(peer);
-}
+                    left.push(peer);
+                }
                 problems.insert(peer, problem);
             }
         }

@@ -13,12 +13,12 @@
 //! - Full send queues (libp2p's "slow peer") cost nothing, because on a busy machine they say more about this
 //!   node than about the peer.
 
-use super::config::{Clocks, KIB, VERDICT_TIME};
+use super::config::{KIB, Timeouts, VERDICT_TIME};
 use super::kind::{OUT, Topic};
 use super::throttle::{Gossip, TopicFilter};
 use alloy_primitives::B256;
 use libp2p::gossipsub::{
-    Behaviour, Config, ConfigBuilder, MaxCountSubscriptionFilter, Message, MessageAuthenticity, MessageId,
+     Config, ConfigBuilder, MaxCountSubscriptionFilter, Message, MessageAuthenticity, MessageId,
     MetricsConfig, PeerScoreParams, PeerScoreThresholds, TopicScoreParams, ValidationMode,
     WhitelistSubscriptionFilter,
 };
@@ -49,7 +49,7 @@ pub(super) fn gossip(genesis: &B256, testnet: bool, registry: &mut Registry) -> 
         TopicFilter::new(genesis),
     )?
     .with_metrics(registry.sub_registry_with_prefix("gossipsub"), MetricsConfig::default());
-    gossip.with_peer_score(scores(genesis, Clocks::of(testnet)), thresholds())?;
+    gossip.with_peer_score(scores(genesis, Timeouts::of(testnet)), thresholds())?;
     for topic in Topic::ALL {
         gossip.subscribe(&topic.topic(genesis)).map_err(|error| error.to_string())?;
     }
@@ -63,7 +63,7 @@ pub(super) fn content_id(topic: &str, data: &[u8]) -> [u8; 32] {
 }
 
 fn configuration(genesis: &B256, testnet: bool) -> Result<Config, String> {
-    let clocks = Clocks::of(testnet);
+    let clocks = Timeouts::of(testnet);
     let beats = VERDICT_TIME.as_millis().div_ceil(clocks.heartbeat.as_millis());
     let largest = Topic::ALL.map(Topic::limit).into_iter().max().unwrap_or(0);
     let mut config = ConfigBuilder::default();
@@ -107,7 +107,7 @@ fn thresholds() -> PeerScoreThresholds {
     }
 }
 
-fn scores(genesis: &B256, clocks: Clocks) -> PeerScoreParams {
+fn scores(genesis: &B256, clocks: Timeouts) -> PeerScoreParams {
     let topic = TopicScoreParams {
         topic_weight: 1.0,
         time_in_mesh_weight: 0.01,
@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn p2p_3_no_treasure_outweighs_two_invalid_messages() {
-        let invalid = scores(&B256::ZERO, Clocks::of(false))
+        let invalid = scores(&B256::ZERO, Timeouts::of(false))
             .topics
             .values()
             .next()

@@ -45,7 +45,7 @@ pub(super) struct Shared {
     pub(super) reachable_peers: watch::Sender<Option<usize>>,
     pub(super) reached_from: watch::Receiver<Option<Scope>>,
     pub(super) asking: Semaphore,
-    pub(super) patience: Duration,
+    pub(super) time_limit: Duration,
     pub(super) metrics: Metrics,
     pub(super) shutdown: watch::Sender<bool>,
     /// A channel that closes when the driver task has exited.
@@ -137,8 +137,8 @@ impl Network {
     ///
     /// # Errors
     /// Fails with a [`RequestError`]. After any error, the request can be retried at another peer.
-    pub async fn request(&self, peer: PeerName, question: Bytes) -> Result<Bytes, RequestError> {
-        self.request_about(peer, Subject::Sync, question).await
+    pub async fn request(&self, peer: PeerName, query: Bytes) -> Result<Bytes, RequestError> {
+        self.request_about(peer, Subject::Sync, query).await
     }
 
     /// Like [`Network::request`], but uses the request protocol of `subject`.
@@ -149,9 +149,9 @@ impl Network {
         &self,
         peer: PeerName,
         subject: Subject,
-        question: Bytes,
+        query: Bytes,
     ) -> Result<Bytes, RequestError> {
-        let bytes = question.len();
+        let bytes = query.len();
         let limit = REQUEST_LIMIT;
         if bytes > limit {
             return Err(RequestError::TooLarge { bytes, limit });
@@ -162,7 +162,7 @@ impl Network {
             Subject::Members | Subject::Readiness | Subject::Membership | Subject::Seats => None,
             _ => Some(self.0.asking.acquire().await.map_err(|_| RequestError::Stopped)?),
         };
-        let answer = timeout(self.0.patience, self.ask(peer, subject, &question)).await;
+        let answer = timeout(self.0.time_limit, self.ask(peer, subject, &query)).await;
         let answer = answer.unwrap_or(Err(RequestError::TimedOut));
         match &answer {
             Ok(answer) => self.0.metrics.received(Carrier::Response, answer.len()),
@@ -176,7 +176,7 @@ impl Network {
         &self,
         peer: PeerName,
         subject: Subject,
-        question: &[u8],
+        query: &[u8],
     ) -> Result<Bytes, RequestError> {
         let (waiter, stream) = oneshot::channel();
         self.0
@@ -186,10 +186,10 @@ impl Network {
             .map_err(|_| RequestError::Stopped)?;
         let stream =
             stream.await.map_err(|_| RequestError::NotConnected)?.ok_or(RequestError::Unsupported)?;
-        self.0.metrics.sent(Carrier::Request, question.len());
+        self.0.metrics.sent(Carrier::Request, query.len());
         let begun = Instant::now();
-        let answer = request::ask(stream, question, self.0.patience).await?;
-        let is_short = question.len() + answer.len() <= SHORT;
+        let answer = request::ask(stream, query, self.0.time_limit).await?;
+        let is_short = query.len() + answer.len() <= SHORT;
         if let Some(link) = self.0.links.find(&peer) {
             let now = Instant::now();
             link.answered(now);

@@ -54,35 +54,35 @@ pub(super) async fn exchange(
     genesis: B256,
     peer: PeerName,
     is_old: bool,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<Outcome, End> {
     let policy = policy.borrow().clone();
     if is_old {
         return if policy.admits(peer, &[]) { Ok(Outcome::default()) } else { Err(End::NotAdmitted) };
     }
-    send(stream, &Credentials { is_closed: policy.guests.is_some(), proof: policy.pass.clone() }, patience)
+    send(stream, &Credentials { is_closed: policy.guests.is_some(), proof: policy.pass.clone() }, time_limit)
         .await?;
-    let theirs: Credentials = receive(stream, patience).await?;
+    let theirs: Credentials = receive(stream, time_limit).await?;
     let mut outcome =
         Outcome { keys: theirs.proof.proven(HANDSHAKE_TAG, genesis, peer), sync_only_epoch: None };
     if policy.guests.is_none() && !theirs.is_closed {
         return Ok(outcome);
     }
     let is_admitted = policy.admits(peer, &outcome.keys);
-    send(stream, &if is_admitted { Verdict::Admitted(policy.epoch) } else { Verdict::Unknown }, patience)
+    send(stream, &if is_admitted { Verdict::Admitted(policy.epoch) } else { Verdict::Unknown }, time_limit)
         .await?;
-    match (is_admitted, receive(stream, patience).await?) {
+    match (is_admitted, receive(stream, time_limit).await?) {
         (true, Verdict::Admitted(_)) => {}
-        (true, _) if receive::<Verdict>(stream, patience).await? == Verdict::SyncOnly => {}
+        (true, _) if receive::<Verdict>(stream, time_limit).await? == Verdict::SyncOnly => {}
         (false, Verdict::Admitted(epoch)) if epoch > policy.epoch => {
-            send(stream, &Verdict::SyncOnly, patience).await?;
+            send(stream, &Verdict::SyncOnly, time_limit).await?;
             outcome.sync_only_epoch = Some(epoch);
         }
         (false, Verdict::Admitted(_)) => {
-            send(stream, &Verdict::Refused, patience).await?;
+            send(stream, &Verdict::Refused, time_limit).await?;
             // Wait for the peer to close after it has read the verdict. Closing first could discard the
             // verdict.
-            let _ = frame::read_length(stream, LIMIT, patience).await;
+            let _ = frame::read_length(stream, LIMIT, time_limit).await;
             return Err(End::NotAdmitted);
         }
         _ => return Err(End::Refused),
@@ -93,18 +93,18 @@ pub(super) async fn exchange(
 async fn send(
     stream: &mut (impl AsyncWrite + Unpin),
     message: &impl Serialize,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), End> {
     let mut buffer = Vec::new();
     frame::append(&mut buffer, &codec::encode(message));
-    Ok(frame::write(stream, &buffer, patience).await?)
+    Ok(frame::write(stream, &buffer, time_limit).await?)
 }
 
 async fn receive<T: Serialize + DeserializeOwned>(
     stream: &mut (impl AsyncRead + Unpin),
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<T, End> {
-    let length = frame::read_length(stream, LIMIT, patience).await?;
-    let bytes = frame::read_body(stream, length, patience).await?;
+    let length = frame::read_length(stream, LIMIT, time_limit).await?;
+    let bytes = frame::read_body(stream, length, time_limit).await?;
     codec::decode::<T, { 4 * LIMIT }>(&bytes).map_err(|_| HelloError::Malformed.into())
 }

@@ -87,7 +87,7 @@ impl Lookup {
         &self,
         places: &[Endpoint],
         source: Source,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Vec<SocketAddr> {
         let mut sockets = Vec::new();
         for place in places {
@@ -96,7 +96,7 @@ impl Lookup {
                 continue;
             };
             let fits = |ip| place.takes(ip) && (may_be_peer(ip) || place.scope() != Some(Scope::Public));
-            match timeout(patience, (self.0)(name.to_owned(), place.port())).await {
+            match timeout(time_limit, (self.0)(name.to_owned(), place.port())).await {
                 Ok(Ok(found)) => sockets.extend(found.into_iter().filter(|socket| fits(socket.ip()))),
                 // Stay silent, so that an untrusted peer cannot fill the log.
                 _ if matches!(source, Source::Peer(_)) => {}

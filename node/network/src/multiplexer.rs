@@ -197,8 +197,8 @@ mod tests {
                 let length = credit.min(1 << 20);
                 peer.write_all(&header(DATA, 0, 1, length)).await.unwrap();
                 peer.write_all(&vec![0; length as usize]).await.unwrap();
-                credit = credit - length;
-                sent = sent + length as usize;
+                credit -= length;
+                sent += length as usize;
                 continue;
             }
             let mut heard = [0; 12];

@@ -12,7 +12,7 @@
 //! connection. A side that lost its first connection before it had the second would forget the subscriptions,
 //! and they would not be sent again.
 
-use super::config::{Clocks, LearntPeer, NetworkLimits, REDIAL_RESERVED};
+use super::config::{LearntPeer, NetworkLimits, REDIAL_RESERVED, Timeouts};
 use super::endpoint::Endpoint;
 use super::link::{Link, Links};
 use super::lookup::Source;
@@ -107,7 +107,7 @@ pub(super) struct Peers {
     reserved: BTreeSet<PeerName>,
     links: Arc<Links>,
     limits: NetworkLimits,
-    clocks: Clocks,
+    clocks: Timeouts,
     jitter: Jitter,
     quota: Arc<SharedQuota>,
 }
@@ -120,7 +120,7 @@ impl Peers {
         reserved: &[PeerName],
         links: Arc<Links>,
         limits: &NetworkLimits,
-        clocks: Clocks,
+        clocks: Timeouts,
     ) -> Self {
         let reserved = reserved.iter().copied().collect();
         let rows = BTreeMap::new();
@@ -471,7 +471,7 @@ mod tests {
 
     fn table(configured: &[PeerAddress]) -> Peers {
         let limits = NetworkLimits::default();
-        Peers::new(SMALL, configured, &[], Arc::default(), &limits, Clocks::of(true))
+        Peers::new(SMALL, configured, &[], Arc::default(), &limits, Timeouts::of(true))
     }
 
     /// Both sides keep the same of two simultaneous connections, whichever they hear of first.
@@ -545,8 +545,8 @@ mod tests {
             failed_at = Instant::now();
             peers.dial_failed(&LARGE);
         }
-        let cap = Clocks::of(true).redial_cap;
-        assert!(waits[1] <= Clocks::of(true).redial_first);
+        let cap = Timeouts::of(true).redial_cap;
+        assert!(waits[1] <= Timeouts::of(true).redial_first);
         assert!(waits.iter().all(|wait| *wait <= cap));
         assert!(last_wait >= cap / 4, "{last_wait:?}");
     }
@@ -556,7 +556,7 @@ mod tests {
         let address = PeerAddress::new(LARGE, SocketAddr::from(([127, 0, 0, 1], 9)));
         let limits = NetworkLimits::default();
         let now = Instant::now();
-        let mut peers = Peers::new(SMALL, &[address], &[], Arc::default(), &limits, Clocks::of(false));
+        let mut peers = Peers::new(SMALL, &[address], &[], Arc::default(), &limits, Timeouts::of(false));
         let pause = |peers: &mut Peers| {
             peers.refused(&LARGE, now);
             (peers.next_due().unwrap() - now).as_secs()

@@ -53,9 +53,9 @@ impl Network {
         Some((LONG.len() as f64 / least.as_secs_f64()) as u64)
     }
 
-    async fn time_of(&self, peer: PeerName, question: &[u8]) -> Option<Duration> {
+    async fn time_of(&self, peer: PeerName, query: &[u8]) -> Option<Duration> {
         let begun = Instant::now();
-        timeout(self.0.patience, self.ask(peer, Subject::Probe, question)).await.ok()?.ok()?;
+        timeout(self.0.time_limit, self.ask(peer, Subject::Probe, query)).await.ok()?.ok()?;
         Some(begun.elapsed())
     }
 }

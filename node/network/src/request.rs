@@ -5,7 +5,7 @@
 //! immediately gets a "busy" response. A request may be up to 64 KiB (P2P-5). The response's size is charged
 //! to the rate limiter afterwards, so a peer gets large responses less often.
 
-use super::config::{KIB, REQUEST_LIMIT, RESPONSE_LIMIT};
+use super::config::{ REQUEST_LIMIT, RESPONSE_LIMIT};
 use super::error::RequestError;
 use super::event::{EventSender, NetworkEvent, Reply};
 use super::frame::{self, FrameError, Status};
@@ -25,14 +25,14 @@ use tokio::time::timeout;
 /// must limit the total time.
 pub(super) async fn ask(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
-    question: &[u8],
-    patience: Duration,
+    query: &[u8],
+    time_limit: Duration,
 ) -> Result<Bytes, RequestError> {
-    let mut buffer = Vec::with_capacity(4 + question.len());
-    frame::append(&mut buffer, question);
-    frame::write(&mut stream, &buffer, patience).await?;
-    let length = frame::read_length(&mut stream, 1 + RESPONSE_LIMIT, patience).await?;
-    let answer = Bytes::from(frame::read_body(&mut stream, length, patience).await?);
+    let mut buffer = Vec::with_capacity(4 + query.len());
+    frame::append(&mut buffer, query);
+    frame::write(&mut stream, &buffer, time_limit).await?;
+    let length = frame::read_length(&mut stream, 1 + RESPONSE_LIMIT, time_limit).await?;
+    let answer = Bytes::from(frame::read_body(&mut stream, length, time_limit).await?);
     let status = answer.first().copied();
     if status == Some(Status::Here as u8) {
         Ok(answer.slice(1..))
@@ -55,7 +55,7 @@ impl From<FrameError> for RequestError {
 }
 
 /// A request that is handled inside this crate instead of by the node.
-pub(super) struct Question {
+pub(super) struct Query {
     pub(super) from: PeerName,
     pub(super) data: Bytes,
     pub(super) reply: Reply,
@@ -64,14 +64,14 @@ pub(super) struct Question {
 /// The channels to this crate's own request handlers (peer exchange and genesis download), keyed by request
 /// kind.
 #[derive(Default)]
-pub(super) struct Services(Mutex<BTreeMap<Subject, mpsc::Sender<Question>>>);
+pub(super) struct Services(Mutex<BTreeMap<Subject, mpsc::Sender<Query>>>);
 
 impl Services {
     /// Registers the handler for one kind of request, and returns the channel on which those requests arrive.
-    pub(super) fn register(&self, subject: Subject) -> mpsc::Receiver<Question> {
-        let (sender, questions) = mpsc::channel(1);
+    pub(super) fn register(&self, subject: Subject) -> mpsc::Receiver<Query> {
+        let (sender, queries) = mpsc::channel(1);
         lock(&self.0).insert(subject, sender);
-        questions
+        queries
     }
 }
 
@@ -82,7 +82,7 @@ pub(super) struct Serving {
     pub(super) to_node: EventSender,
     pub(super) services: Arc<Services>,
     pub(super) metrics: Metrics,
-    pub(super) patience: Duration,
+    pub(super) time_limit: Duration,
     /// The request's permits from the per-peer and the global concurrency limit.
     pub(super) _places: (OwnedSemaphorePermit, OwnedSemaphorePermit),
 }
@@ -91,22 +91,22 @@ impl Serving {
     /// Reads a request, obtains the node's response, and writes it. One timeout covers all steps, so a peer
     /// cannot hold a slot by reading slowly.
     pub(super) async fn run(self, stream: impl AsyncRead + AsyncWrite + Unpin) -> Result<(), FrameError> {
-        let served = timeout(self.patience, self.serve(stream)).await;
-        served.unwrap_or(Err(FrameError::Stalled(self.patience)))
+        let served = timeout(self.time_limit, self.serve(stream)).await;
+        served.unwrap_or(Err(FrameError::Stalled(self.time_limit)))
     }
 
     async fn serve(&self, mut stream: impl AsyncRead + AsyncWrite + Unpin) -> Result<(), FrameError> {
-        let length = frame::read_length(&mut stream, REQUEST_LIMIT, self.patience).await?;
-        let question = frame::read_body(&mut stream, length, self.patience).await?;
+        let length = frame::read_length(&mut stream, REQUEST_LIMIT, self.time_limit).await?;
+        let query = frame::read_body(&mut stream, length, self.time_limit).await?;
         self.metrics.received(Carrier::Request, length);
-        let body = match self.consult(question.into()).await {
+        let body = match self.consult(query.into()).await {
             Some(answer) => frame::answer(Status::Here, &answer),
             None => frame::answer(Status::Refused, &Bytes::new()),
         };
         self.metrics.sent(Carrier::Response, body.len());
         let cost = body.len() / BYTES_PER_TOKEN;
         self.link.charge(u32::try_from(cost).unwrap_or(u32::MAX));
-        reply(&mut stream, &body, self.patience).await
+        reply(&mut stream, &body, self.time_limit).await
     }
 
     /// Passes a request to its handler and returns the response. Returns `None` if the handler rejects the
@@ -118,7 +118,7 @@ impl Serving {
         let (reply, answer) = Reply::new();
         if matches!(self.subject, Subject::Peers | Subject::Genesis) {
             let service = lock(&self.services.0).get(&self.subject)?.clone();
-            service.send(Question { from: self.link.name, data, reply }).await.ok()?;
+            service.send(Query { from: self.link.name, data, reply }).await.ok()?;
             return answer.await.ok();
         }
         let event = NetworkEvent::Request { from: self.link.name, subject: self.subject, data, reply };
@@ -126,7 +126,7 @@ impl Serving {
             self.to_node.deliver(event, None).await.ok()?;
             answer.await.ok()
         };
-        let answer = timeout(self.patience, asked).await.ok()??;
+        let answer = timeout(self.time_limit, asked).await.ok()??;
         if answer.len() > RESPONSE_LIMIT {
             tracing::error!(
                 bytes = answer.len(),
@@ -142,20 +142,20 @@ impl Serving {
 /// Responds to a request with the "busy" status.
 pub(super) async fn turn_away(
     mut stream: impl AsyncWrite + Unpin,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), FrameError> {
-    reply(&mut stream, &frame::answer(Status::Busy, &Bytes::new()), patience).await
+    reply(&mut stream, &frame::answer(Status::Busy, &Bytes::new()), time_limit).await
 }
 
 async fn reply(
     stream: &mut (impl AsyncWrite + Unpin),
     body: &[u8],
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), FrameError> {
     let mut buffer = Vec::with_capacity(4 + body.len());
     frame::append(&mut buffer, body);
-    frame::write(stream, &buffer, patience).await?;
+    frame::write(stream, &buffer, time_limit).await?;
     // The stream ends here either way.
-    let _ = timeout(patience, stream.close()).await;
+    let _ = timeout(time_limit, stream.close()).await;
     Ok(())
 }

@@ -12,7 +12,7 @@
 //! drops messages by class. A session also ends after an idle timeout, because a stalled proxy or a frozen
 //! machine gives no other sign of failure.
 
-use super::config::{Clocks, KIB, MESSAGE_LIMIT};
+use super::config::{KIB, MESSAGE_LIMIT, Timeouts};
 use super::disorder::{Disorder, Message};
 use super::event::{Budget, EventSender, NetworkEvent};
 use super::frame::{self, FrameError, Hello, HelloError};
@@ -47,7 +47,7 @@ pub(super) struct Session {
     pub(super) policy: watch::Receiver<AdmissionPolicy>,
     /// Notifies the driver when the peer is admitted, so that the driver enables gossip with the peer.
     pub(super) admitted: mpsc::Sender<PeerName>,
-    pub(super) clocks: Clocks,
+    pub(super) clocks: Timeouts,
     pub(super) to_node: EventSender,
     /// The byte budget for unprocessed messages, shared by all trusted or by all untrusted peers.
     pub(super) budget: Budget,

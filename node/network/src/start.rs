@@ -1,6 +1,6 @@
 //! Starts the network: checks the configuration, listens, and spawns the driver.
 
-use super::config::{Clocks, MESSAGE_LIMIT, NetworkConfig};
+use super::config::{MESSAGE_LIMIT, NetworkConfig, Timeouts};
 use super::driver::Driver;
 use super::error::NetworkError;
 use super::event::{Budget, EventSender, NetworkEvents};
@@ -57,7 +57,7 @@ pub(super) async fn start_with(
     let (listening, early) = listen(&mut swarm, &config.listen).await?;
     let local = config.key.name();
     let limits = config.limits;
-    let clocks = Clocks::of(config.testnet);
+    let clocks = Timeouts::of(config.testnet);
     let links = Arc::<Links>::default();
     let (to_node, events) = EventSender::new(limits.events, limits.gossip_bytes);
     let (sender, commands) = mpsc::channel(COMMANDS);
@@ -112,7 +112,7 @@ pub(super) async fn start_with(
         reachable_peers: watch::Sender::new(None),
         reached_from: reached_from.subscribe(),
         asking: Semaphore::new(ASKING),
-        patience: limits.request_timeout,
+        time_limit: limits.request_timeout,
         metrics,
         shutdown: leave,
         over,

@@ -6,7 +6,7 @@
 //! - Ping is omitted, because the direct stream sends its own keep-alives, which test the path that consensus
 //!   uses.
 
-use super::config::{Clocks, NetworkConfig};
+use super::config::{NetworkConfig, Timeouts};
 use super::gate::Gate;
 use super::gossip;
 use super::multiplexer::Multiplexer;
@@ -33,7 +33,7 @@ pub(super) struct Stack {
 
 /// Builds the swarm; it neither listens nor dials yet.
 pub(super) fn build(config: &NetworkConfig, registry: &mut Registry) -> Result<Swarm<Stack>, String> {
-    let clocks = Clocks::of(config.testnet);
+    let clocks = Timeouts::of(config.testnet);
     let stack = stack(config, registry)?;
     let swarm = SwarmBuilder::with_existing_identity(config.key.keypair())
         .with_tokio()

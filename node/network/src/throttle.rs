@@ -112,12 +112,12 @@ struct Cost {
 /// tolerated without a penalty.
 struct Allowance {
     share: Bucket,
-    patience: Bucket,
+    excess_allowance: Bucket,
 }
 
 impl Allowance {
     fn new(share: Share, now: Instant) -> Self {
-        Self { share: share.bucket(now), patience: HONEST.bucket(now) }
+        Self { share: share.bucket(now), excess_allowance: HONEST.bucket(now) }
     }
 }
 
@@ -184,7 +184,7 @@ impl Throttle {
                     self.strangers.charge(cost.messages - 1);
                 }
             }
-        } else if !trusted && !allowance.patience.take(now) {
+        } else if !trusted && !allowance.excess_allowance.take(now) {
             *self.eager.entry(peer).or_default() += 1;
         }
         self.dropped += u64::from(!passes);
@@ -333,8 +333,8 @@ mod tests {
         let mut throttle = throttle(&[]);
         let peer = PeerId::random();
         let now = Instant::now();
-        let patience = STRANGER.burst + HONEST.burst;
-        let passed = (0..patience).filter(|_| throttle.admit(peer, MESSAGE, now)).count();
+        let excess_allowance = STRANGER.burst + HONEST.burst;
+        let passed = (0..excess_allowance).filter(|_| throttle.admit(peer, MESSAGE, now)).count();
         assert_eq!(passed, STRANGER.burst as usize);
         let (eager, dropped) = throttle.take_excess();
         assert_eq!((eager.len(), dropped), (0, u64::from(HONEST.burst)), "dropped, but not blamed");

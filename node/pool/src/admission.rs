@@ -159,7 +159,11 @@ impl Pool {
         let burst = if arrival.origin == Origin::Local { burst } else { 2 * burst };
         let used = self.queues.get(&transaction.sender()).map_or(0, |queue| queue.replaced_until.0);
         let until = used.max(arrival.now.0).saturating_add(pause_ms);
-        if until - arrival.now.0 <= burst * pause_ms { Ok(UnixMillis(until)) } else { Err(Rejection::ReplacedTooOften { existing }) }
+        if until - arrival.now.0 <= burst * pause_ms {
+            Ok(UnixMillis(until))
+        } else {
+            Err(Rejection::ReplacedTooOften { existing })
+        }
     }
 
     /// Updates the sender's account state, then removes and returns the transactions whose nonces are now out

@@ -11,7 +11,7 @@ use synod_types::{
     VerifiedTransaction, address::address_of,
 };
 
-use crate::{AccountState, AccountView, BlockRoom, ChainRules, Pool, PoolLimits, Tip};
+use crate::{AccountState, AccountView, BlockCapacity, ChainRules, Pool, PoolLimits, Tip};
 
 pub const GENESIS: B256 = B256::repeat_byte(0xaa);
 pub const CHAIN: Chain =
@@ -102,7 +102,7 @@ impl AccountView for Accounts {
 
 pub const FLOOR: u128 = 10;
 pub const TIP: Tip = Tip { height: Height(10), base_fee: 50 };
-pub const ROOM: BlockRoom = BlockRoom { gas: Gas(10_000_000), bytes: 4 << 20, transactions: 10_000 };
+pub const ROOM: BlockCapacity = BlockCapacity { gas: Gas(10_000_000), bytes: 4 << 20, transactions: 10_000 };
 
 pub fn rules() -> ChainRules {
     ChainRules {

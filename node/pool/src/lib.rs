@@ -60,7 +60,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use foldhash::HashMap;
 use synod_types::{Address, Bytes, Height, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
-pub use limits::{BlockRoom, ChainRules, PoolLimits};
+#[allow(deprecated)]
+pub use limits::BlockRoom;
+pub use limits::{BlockCapacity, ChainRules, PoolLimits};
 pub use listing::Listed;
 pub use offers::{Offers, Selection};
 pub use pickup::{Due, Waits};

@@ -77,7 +77,7 @@ impl ChainRules {
 
 /// The capacity available for transactions in a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BlockRoom {
+pub struct BlockCapacity {
     /// The maximum sum of the transactions' gas limits.
     pub gas: Gas,
     /// The maximum total size of the transactions, in bytes.
@@ -86,7 +86,7 @@ pub struct BlockRoom {
     pub transactions: usize,
 }
 
-impl BlockRoom {
+impl BlockCapacity {
     /// Returns the capacity of an empty block under the genesis limits.
     pub fn of(genesis: &Genesis) -> Self {
         Self::within(&genesis.limits)
@@ -101,3 +101,7 @@ impl BlockRoom {
         }
     }
 }
+
+/// The former name of [`BlockCapacity`].
+#[deprecated(note = "use `BlockCapacity`")]
+pub type BlockRoom = BlockCapacity;

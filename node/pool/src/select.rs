@@ -20,7 +20,7 @@ use synod_types::{Gas, UnixMillis, VerifiedTransaction};
 
 use super::queue::{Entry, Queue};
 use super::turns::is_mutant;
-use super::{BlockRoom, Offers, Pool, Waits};
+use super::{BlockCapacity, Offers, Pool, Waits};
 
 /// The gas limit above which a transaction counts as heavy. Only a limited amount of heavy gas may be
 /// proposed at a time.
@@ -31,7 +31,7 @@ impl Pool {
     ///
     /// If a sender's next transaction does not fit or does not pay the base fee, the sender is skipped for
     /// this block, because its later nonces cannot run first.
-    pub fn select(&self, room: BlockRoom, base_fee: u128) -> Vec<VerifiedTransaction> {
+    pub fn select(&self, room: BlockCapacity, base_fee: u128) -> Vec<VerifiedTransaction> {
         self.select_numbered(self.height.0, &Offers::default(), room, |entry| entry.max_fee >= base_fee)
     }
 
@@ -40,7 +40,7 @@ impl Pool {
     pub fn select_beyond(
         &self,
         offers: &Offers,
-        room: BlockRoom,
+        room: BlockCapacity,
         base_fee: u128,
     ) -> Vec<VerifiedTransaction> {
         self.select_due(offers, Waits::default(), UnixMillis(0), room, base_fee)
@@ -53,7 +53,7 @@ impl Pool {
         offers: &Offers,
         waits: Waits,
         now: UnixMillis,
-        room: BlockRoom,
+        room: BlockCapacity,
         base_fee: u128,
     ) -> Vec<VerifiedTransaction> {
         let heavy_blocks = if waits.pickup == Pickup::AtOnce { 2 } else { 1 };
@@ -94,7 +94,7 @@ impl Pool {
         &self,
         number: u64,
         offers: &Offers,
-        room: BlockRoom,
+        room: BlockCapacity,
         may_enter: impl Fn(&Entry) -> bool,
     ) -> Vec<VerifiedTransaction> {
         let senders = || {
@@ -120,7 +120,7 @@ impl Pool {
 /// fitted.
 fn by_age<'a>(
     mut senders: Vec<impl Iterator<Item = &'a Entry>>,
-    mut room: BlockRoom,
+    mut room: BlockCapacity,
 ) -> (Vec<&'a Entry>, bool) {
     let mut selected = Vec::new();
     let mut is_everything = true;
@@ -129,8 +129,8 @@ fn by_age<'a>(
             let Some(entry) = entries.next() else { return false };
             let fits = room.take(entry);
             if fits {
-selected.push(entry);
-}
+                selected.push(entry);
+            }
             is_everything &= fits;
             fits
         });
@@ -144,7 +144,7 @@ selected.push(entry);
 fn by_weight<'a>(
     senders: impl Iterator<Item = impl Iterator<Item = &'a Entry>>,
     urged: &[bool],
-    mut room: BlockRoom,
+    mut room: BlockCapacity,
 ) -> Vec<&'a Entry> {
     let gas = |entry: &Entry| entry.transaction.body().gas_limit.0;
     let mut senders: Vec<_> = senders.map(Iterator::peekable).collect();
@@ -164,7 +164,7 @@ fn by_weight<'a>(
     selected
 }
 
-impl BlockRoom {
+impl BlockCapacity {
     /// Reserves block capacity for the entry. Returns false if the entry does not fit.
     fn take(&mut self, entry: &Entry) -> bool {
         let gas = entry.transaction.body().gas_limit;

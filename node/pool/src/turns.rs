@@ -144,7 +144,7 @@ impl Pool {
             && transaction.body().max_fee >= self.base_fee.now()
             && !is_mutant("gen-16-rival-stays");
         while !self.may_serve(transaction) {
-            let obstacle = match self.insert(transaction.clone(), Origin::Network, now, view) {
+            let blocking = match self.insert(transaction.clone(), Origin::Network, now, view) {
                 Ok(_) => break,
                 Err(
                     Rejection::ReplacementUnderpriced { existing, .. }
@@ -156,7 +156,7 @@ impl Pool {
                 }
                 Err(rejection) => return Err(rejection),
             };
-            self.remove(obstacle);
+            self.remove(blocking);
         }
         if !self.turns.is_urged(&sender) && !is_mutant("gen-16-urge-ignored") {
             self.turns.urged.retain(|(asker, _)| *asker != member);

@@ -39,7 +39,7 @@ const KNOWN_KEYS: usize = 32_768;
 const FEW: usize = 10;
 /// How long a thread waits for another thread that is verifying the same transaction, before verifying the
 /// transaction itself.
-const PATIENCE: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// All threads are busy and the queue is full, so the batch was not checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -208,8 +208,8 @@ impl Shared {
         }
         // This thread's own checks have ended, so two threads never wait for each other.
         let is_running = |all: &mut Remembered| others.iter().any(|(_, one)| all.running.contains(&key(one)));
-        let patience = if others.len() <= FEW { Duration::ZERO } else { PATIENCE };
-        let waited = self.ended.wait_timeout_while(self.remembered(), patience, is_running);
+        let time_limit = if others.len() <= FEW { Duration::ZERO } else { TIMEOUT };
+        let waited = self.ended.wait_timeout_while(self.remembered(), time_limit, is_running);
         let left = waited.unwrap_or_else(PoisonError::into_inner).0.answer(others, verdicts);
         self.check_anew(&left, verdicts, randomness);
     }
@@ -371,7 +371,7 @@ mod tests {
             verifier.shared.remembered().running.extend(transactions.iter().map(key));
             let begun = std::time::Instant::now();
             assert!(verifier.verify(transactions).iter().all(Result::is_ok));
-            begun.elapsed() >= PATIENCE
+            begun.elapsed() >= TIMEOUT
         };
         assert!(waits(FEW + 1));
         // A busy machine delays some attempts. A wait would delay all.

@@ -57,7 +57,7 @@ impl Pool {
             let nonce = entry.nonce;
             let max_fee = entry.max_fee;
             let balance = queue.account.balance;
-            let obstacle = if nonce != expected {
+            let wait_reason = if nonce != expected {
                 // The missing nonce blocks all later ones alike.
                 return Some(Waiting::Gap { missing: expected });
             } else if needed > balance {
@@ -67,7 +67,7 @@ impl Pool {
             } else {
                 None
             };
-            match obstacle {
+            match wait_reason {
                 Some(reason) if nonce == *wanted => return Some(reason),
                 Some(reason) => return Some(Waiting::Behind { nonce, reason: Box::new(reason) }),
                 None if nonce == *wanted => return Some(Waiting::Turn),

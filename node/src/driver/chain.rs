@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError, RwLock};
 use alloy_primitives::U256;
 use synod_consensus_core::pow::Target;
 use synod_ledger::Reader;
-use synod_ledger::history::HistoryError;
+use synod_ledger::block_log::HistoryError;
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::sync::watch;
 

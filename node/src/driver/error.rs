@@ -6,7 +6,7 @@ use synod_consensus_core::agreement::UnknownOrdering;
 use synod_consensus_core::committee::RecordError;
 use synod_consensus_core::pow::RulesError;
 use synod_ledger::OpenError;
-use synod_ledger::history::HistoryError;
+use synod_ledger::block_log::HistoryError;
 use synod_ledger::log::LogError;
 use synod_ledger::log::blocks::BlockLogError;
 use synod_ledger::snapshot::BeginError;

@@ -15,7 +15,7 @@ use synod_types::{Address, BlockHash, U256};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::units::{Solution, Stock, Unfit, Unit, Units};
+use super::units::{Solution, Unfit, Unit, Units, WorkTemplate};
 use crate::rpc::types::{ErrorCode, Refusal, SolveOutcome};
 use crate::rpc::{Backend, TemplateBase};
 
@@ -28,10 +28,10 @@ const OLDEST: Duration = Duration::from_secs(15);
 /// The minimum time that a miner keeps its work before new transactions cause that work to be replaced.
 const TRANSACTIONS_PAUSE: Duration = Duration::from_secs(2);
 /// The timeout of a long poll while the node cannot provide work.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout of an ordinary request while the node cannot provide work. minerd gives up after 30 seconds,
 /// and pauses just as long after an error.
-const SHORT_PATIENCE: Duration = Duration::from_secs(25);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(25);
 /// The interval between attempts to build a template while the node cannot provide work.
 const LOOK: Duration = Duration::from_secs(1);
 /// The timeout for building a block template on the execution thread.
@@ -81,7 +81,7 @@ pub(super) struct Dispatcher<B> {
 /// The cached block template of one reward account.
 #[derive(Debug, Clone)]
 struct Cached {
-    stock: Arc<Stock>,
+    stock: Arc<WorkTemplate>,
     made_at: Instant,
     /// A watch channel that changes when the template becomes outdated.
     base: watch::Receiver<Option<TemplateBase>>,
@@ -126,7 +126,7 @@ impl<B: Backend> Dispatcher<B> {
     /// # Errors
     /// Fails with the error of [`Backend::template`] if there is still no work after the timeout.
     pub(super) async fn work(&self, miner: Miner) -> Result<Unit, Refusal> {
-        let until = Instant::now() + SHORT_PATIENCE;
+        let until = Instant::now() + SHORT_TIMEOUT;
         let mut base = self.base.clone();
         loop {
             base.mark_unchanged();
@@ -164,7 +164,7 @@ impl<B: Backend> Dispatcher<B> {
                             _ => return Ok(self.hand_out(miner, &stock)),
                         }
                     }
-                    Err(refusal) if begun.elapsed() >= PATIENCE => return Err(refusal),
+                    Err(refusal) if begun.elapsed() >= TIMEOUT => return Err(refusal),
                     Err(_) => Instant::now() + LOOK,
                 },
             };
@@ -205,7 +205,7 @@ impl<B: Backend> Dispatcher<B> {
     }
 
     /// Returns the block template for a reward account, rebuilding it if the cached template is outdated.
-    async fn stock(&self, account: Address) -> Result<Arc<Stock>, Refusal> {
+    async fn stock(&self, account: Address) -> Result<Arc<WorkTemplate>, Refusal> {
         let mut stocks = self.stocks.lock().await;
         if let Some(cached) = stocks.get(&account).filter(|cached| cached.is_fresh()) {
             return Ok(Arc::clone(&cached.stock));
@@ -215,7 +215,7 @@ impl<B: Backend> Dispatcher<B> {
         let asking = self.backend.template(account, None);
         let slow = || Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds");
         let view = tokio::time::timeout(TEMPLATE_TIMEOUT, asking).await.map_err(|_| slow())??;
-        let stock = Arc::new(Stock::new(&view).ok_or_else(Refusal::internal)?);
+        let stock = Arc::new(WorkTemplate::new(&view).ok_or_else(Refusal::internal)?);
         if stocks.len() >= ACCOUNTS && !stocks.contains_key(&account) {
             let oldest = stocks.iter().min_by_key(|(_, cached)| cached.made_at).map(|(account, _)| *account);
             oldest.map(|oldest| stocks.remove(&oldest));
@@ -224,7 +224,7 @@ impl<B: Backend> Dispatcher<B> {
         Ok(stock)
     }
 
-    fn hand_out(&self, miner: Miner, stock: &Arc<Stock>) -> Unit {
+    fn hand_out(&self, miner: Miner, stock: &Arc<WorkTemplate>) -> Unit {
         let mut given = self.given.lock().unwrap_or_else(PoisonError::into_inner);
         if given.len() >= MINERS && !given.contains_key(&miner) {
             // A miner that is forgotten waits for the next change, like a new one.
@@ -256,7 +256,7 @@ impl Cached {
 }
 
 impl Given {
-    fn now(stock: &Stock) -> Self {
+    fn now(stock: &WorkTemplate) -> Self {
         Self { parent: stock.parent, contents: stock.contents, at: Instant::now() }
     }
 
@@ -267,7 +267,7 @@ impl Given {
 
     /// Returns the time until which this work stays valid given the current template, or `None` if the chain
     /// tip has changed.
-    fn good_until(&self, stock: &Stock) -> Option<Instant> {
+    fn good_until(&self, stock: &WorkTemplate) -> Option<Instant> {
         if self.parent != stock.parent {
             return None;
         }

@@ -104,7 +104,7 @@ pub struct GetworkServer {
 }
 
 /// The state that all connections of the getwork server share.
-struct House<B> {
+struct ServerState<B> {
     dispatcher: Dispatcher<B>,
     credentials: Credentials,
     wrong_passwords: Rates,
@@ -129,7 +129,7 @@ impl GetworkServer {
             tracing::warn!(%address, "getwork sends passwords unencrypted: use a tunnel or a private \
                                       network");
         }
-        let house = Arc::new(House {
+        let house = Arc::new(ServerState {
             dispatcher: Dispatcher::new(backend, first_extra_nonce),
             credentials: Credentials::new(config, reward_to),
             wrong_passwords: Rates::new(WRONG_PASSWORDS, WRONG_PASSWORDS_HERE),
@@ -170,7 +170,7 @@ impl GetworkServer {
 
 async fn accept<B: Backend>(
     mut listener: Listener,
-    house: Arc<House<B>>,
+    house: Arc<ServerState<B>>,
     slots: Arc<Slots>,
     mut stopped: watch::Receiver<bool>,
 ) {
@@ -187,7 +187,7 @@ async fn accept<B: Backend>(
 async fn serve<B: Backend>(
     socket: TcpStream,
     address: IpAddr,
-    house: Arc<House<B>>,
+    house: Arc<ServerState<B>>,
     slot: Slot,
     mut stopped: watch::Receiver<bool>,
 ) {
@@ -233,7 +233,7 @@ async fn stopping(stopped: &mut watch::Receiver<bool>) {
     let _ = stopped.wait_for(|stopped| *stopped).await;
 }
 
-impl<B: Backend> House<B> {
+impl<B: Backend> ServerState<B> {
     async fn respond(
         &self,
         request: Request<Incoming>,

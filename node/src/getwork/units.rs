@@ -23,7 +23,7 @@ const SOLUTIONS: usize = 16;
 
 /// A template from which units of work are made.
 #[derive(Debug)]
-pub(super) struct Stock {
+pub(super) struct WorkTemplate {
     /// The id under which the node's backend knows the template.
     pub(super) template_id: String,
     /// The hash of the parent block.
@@ -76,12 +76,12 @@ pub(super) struct Units {
 
 #[derive(Debug)]
 struct Issued {
-    stock: Arc<Stock>,
+    stock: Arc<WorkTemplate>,
     extra_nonce: u64,
     solved: Vec<u32>,
 }
 
-impl Stock {
+impl WorkTemplate {
     /// Reads a template. `None` if it is malformed, which would be a bug of this node.
     pub(super) fn new(view: &TemplateView) -> Option<Self> {
         let (commitment, _extra_nonce) = view.commitment.split_last_chunk::<8>()?;
@@ -110,7 +110,7 @@ impl Units {
     }
 
     /// Issues a new work unit from a template, using the next extra nonce.
-    pub(super) fn issue(&mut self, stock: &Arc<Stock>) -> Unit {
+    pub(super) fn issue(&mut self, stock: &Arc<WorkTemplate>) -> Unit {
         let extra_nonce = self.next_extra_nonce;
         // The counter may wrap: it begins at a random number, and no server hands out 2^64 units.
         self.next_extra_nonce = extra_nonce.wrapping_add(1);
@@ -168,7 +168,7 @@ mod tests {
     use super::*;
     use synod_types::{Address, Height};
 
-    fn stock(id: &str) -> Arc<Stock> {
+    fn stock(id: &str) -> Arc<WorkTemplate> {
         let mut header = [7; HEADER_LENGTH];
         header[76..].copy_from_slice(&[0; 4]);
         let view = TemplateView {
@@ -186,7 +186,7 @@ mod tests {
             pays: U256::ZERO,
             reward_to: Address::ZERO,
         };
-        Arc::new(Stock::new(&view).unwrap())
+        Arc::new(WorkTemplate::new(&view).unwrap())
     }
 
     #[test]

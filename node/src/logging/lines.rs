@@ -48,11 +48,11 @@ impl Lines {
     }
 
     /// Waits until all queued lines are written or the timeout expires.
-    pub(super) fn flush(&self, patience: Duration) {
+    pub(super) fn flush(&self, time_limit: Duration) {
         let (tell, written) = bounded(1);
-        if self.entries.send_timeout(Entry::Flush(tell), patience).is_ok() {
+        if self.entries.send_timeout(Entry::Flush(tell), time_limit).is_ok() {
             // The process is about to end, whether this was in time or not.
-            let _ = written.recv_timeout(patience);
+            let _ = written.recv_timeout(time_limit);
         }
     }
 
@@ -124,7 +124,7 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_secs(60);
 
     /// A mock disk that a test can switch between full and writable.
     #[derive(Clone, Default)]
@@ -151,7 +151,7 @@ mod tests {
         let lines = Lines::start(disk.clone()).unwrap();
         let said = |text: &str| {
             lines.push(text.as_bytes());
-            lines.flush(PATIENCE);
+            lines.flush(TIMEOUT);
         };
         said("one\n");
         disk.0.lock().unwrap().0 = true;
@@ -189,7 +189,7 @@ mod tests {
         assert!(lines.counts.lost.load(Ordering::Relaxed) >= QUEUED_LINES as u64);
         assert!(lines.counts.waiting_bytes.load(Ordering::Relaxed) <= QUEUED_BYTES);
         drop(release);
-        lines.flush(PATIENCE);
+        lines.flush(TIMEOUT);
         assert_eq!(lines.counts.waiting_bytes.load(Ordering::Relaxed), 0);
     }
 }

@@ -14,12 +14,13 @@ const MOVED: &[(&str, &str)] = &[
 const MOVED_IN_DRIVER: &[(&str, &str)] = &[
     ("backend", "answers::backend"),
     ("batches", "intake::batches"),
+    ("committee::catch_up::questions", "committee::catch_up::queries"),
     ("committee::certificates", "committee::proofs::certificates"),
     ("committee::epoch_ends", "maintenance::epoch_ends"),
     ("committee::evidence", "committee::proofs::evidence"),
     ("committee::evidence_sync", "committee::wire::evidence_sync"),
     ("committee::fetch", "committee::catch_up::fetch"),
-    ("committee::fetch", "committee::catch_up::questions"),
+    ("committee::fetch", "committee::catch_up::queries"),
     ("committee::keys", "committee::seat::keys"),
     ("committee::liar", "liar"),
     ("committee::liar::censor", "liar::selection"),
@@ -122,6 +123,20 @@ mod tests {
         ] {
             assert_eq!(logged(level), expected, "{level}");
         }
+    }
+
+    #[test]
+    fn a_filter_that_names_a_renamed_module_of_release_0_4_selects_its_lines() {
+        let filter = crate::logging::filter("synod_node::driver::committee::catch_up::questions=debug");
+        let subscriber = tracing_subscriber::registry().with(filter.expect("a valid filter"));
+        tracing::subscriber::with_default(subscriber, || {
+            assert!(
+                tracing::enabled!(target: "synod_node::driver::committee::catch_up::queries", Level::DEBUG)
+            );
+            assert!(
+                !tracing::enabled!(target: "synod_node::driver::committee::catch_up::fetch", Level::DEBUG)
+            );
+        });
     }
 
     #[test]

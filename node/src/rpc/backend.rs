@@ -18,7 +18,7 @@
 use std::future::Future;
 
 use synod_ledger::overrides::Overrides;
-use synod_ledger::simulation::{Plan, SimulatedBlock};
+use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::ethereum::Authorization;
 use synod_types::transaction::Chain;

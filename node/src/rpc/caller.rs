@@ -59,7 +59,7 @@ pub(super) struct Socket {
     turns: [Semaphore; 4],
     /// How long a call waits for memory for its response. A client that reads nothing is disconnected within
     /// this time.
-    patience: Duration,
+    time_limit: Duration,
 }
 
 impl Socket {
@@ -73,7 +73,7 @@ impl Socket {
             batch: Semaphore::new(1),
             complex: Semaphore::new(TURNS),
             turns: std::array::from_fn(|_| Semaphore::new(TURNS)),
-            patience: limits.stall_timeout,
+            time_limit: limits.stall_timeout,
         }
     }
 }
@@ -98,10 +98,10 @@ impl Caller {
     /// A single call on a WebSocket waits, because the client may be reading earlier responses. A call in a
     /// batch fails immediately, because the batch's own responses may be using the budget.
     pub(super) async fn room(&self) -> Result<(), Refusal> {
-        let patience = self.socket.as_ref().filter(|_| !self.is_in_batch).map(|socket| socket.patience);
+        let time_limit = self.socket.as_ref().filter(|_| !self.is_in_batch).map(|socket| socket.time_limit);
         let begun = Instant::now();
         while !self.has_room() {
-            if patience.is_none_or(|patience| begun.elapsed() >= patience) {
+            if time_limit.is_none_or(|time_limit| begun.elapsed() >= time_limit) {
                 return Err(share_used());
             }
             tokio::time::sleep(PAUSE).await;

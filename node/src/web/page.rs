@@ -220,7 +220,10 @@ fn explore(view: &str, what: &str) -> Response {
 
 /// Responds to `/` when the explorer is disabled.
 pub(super) async fn off() -> (StatusCode, &'static str) {
-    (StatusCode::NOT_FOUND, "the explorer is disabled on this node: web.page = true in its node.toml turns it on\n")
+    (
+        StatusCode::NOT_FOUND,
+        "the explorer is disabled on this node: web.page = true in its node.toml turns it on\n",
+    )
 }
 
 fn host(headers: &HeaderMap) -> &str {
@@ -281,7 +284,10 @@ async fn calls(
         if let Some(error) = page.calls.get().and_then(|calls| calls.tab_limit_error(&pass)) {
             return error.map(axum::body::Body::new);
         }
-        return (StatusCode::FORBIDDEN, "this endpoint is only for the explorer: programs use the RPC port\n")
+        return (
+            StatusCode::FORBIDDEN,
+            "this endpoint is only for the explorer: programs use the RPC port\n",
+        )
             .into_response();
     }
     let may_send = page.may_send(headers);

@@ -15,7 +15,7 @@ use synod_ledger::state::{StateRead, View};
 use synod_ledger::testing::{account, genesis, key, signed, unsigned};
 use synod_ledger::{Ledger, MemoryHistory, Options};
 use synod_node::mempool::{
-    AccountState, AccountView, BlockRoom, ChainRules, Changed, NewTip, Origin, Pool, PoolLimits, Tip,
+    AccountState, AccountView, BlockCapacity, ChainRules, Changed, NewTip, Origin, Pool, PoolLimits, Tip,
 };
 use synod_types::amount::GWEI;
 use synod_types::hostile::Mutator;
@@ -155,7 +155,7 @@ impl Scene {
             }
         }
         let time = UnixMillis(self.ledger.head().time().0 + 2_000);
-        let transactions = self.pool.select(BlockRoom::of(&self.genesis), self.ledger.base_fee_at(time));
+        let transactions = self.pool.select(BlockCapacity::of(&self.genesis), self.ledger.base_fee_at(time));
         let proposal = Proposal { time, proposer: account(3), fee_recipient: account(3), transactions };
         let block = self.ledger.build(proposal, 0x207f_ffff).block;
         let executed = self.ledger.append(&block, &()).unwrap();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jsonrpsee_core::client::ClientT;
 use serde_json::{Value, json};
-use synod_api::client::{self, Patience, Url, WebSocket};
+use synod_api::client::{self, RequestTimeout, Url, WebSocket};
 use synod_types::address::{address_of, format_address};
 use synod_types::{Address, B256, Bytes, Gas, NativeTransaction, U256};
 use tokio::task::spawn_blocking;
@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 use crate::support::{RunningNode, folder_with, follower, genesis, key, miner, signed, transfer};
 
 /// The longest wait for a message.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 /// About 4,000 hashes for a block. Beside other tests, a miner at idle priority gets little time.
 const BITS: u32 = 0x1f0f_ffff;
 
@@ -36,7 +36,7 @@ async fn a_transfer_is_mined_and_survives_a_restart() {
     // A new block's work is recorded a moment after readers see the block.
     let is_deeper = |view: &Value| view["depth"].as_u64() > Some(1) && view["work_on_top"].is_string();
     let deeper = node.until("synod_transaction", vec![id.clone()], is_deeper);
-    let deeper = tokio::time::timeout(PATIENCE, deeper).await.expect("work on top of the block");
+    let deeper = tokio::time::timeout(TIMEOUT, deeper).await.expect("work on top of the block");
     assert!(deeper["work_on_top"].as_str().is_some_and(|work| work.len() > 2 && work != "0x0"), "{deeper}");
     let again = node.call("synod_submit", vec![raw]).await;
     assert_eq!((&again["outcome"], &again["id"]), (&json!("included"), &id));
@@ -182,9 +182,9 @@ async fn subscribed(address: SocketAddr, contract: &str) -> WebSocket {
     let call =
         client::request(1, "synod_subscribe", json!(["logs", { "filter": { "addresses": [contract] } }]));
     let subscribe = move || {
-        let mut socket = WebSocket::open(&Url::at(address, "/"), Patience::of(PATIENCE)).unwrap();
+        let mut socket = WebSocket::open(&Url::at(address, "/"), RequestTimeout::of(TIMEOUT)).unwrap();
         socket.send(&call).unwrap();
-        client::answer::<Value>(&socket.message(Patience::of(PATIENCE)).unwrap()).unwrap().unwrap();
+        client::answer::<Value>(&socket.message(RequestTimeout::of(TIMEOUT)).unwrap()).unwrap().unwrap();
         socket
     };
     spawn_blocking(subscribe).await.unwrap()
@@ -192,6 +192,6 @@ async fn subscribed(address: SocketAddr, contract: &str) -> WebSocket {
 
 /// The next text message.
 async fn message(mut socket: WebSocket) -> Value {
-    let text = spawn_blocking(move || socket.message(Patience::of(PATIENCE))).await.unwrap();
+    let text = spawn_blocking(move || socket.message(RequestTimeout::of(TIMEOUT))).await.unwrap();
     serde_json::from_slice(&text.unwrap()).unwrap()
 }

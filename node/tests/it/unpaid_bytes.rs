@@ -12,7 +12,7 @@ use synod_ledger::state::{StateRead, View};
 use synod_ledger::testing::{account, genesis, key, signed, unsigned};
 use synod_ledger::{Ledger, MemoryHistory, Options};
 use synod_node::mempool::{
-    AccountState, AccountView, BlockRoom, ChainRules, Changed, NewTip, Offers, Origin, Pool, PoolLimits,
+    AccountState, AccountView, BlockCapacity, ChainRules, Changed, NewTip, Offers, Origin, Pool, PoolLimits,
     Selection, Tip,
 };
 use synod_types::amount::{GWEI, SYN};
@@ -34,7 +34,7 @@ const DRAIN: Address = Address::repeat_byte(0xd0);
 /// The native account that pays for its transactions.
 const PAYER: u64 = 6;
 const PAYLOADS_IN_FLIGHT: usize = 4;
-const PAYLOAD: BlockRoom = BlockRoom { gas: Gas(10_000_000), bytes: 4_000, transactions: 100 };
+const PAYLOAD: BlockCapacity = BlockCapacity { gas: Gas(10_000_000), bytes: 4_000, transactions: 100 };
 
 #[test]
 fn a_single_proposer_orders_nothing_without_a_fee() {

@@ -10,7 +10,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::carry;
+use super::forward;
 use super::nodes::Nodes;
 use super::table::{Links, Table};
 use super::{Answer, Order};
@@ -19,7 +19,7 @@ use crate::plan::Link;
 /// The maximum length of a control command, in bytes.
 const LINE_LIMIT: usize = 64 * 1024;
 /// The timeout for a client to send its command.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// The interval at which the proxy checks that the network's directory still exists.
 const FOLDER_PAUSE: Duration = Duration::from_millis(200);
 
@@ -44,8 +44,8 @@ pub async fn serve(
 ) -> std::io::Result<()> {
     let (told, watched) = watch::channel(Links::new());
     for link in links {
-        let listener = carry::listen(link.listen).await?;
-        tokio::spawn(carry::accept(listener, link, watched.clone()));
+        let listener = forward::listen(link.listen).await?;
+        tokio::spawn(forward::accept(listener, link, watched.clone()));
     }
     let control = TcpListener::bind(("127.0.0.1", 0)).await?;
     listening(control.local_addr()?);
@@ -87,7 +87,7 @@ impl Controller {
         let mut line = String::new();
         let mut limited = BufReader::new(reader.take(LINE_LIMIT as u64));
         // A silent client must not block other clients.
-        if timeout(PATIENCE, limited.read_line(&mut line)).await.is_err() {
+        if timeout(TIMEOUT, limited.read_line(&mut line)).await.is_err() {
             return Ok(false);
         }
         let Ok(order) = serde_json::from_str::<Order>(&line) else { return Ok(false) };

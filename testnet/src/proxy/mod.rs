@@ -1,15 +1,15 @@
 //! The fault proxy: a process that injects faults into a test network. It does not need root privileges.
 //!
 //! If the network was created with `--faults`, all links between nodes pass through the proxy, which can cut,
-//! hold, delay and corrupt them ([`carry`]). The proxy also suspends, kills and restarts nodes, and writes
+//! hold, delay and corrupt them ([`forward`]). The proxy also suspends, kills and restarts nodes, and writes
 //! the fault settings that a node reads from its data directory ([`nodes`]). [`table`] tracks the active
 //! faults. A timed fault ends on time even if the command that began it has exited, and all faults end when
 //! the proxy exits.
 //!
 //! The proxy accepts commands as JSON lines on a loopback port ([`controller`]).
 
-mod carry;
 mod controller;
+mod forward;
 mod nodes;
 mod table;
 #[cfg(test)]
@@ -125,7 +125,7 @@ pub struct Answer {
 }
 
 /// The timeout for the proxy's response. The proxy may first have to wait for a killed node to exit.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Starts the fault proxy for the network in `root`, and returns its control address.
 ///
@@ -188,7 +188,7 @@ pub fn stop(control: SocketAddr) {
 pub fn command(control: SocketAddr, command: &Order) -> Result<Answer, TestnetError> {
     let failed = |error: std::io::Error| TestnetError::Proxy(error.to_string());
     let mut stream = TcpStream::connect_timeout(&control, Duration::from_secs(2)).map_err(failed)?;
-    stream.set_read_timeout(Some(PATIENCE)).map_err(failed)?;
+    stream.set_read_timeout(Some(TIMEOUT)).map_err(failed)?;
     let mut line = serde_json::to_string(command).expect("commands serialize");
     line.push('\n');
     stream.write_all(line.as_bytes()).map_err(failed)?;

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 
-use super::carry::Rng;
+use super::forward::Rng;
 use super::table::{NodeState, Table};
 use super::*;
 use crate::plan::Link;

@@ -35,7 +35,7 @@ use synod_ledger::verify::verify;
 use synod_node::driver::{
     RecordJournal as _, check_payload, footprint_of, payload_of, payload_room, proposal_of,
 };
-use synod_node::mempool::{BlockRoom, Offers, Origin, Selection};
+use synod_node::mempool::{BlockCapacity, Offers, Origin, Selection};
 use synod_types::committee::FaultModel;
 use synod_types::genesis::{Limits, Member, Ordering as Ordered};
 use synod_types::{
@@ -250,8 +250,8 @@ impl<R: Kept> MemberNode<R> {
     fn push(&mut self, block: &Block) {
         self.hashes.push(block.hash());
         if block.commitment.next_committee != B256::ZERO {
-self.ends.push(block.height().0);
-}
+            self.ends.push(block.height().0);
+        }
     }
 
     fn votes(&self) -> &Votes<R> {
@@ -477,7 +477,7 @@ impl<R: Kept> Node for MemberNode<R> {
 
     fn assemble(&mut self, wanted: Wanted) -> Option<Payload> {
         let ledger = &self.below.running().ledger;
-        let whole = BlockRoom::within(&ledger.next_rules().limits);
+        let whole = BlockCapacity::within(&ledger.next_rules().limits);
         let room = payload_room(whole, wanted.max_bytes, wanted.max_transactions);
         let base_fee = ledger.base_fee_at(wanted.wall.max(ledger.head().time()));
         let mut selected = self.below.pool.select_beyond(&self.offers, room, base_fee);

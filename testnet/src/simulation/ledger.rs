@@ -12,7 +12,7 @@ use synod_ledger::execution::{Proposal, intrinsic_gas};
 use synod_ledger::state::{StateRead, View};
 use synod_ledger::{AppendError, BlockHistory as _, Executed, Ledger, Options, VerifiedCache};
 use synod_node::mempool::{
-    AccountState, AccountView, BlockRoom, ChainRules, Changed, NewTip, Origin, Pool, PoolLimits, Tip,
+    AccountState, AccountView, BlockCapacity, ChainRules, Changed, NewTip, Origin, Pool, PoolLimits, Tip,
 };
 use synod_types::{Address, Block, BlockHash, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
@@ -318,7 +318,7 @@ impl synod_consensus::sim::Ledger for NodeLedger {
             self.submit(transfer, Origin::Network, template.time);
         }
         let base_fee = self.ledger().base_fee_at(template.time);
-        let transactions = self.pool.select(BlockRoom::of(&self.common.genesis), base_fee);
+        let transactions = self.pool.select(BlockCapacity::of(&self.common.genesis), base_fee);
         let proposal = Proposal {
             time: template.time,
             proposer: template.recipient,

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use synod_api::client::{self, HttpError, Patience, Pool, Url, http};
+use synod_api::client::{self, HttpError, Pool, RequestTimeout, Url, http};
 use synod_api::types::{
     AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView, CommitteeView,
     ErrorCode, EstimateView, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
@@ -135,8 +135,8 @@ impl Node {
     }
 
     /// Calls `synod_status` with a custom timeout, for a node that may hang.
-    pub fn status_within(&self, patience: Duration) -> Result<StatusView, CallError> {
-        self.call_within("synod_status", json!([]), patience)
+    pub fn status_within(&self, time_limit: Duration) -> Result<StatusView, CallError> {
+        self.call_within("synod_status", json!([]), time_limit)
     }
 
     /// Calls `synod_genesis`.
@@ -325,11 +325,11 @@ impl Node {
     }
 
     fn post(&self, method: &str, request: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
-        let patience = Patience::of(timeout).unless(self.interrupted());
+        let time_limit = RequestTimeout::of(timeout).unless(self.interrupted());
         match &self.pool {
-            Some(pool) => pool.post(self.url(), request, patience).map_err(|error| self.no_answer(error)),
+            Some(pool) => pool.post(self.url(), request, time_limit).map_err(|error| self.no_answer(error)),
             None => {
-                http::post(self.url(), request, patience).map_err(|error| self.no_answer_to(method, error))
+                http::post(self.url(), request, time_limit).map_err(|error| self.no_answer_to(method, error))
             }
         }
     }

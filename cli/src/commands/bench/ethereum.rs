@@ -21,7 +21,7 @@ use super::load::holders::{self, SEND, in_hex};
 use super::load::lane::{self, Item};
 use super::load::network::Network;
 use super::load::payers::{Terms, fund, nonce};
-use super::load::step::{PATIENCE, sleep_until};
+use super::load::step::{TIMEOUT, sleep_until};
 use super::{DiskSync, Figures, Micros, Scratch};
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
@@ -94,7 +94,7 @@ impl EthereumBench {
         std::thread::scope(|scope| {
             let submit = |items| {
                 scope.spawn(move || {
-                    lane::submit(&mut Connection::open(url)?, SEND, items, begun, begun + 20 * PATIENCE)
+                    lane::submit(&mut Connection::open(url)?, SEND, items, begun, begun + 20 * TIMEOUT)
                 })
             };
             let sending: Vec<_> = lanes.iter().map(Vec::as_slice).map(submit).collect();
@@ -144,7 +144,7 @@ fn deploy(
     let token = synod_vm::create_address(&from, 0);
     let mut items = vec![signed(owner, 0, None, token_data(1_000), terms)];
     items.extend((1..EACH).map(|nonce| signed(owner, nonce, Some(token), data.clone(), terms)));
-    lane::submit(connection, SEND, &items, Instant::now(), Instant::now() + PATIENCE)?;
+    lane::submit(connection, SEND, &items, Instant::now(), Instant::now() + TIMEOUT)?;
     let search = json!([{ "address": token, "fromBlock": "earliest" }]);
     until("the token's events", || {
         Ok(connection.call::<Vec<Value>>("eth_getLogs", search.clone())?.len() == items.len())
@@ -162,8 +162,8 @@ fn signed(key: &EthereumKey, nonce: u64, to: Option<Address>, data: Bytes, terms
 fn until(what: &str, mut holds: impl FnMut() -> Outcome<bool>) -> Outcome<Duration> {
     let begun = Instant::now();
     while !holds()? {
-        if begun.elapsed() > PATIENCE {
-            return Err(Failure::failed("bench", format!("waited {PATIENCE:?} for {what}")));
+        if begun.elapsed() > TIMEOUT {
+            return Err(Failure::failed("bench", format!("waited {TIMEOUT:?} for {what}")));
         }
         sleep_until(Instant::now() + PAUSE)?;
     }

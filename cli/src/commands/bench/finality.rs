@@ -27,7 +27,7 @@ use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
 /// The timeout for one transfer to become final.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval between checks for finality. It does not affect accuracy, because each notification is
 /// timestamped on arrival.
 const PAUSE: Duration = Duration::from_micros(200);
@@ -174,8 +174,8 @@ impl Member {
             if let Some(settled) = settled {
                 return Ok(settled.at);
             }
-            if begun.elapsed() > PATIENCE {
-                let message = format!("a transfer is not final after {PATIENCE:?}");
+            if begun.elapsed() > TIMEOUT {
+                let message = format!("a transfer is not final after {TIMEOUT:?}");
                 return Err(Failure::failed("bench", message));
             }
             std::thread::sleep(PAUSE);

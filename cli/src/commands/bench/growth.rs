@@ -22,7 +22,7 @@ use crate::client::locate::Located;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Measure a node's startup time, memory, disk use and reads with a long chain and many accounts
 ///
@@ -183,7 +183,7 @@ fn start_node(folder: &Path, url: &str) -> Outcome<(Duration, u64)> {
     let begun = Instant::now();
     let mut node = Killed(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().map_err(failed)?);
     while client.status().is_err() {
-        if node.0.try_wait().map_err(failed)?.is_some() || begun.elapsed() > PATIENCE {
+        if node.0.try_wait().map_err(failed)?.is_some() || begun.elapsed() > TIMEOUT {
             return Err(failed("the node did not start"));
         }
         client.pause(Duration::from_millis(5))?;

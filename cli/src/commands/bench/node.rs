@@ -33,7 +33,7 @@ use synod_api::client::Url;
 /// The account that receives the mining rewards.
 const MINER: Address = Address::repeat_byte(9);
 /// The timeout for the node to start mining or to provide its first block template.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// The time between two solutions. Block times are whole seconds, and must be later than the median of the last
 /// eleven blocks. With more than five blocks per second, a template would have to wait for the clock.
 const BETWEEN_SOLUTIONS: Duration = Duration::from_millis(250);
@@ -186,7 +186,7 @@ impl Started {
         let mut template = loop {
             match self.client.template(MINER, None) {
                 Ok(template) => break template,
-                Err(error) if begun.elapsed() > PATIENCE => return Err(error.into()),
+                Err(error) if begun.elapsed() > TIMEOUT => return Err(error.into()),
                 Err(_) => self.client.pause(Duration::from_millis(20))?,
             }
         };
@@ -218,7 +218,7 @@ impl Started {
     fn until_it_mines(&self) -> Outcome<()> {
         let begun = Instant::now();
         while self.client.status()?.mining.is_none_or(|mining| mining.hash_rate == 0) {
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > TIMEOUT {
                 return Err(Failure::failed("bench", "the node did not begin to mine in time".to_owned()));
             }
             self.client.pause(Duration::from_millis(100))?;

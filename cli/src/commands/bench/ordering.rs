@@ -10,8 +10,8 @@
 //! - [`all`] compares all protocols under the same load, in a table and a chart.
 
 mod all;
-mod beside;
 mod gap;
+mod other_systems;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -43,7 +43,7 @@ const LANES: u32 = 32;
 // The maximum number of payloads per call. More would exceed the request size limit (RPC-1).
 const CALL: usize = 1_000;
 /// The timeout for payloads that are still in flight when a load step ends.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Measure how fast a committee orders opaque payloads of 512 bytes
 #[derive(Debug, Args)]
@@ -61,7 +61,7 @@ pub(crate) struct OrderingBench {
     #[arg(long, value_name = "FILE", requires = "all")]
     svg: Option<PathBuf>,
     #[command(flatten)]
-    beside: beside::Beside,
+    beside: other_systems::OtherSystems,
     /// Afterwards, kill the leader under load and measure how long finality stalls
     #[arg(long)]
     kill_leader: bool,
@@ -183,7 +183,7 @@ struct Line<'a> {
     at: usize,
     connection: Connection,
     /// True if a failed connection should be retried with the other members.
-    goes_on: bool,
+    keep_running: bool,
 }
 
 impl Line<'_> {
@@ -193,7 +193,7 @@ impl Line<'_> {
             self.at = (self.at + 1) % self.urls.len();
             tries -= 1;
             match Connection::open(&self.urls[self.at]) {
-                Err(failure) if !self.goes_on || tries == 0 => return Err(failure),
+                Err(failure) if !self.keep_running || tries == 0 => return Err(failure),
                 Err(_) => {}
                 Ok(connection) => {
                     self.connection = connection;
@@ -311,7 +311,7 @@ impl OrderingBench {
                     let leader = members.leader;
                     scope.spawn(move || {
                         let connection = Connection::open(&urls[leader])?;
-                        let mut line = Line { urls, at: leader, connection, goes_on: false };
+                        let mut line = Line { urls, at: leader, connection, keep_running: false };
                         match load {
                             Load::PerSecond(rate) => by_the_clock(&mut line, lane, lanes, rate, window),
                             Load::InFlight(number) => {
@@ -447,7 +447,7 @@ fn by_the_clock(line: &mut Line<'_>, lane: u32, lanes: u32, rate: u32, window: W
         let waiting = (0..CALL as u64).map(|more| due(done.sent + more));
         let waiting: Vec<Instant> = waiting.take_while(|due| *due <= now && *due < window.to).collect();
         done.send(line, lane, &waiting, window)?;
-        late = Instant::now() > window.to + PATIENCE;
+        late = Instant::now() > window.to + TIMEOUT;
     }
     Ok(done)
 }
@@ -483,7 +483,7 @@ impl Lane {
         loop {
             go_on()?;
             let answer = match line.connection.post(&body) {
-                Err(_) if line.goes_on && Instant::now() < window.to + PATIENCE => {
+                Err(_) if line.keep_running && Instant::now() < window.to + TIMEOUT => {
                     line.ask_the_next()?;
                     continue;
                 }
@@ -497,7 +497,7 @@ impl Lane {
             let refusal = answer["error"].to_string();
             // After `not_ready`, another member may be the leader. After `busy`, retry with the same member.
             let is_elsewhere = refusal.contains("\"not_ready\"");
-            if !(is_elsewhere || refusal.contains("\"busy\"")) || Instant::now() > window.to + PATIENCE {
+            if !(is_elsewhere || refusal.contains("\"busy\"")) || Instant::now() > window.to + TIMEOUT {
                 return Err(Failure::failed("bench", format!("the node rejected a payload: {refusal}")));
             }
             if is_elsewhere {

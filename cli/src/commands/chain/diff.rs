@@ -89,7 +89,7 @@ struct Holding {
 }
 
 /// One of the two compared nodes, with the chain tip that it had when the command started.
-struct Side {
+struct ComparedNode {
     name: String,
     node: Node,
     height: Height,
@@ -98,8 +98,8 @@ struct Side {
 
 impl Diff {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let left = Side::new(&self.left, context)?;
-        let right = Side::new(&self.right, context)?;
+        let left = ComparedNode::new(&self.left, context)?;
+        let right = ComparedNode::new(&self.right, context)?;
         let hashes = (left.node.status().settle()?.genesis_hash, right.node.status().settle()?.genesis_hash);
         if hashes.0 != hashes.1 {
             return Err(Failure::new(
@@ -132,7 +132,7 @@ impl Diff {
     }
 }
 
-impl Side {
+impl ComparedNode {
     fn new(text: &str, context: &Context) -> Outcome<Self> {
         let (name, located) = locate_named(text, &context.home()?, &context.access)?;
         let node = Node::new(located);
@@ -171,7 +171,7 @@ impl Side {
     }
 }
 
-fn compare(left: &Side, right: &Side) -> Outcome<Difference> {
+fn compare(left: &ComparedNode, right: &ComparedNode) -> Outcome<Difference> {
     let common = last_common(left, right)?;
     let first_left = left.first_block_after(common.height)?;
     let first_right = right.first_block_after(common.height)?;
@@ -188,7 +188,7 @@ fn compare(left: &Side, right: &Side) -> Outcome<Difference> {
     let touched: Vec<Address> = touched.into_iter().take(ACCOUNTS_LOOKED_AT).collect();
     let mut accounts = Vec::new();
     for address in &touched {
-        let holds = |side: &Side, at: Height| {
+        let holds = |side: &ComparedNode, at: Height| {
             side.node.account_at(*address, BlockReference::Height(at)).settle().map(Holding::from)
         };
         let left = holds(left, at_left)?;
@@ -212,7 +212,7 @@ fn compare(left: &Side, right: &Side) -> Outcome<Difference> {
 }
 
 /// Returns the highest block that both nodes have in common, which may be the genesis block.
-fn last_common(left: &Side, right: &Side) -> Outcome<BlockView> {
+fn last_common(left: &ComparedNode, right: &ComparedNode) -> Outcome<BlockView> {
     let mut agreed = 0;
     let mut parted = left.height.0.min(right.height.0) + 1;
     while agreed + 1 < parted {

@@ -166,7 +166,7 @@ impl fmt::Display for Shown {
 /// Returns a message with advice for each pair of running members that remain disconnected.
 ///
 /// Members report their connections about once a second, and dial each other within seconds of a start or a
-/// committee change. This function therefore polls until all members are connected or `patience` expires. A
+/// committee change. This function therefore polls until all members are connected or `time_limit` expires. A
 /// new epoch starts without reports, so it also waits for every member to report. That wait is limited to
 /// `reports`, because a member may be down.
 ///
@@ -174,7 +174,7 @@ impl fmt::Display for Shown {
 /// Fails if `ask` fails.
 pub(crate) fn members_that_stay_apart(
     mut ask: impl FnMut() -> Outcome<CommitteeView>,
-    patience: Duration,
+    time_limit: Duration,
     reports: Duration,
 ) -> Outcome<Vec<String>> {
     let begun = Instant::now();
@@ -183,7 +183,7 @@ pub(crate) fn members_that_stay_apart(
         let apart = members_apart(&view);
         let waited = begun.elapsed();
         let is_known = waited >= reports || view.members.iter().all(|member| member.connected_to.is_some());
-        if waited >= patience || apart.is_empty() && is_known {
+        if waited >= time_limit || apart.is_empty() && is_known {
             return Ok(apart);
         }
         std::thread::sleep(PAUSE);

@@ -11,7 +11,7 @@ use synod_types::{Bytes, U256};
 
 use super::{Asked, ContractSession, Found, Target};
 use crate::client::Settle;
-use crate::commands::wallet::trial::{no_code, runs_code};
+use crate::commands::wallet::dry_run::{no_code, runs_code};
 use crate::context::Context;
 use crate::contract::interface::functions;
 use crate::contract::show;

@@ -29,7 +29,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The number of recent blocks that each poll reads again, to detect events removed by a reorganisation.
 const AGAIN: u64 = 24;
 /// The number of consecutive failed polls that `--follow` tolerates before it exits.
-const PATIENCE: u32 = 120;
+const RETRY_LIMIT: u32 = 120;
 
 /// Show a contract's events
 ///
@@ -153,7 +153,7 @@ impl Watch<'_> {
             match self.show(from, None, &mut shown) {
                 Ok(now) => (tip, silent) = (now, 0),
                 Err(CallError::Interrupted) => return Ok(()),
-                Err(error) if silent == PATIENCE => return Err(error.into()),
+                Err(error) if silent == RETRY_LIMIT => return Err(error.into()),
                 Err(_) => silent += 1,
             }
         }

@@ -9,9 +9,9 @@ use synod_types::{Bytes, U256};
 
 use super::ContractSession;
 use super::line::EventLine;
+use crate::commands::wallet::dry_run::Trial;
 use crate::commands::wallet::intent::{Intent, Reference, SendOptions};
 use crate::commands::wallet::payment::{Paid, Payment, Sent};
-use crate::commands::wallet::trial::Trial;
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};

@@ -17,7 +17,7 @@ use crate::output::{shell_word, shown};
 
 /// The grace period in which members may connect to each other before the doctor reports them as
 /// disconnected.
-const ACQUAINTANCE: Duration = Duration::from_secs(3);
+const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(3);
 
 /// Checks whether the committee can process transactions, and how many more faults it tolerates.
 ///
@@ -48,7 +48,7 @@ pub(super) fn examine(
     let is_witness = |name: &str| witnesses.iter().any(|witness| witness.name == name);
     if !view.members.iter().all(|member| is_witness(&member.name)) {
         let ask = || answering.node.validators().settle();
-        warnings.extend(members_that_stay_apart(ask, ACQUAINTANCE, Duration::ZERO)?);
+        warnings.extend(members_that_stay_apart(ask, CONNECT_GRACE_PERIOD, Duration::ZERO)?);
     }
     let liars = liars(context, &view, status, &answering.node.evidence().unwrap_or_default());
     warnings.splice(

@@ -14,7 +14,7 @@ use crate::reach::{ASK_FOR_BLOCKS, left_behind};
 
 /// The number of target block intervals without a block after which the chain counts as stuck. By chance
 /// alone, only one gap in 22,000 is this long.
-const PATIENCE: u64 = 10;
+const STALL_SPACINGS: u64 = 10;
 /// The multiple of the target block interval above which the doctor reports too little hash power.
 const SLOW: u64 = 3;
 /// The number of recent blocks used to estimate the network's hash power.
@@ -96,7 +96,7 @@ pub(super) fn examine(
     let height = status.head.height;
     let age = now.saturating_sub(status.head.time.seconds());
     // Time that a test network skipped does not count, because nobody could mine during it.
-    if age.min(now.saturating_sub(time.moved_to.seconds())) <= spacing.saturating_mul(PATIENCE) {
+    if age.min(now.saturating_sub(time.moved_to.seconds())) <= spacing.saturating_mul(STALL_SPACINGS) {
         let sentence = match height.0 {
             0 => format!("the chain has just begun and has no block yet; one is expected every {spacing} s"),
             _ if status.head.time < time.moved_to => {

@@ -4,7 +4,7 @@
 //! the node is catching up, whether it is ready, and whether blocks arrive. If no blocks arrive, it
 //! determines why.
 //!
-//! - [`roll`] queries all known nodes and compares their responses.
+//! - [`survey`] queries all known nodes and compares their responses.
 //! - [`folders`] reads evidence from the data directories of the local network.
 //! - [`mined`] has the checks for proof-of-work networks.
 //! - [`committee`] has the checks for committee networks.
@@ -12,7 +12,7 @@
 mod committee;
 mod folders;
 mod mined;
-mod roll;
+mod survey;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -81,7 +81,7 @@ impl Doctor {
         warnings.extend(reach::warning(status).map(str::to_owned));
         let reach = reach::sentence(status);
         let names = members(&answering);
-        let witnesses = roll::call(context, &answering, &names, &mut warnings)?;
+        let witnesses = survey::query_all(context, &answering, &names, &mut warnings)?;
         let now = now();
         let mut found = of_network(&witnesses, &names, now);
         let is_down =
@@ -103,12 +103,11 @@ impl Doctor {
         warnings.extend(others.map(|one| format!("{}; {}", one.sentence, one.hint)));
         let history_from = history_from(&witnesses, status);
         if history_from > 1 {
-
-warnings.push(format!(
+            warnings.push(format!(
 "the queried nodes have the history from block {history_from} on; earlier blocks may be on other \
  nodes, or in the history/ directory of a node that skipped ahead to a snapshot"
 ));
-}
+        }
         let examined = match &illness {
             Some(illness) => Err(ill_of(illness)),
             None if has_committee(status) => {

@@ -1,7 +1,7 @@
 //! `synod join` creates a node's data directory from an invitation, and runs the node.
 //!
 //! - [`report`] prints the network summary and the node's progress.
-//! - [`wallet`] points the wallet at the new node.
+//! - [`joined_node`] points the wallet at the new node.
 
 mod report;
 

@@ -14,7 +14,7 @@ use crate::wallet::draft::Wei;
 /// The number of recent account history entries that are scanned for mining rewards.
 const ITEMS: u32 = 1_000;
 /// The timeout for the status request that checks whether a node is responsive.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An account's mining rewards on the best chain. Orphaned blocks do not count.
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -41,7 +41,7 @@ impl Earnings {
     /// Queries a node for the earnings of `account`. Returns `None` if the node does not respond or is on a
     /// different network.
     pub(crate) fn ask(node: &Node, genesis: B256, account: Address) -> Option<Self> {
-        let status = node.status_within(PATIENCE).ok().filter(|status| status.genesis_hash == genesis)?;
+        let status = node.status_within(TIMEOUT).ok().filter(|status| status.genesis_hash == genesis)?;
         let fact = |name: &str| status.facts.get(name)?.parse::<u64>().ok();
         let immature = node.account(account).ok()?.immature;
         let page = node.history(account, None, ITEMS, HistoryKinds::Balance).ok()?;

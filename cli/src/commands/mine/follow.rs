@@ -76,7 +76,7 @@ impl Follower<'_> {
                 Err(CallError::Interrupted) => return,
                 Err(error) => {
                     current = None;
-                    failures = failures + 1;
+                    failures += 1;
                     let failed = at;
                     at = (at + 1) % self.nodes.len();
                     self.events.send(Event::NoTemplate(failed, error))

@@ -1,13 +1,13 @@
 //! `synod mine` is a standalone miner that gets its work from a node over RPC.
 //!
 //! - [`follow`] runs a thread that long-polls the first responsive node for block templates.
-//! - [`dig`] is the main loop, which feeds the mining threads, submits their solutions and prints progress.
+//! - [`main_loop`] is the main loop, which feeds the mining threads, submits their solutions and prints progress.
 //! - [`report`] defines the output.
 //! - [`earnings`] sums the account's rewards.
 
-mod dig;
 pub(super) mod earnings;
 mod follow;
+mod main_loop;
 mod report;
 
 use std::sync::atomic::Ordering;
@@ -19,9 +19,9 @@ use synod_node::miner::{Kernel, Miner, Settings, Share};
 use synod_types::B256;
 use synod_types::address::format_address;
 
-use self::dig::Dig;
 use self::earnings::Earnings;
 use self::follow::{Event, Follower};
+use self::main_loop::MiningLoop;
 use self::report::Started;
 use crate::client::{Node, interrupt};
 use crate::context::Context;
@@ -116,13 +116,13 @@ impl Mine {
             scope.spawn(|| follow_status(&nodes, genesis_hash, statuses));
             let follower = Follower { nodes: &nodes, genesis_hash, reward_to, events };
             scope.spawn(move || follower.run());
-            let mut dig = Dig::new(context, &nodes, &miner, reward_to);
-            dig.note_status(&session.node, &session.status);
-            let outcome = dig.run(&received, self.blocks);
+            let mut mining_loop = MiningLoop::new(context, &nodes, &miner, reward_to);
+            mining_loop.note_status(&session.node, &session.status);
+            let outcome = mining_loop.run(&received, self.blocks);
             // Stop the polling threads, whose requests watch this flag.
             interrupt::flag().store(true, Ordering::Relaxed);
             drop(received);
-            outcome.map(|()| dig.sum())
+            outcome.map(|()| mining_loop.sum())
         })?;
         // Clear the flag, or it would also cancel the final earnings request.
         interrupt::flag().store(false, Ordering::Relaxed);

@@ -65,7 +65,7 @@ pub(super) struct Stale {
 
 /// The miner's periodic progress report.
 #[derive(Debug, Serialize)]
-pub(super) struct Going {
+pub(super) struct MiningProgress {
     pub(super) event: &'static str,
     /// The combined rate of all mining threads, in hashes per second.
     pub(super) hash_rate: u64,
@@ -132,7 +132,7 @@ impl Display for Stale {
     }
 }
 
-impl Display for Going {
+impl Display for MiningProgress {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}, {} accepted, {} stale", hash_rate(self.hash_rate), self.accepted, self.stale)?;
         if let Some(seconds) = self.expected_seconds {

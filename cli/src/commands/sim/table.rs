@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_consensus::sim::mutants::{Fate, MUTANTS, Mutant, hunt};
+use synod_consensus::sim::mutants::{MUTANTS, Mutant, MutantOutcome, hunt};
 use synod_consensus::sim::{Options, Subject, committee};
 use synod_testnet::simulation::mutants as whole_nodes;
 
@@ -26,13 +26,14 @@ pub(super) fn print(subject: Subject, context: &Context) -> Outcome<()> {
     for (prey, template) in preys(subject) {
         progress.say(prey.id.to_owned());
         let clock = Clock::start();
-        let fate = hunt(prey, &template, &simulate, |_| clock.spent() < LIMIT);
-        fates.push(Hunted { fate, cpu_seconds: clock.spent().as_secs_f64() });
+        let outcome = hunt(prey, &template, &simulate, |_| clock.spent() < LIMIT);
+        fates.push(Hunted { outcome, cpu_seconds: clock.spent().as_secs_f64() });
     }
     drop(progress);
-    let is_alive = |hunted: &Hunted| hunted.fate.oracle.is_none() || hunted.cpu_seconds > LIMIT.as_secs_f64();
+    let is_alive =
+        |hunted: &Hunted| hunted.outcome.oracle.is_none() || hunted.cpu_seconds > LIMIT.as_secs_f64();
     let survivors: Vec<String> =
-        fates.iter().filter(|hunted| is_alive(hunted)).map(|hunted| hunted.fate.mutant.clone()).collect();
+        fates.iter().filter(|hunted| is_alive(hunted)).map(|hunted| hunted.outcome.mutant.clone()).collect();
     context.output.result(&Table { fates });
     if survivors.is_empty() {
         return Ok(());
@@ -70,7 +71,7 @@ struct Table {
 #[derive(Serialize)]
 struct Hunted {
     #[serde(flatten)]
-    fate: Fate,
+    outcome: MutantOutcome,
     cpu_seconds: f64,
 }
 
@@ -81,12 +82,12 @@ impl fmt::Display for Table {
             "{:<26} {:<9} {:>5} {:>6}  {:<64} shown by",
             "mutant", "caught by", "seeds", "CPU s", "what is wrong"
         )?;
-        for Hunted { fate, cpu_seconds } in &self.fates {
-            let oracle = fate.oracle.as_deref().unwrap_or("SURVIVED");
-            let shown_by = fate.shown_by.as_deref().unwrap_or("");
-            let seeds = fate.seeds;
-            let mutant = &fate.mutant;
-            let meaning = &fate.meaning;
+        for Hunted { outcome, cpu_seconds } in &self.fates {
+            let oracle = outcome.oracle.as_deref().unwrap_or("SURVIVED");
+            let shown_by = outcome.shown_by.as_deref().unwrap_or("");
+            let seeds = outcome.seeds;
+            let mutant = &outcome.mutant;
+            let meaning = &outcome.meaning;
             writeln!(
                 formatter,
                 "{mutant:<26} {oracle:<9} {seeds:>5} {cpu_seconds:>6.2}  {meaning:<64} {shown_by}"

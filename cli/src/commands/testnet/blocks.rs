@@ -36,7 +36,7 @@ const COMMITTEE_LOOK: Duration = Duration::from_millis(2);
 /// The polling interval while waiting for a mined block.
 const MINED_LOOK: Duration = Duration::from_millis(100);
 /// The timeout for a committee to produce one block.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Produce blocks on an idle network
 ///
@@ -100,8 +100,8 @@ fn included(session: &Session, record: &Signed) -> Outcome<u64> {
         if let (TransactionStatus::Included, true, Some(height)) = (view.status, view.settled, view.height) {
             return Ok(height.0);
         }
-        if begun.elapsed() > PATIENCE {
-            let message = format!("no block was produced for {} s", PATIENCE.as_secs());
+        if begun.elapsed() > TIMEOUT {
+            let message = format!("no block was produced for {} s", TIMEOUT.as_secs());
             return Err(Failure::new(Exit::Indeterminate, "no_block", message)
                 .hint("run `synod doctor` to find the cause")
                 .details(serde_json::json!({"id": record.id.to_string()})));

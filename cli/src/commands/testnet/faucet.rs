@@ -11,9 +11,9 @@ use synod_types::{Bytes, U256};
 
 use super::payer::payer;
 use crate::client::Settle;
+use crate::commands::wallet::dry_run::{Trial, runs_code};
 use crate::commands::wallet::intent::{Intent, SendOptions};
 use crate::commands::wallet::payment::{Paid, Payment, WaitOptions};
-use crate::commands::wallet::trial::{Trial, runs_code};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::Wei;

@@ -127,7 +127,7 @@ fn testnet(context: &Context) -> Outcome<Testnet> {
 
 /// Fails if any node denies RPC access, so that an attack or a soak test does not start without valid tokens.
 fn admitted<'a>(testnet: &'a Testnet, context: &Context) -> Outcome<&'a Testnet> {
-    for answer in nodes::ask_all(&testnet.endpoints().map_err(failure)?.nodes, nodes::PATIENCE, context)? {
+    for answer in nodes::ask_all(&testnet.endpoints().map_err(failure)?.nodes, nodes::TIMEOUT, context)? {
         if let Err(CallError::Denied(failure)) = answer {
             return Err(failure);
         }

@@ -22,7 +22,7 @@ use crate::failure::{Failure, Outcome};
 use crate::output::{count, shown};
 
 /// The timeout for a status request whose response a command needs in order to proceed.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Show the state of every node
 #[derive(Debug, Args)]
@@ -227,7 +227,7 @@ pub(super) fn statuses(
     context: &Context,
 ) -> Outcome<Vec<(Endpoint, StatusView)>> {
     let nodes: Vec<Endpoint> = nodes.into_iter().collect();
-    let answers = ask_all(&nodes, PATIENCE, context)?;
+    let answers = ask_all(&nodes, TIMEOUT, context)?;
     Ok(nodes.into_iter().zip(answers).filter_map(|(node, answer)| Some((node, answer.ok()?))).collect())
 }
 

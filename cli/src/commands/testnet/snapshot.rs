@@ -64,7 +64,7 @@ impl Snapshot {
             return Ok(());
         }
         let Some(name) = self.name else { return list(testnet, context) };
-        let beside = beside(testnet, context)?;
+        let beside = wallet_paths(testnet, context)?;
         let (saved, ended_faults) = name_ended(testnet, context, || {
             let _progress = context.output.progress("copying the nodes' files");
             testnet.save(&name, &scope(&beside)).map_err(failure)
@@ -76,7 +76,7 @@ impl Snapshot {
 
 impl Restore {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        let beside = beside(testnet, context)?;
+        let beside = wallet_paths(testnet, context)?;
         let before = testnet.endpoints().ok();
         let ((saved, started), ended_faults) = name_ended(testnet, context, || {
             let _progress = context.output.progress("restoring the snapshot");
@@ -99,7 +99,7 @@ pub(super) fn scope(beside: &[PathBuf]) -> Scope<'_> {
 ///
 /// If these files were newer than the restored chain, the wallet would repeat payments, and could use one
 /// contract's ABI for a different contract at the same address.
-pub(super) fn beside(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBuf>> {
+pub(super) fn wallet_paths(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBuf>> {
     let endpoints = read_endpoints(testnet.root()).map_err(failure)?;
     let genesis_hash = endpoints.genesis_hash.parse().map_err(|_| {
         let path = testnet.root().join("endpoints.json");

@@ -7,7 +7,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::types::StatusView;
 use synod_testnet::network::Testnet;
-use synod_testnet::process::{PATIENCE, running_pid};
+use synod_testnet::process::{TIMEOUT, running_pid};
 use synod_types::UnixMillis;
 
 use super::failure;
@@ -67,7 +67,7 @@ impl Time {
         while self.by.is_some()
             && let Some(name) = first_below(ahead_ms)?
         {
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > TIMEOUT {
                 return Err(Failure::failed(
                     "too_slow",
                     format!("the time was moved, but {name} has not applied the change"),

@@ -132,7 +132,10 @@ impl Up {
             "other_options",
             format!("the network runs on port {has}, so {flag} {port} cannot be applied"),
         )
-        .hint(format!("restart the network, which keeps its chain: synod testnet down && synod testnet up {}", all.join(" "))))
+        .hint(format!(
+            "restart the network, which keeps its chain: synod testnet down && synod testnet up {}",
+            all.join(" ")
+        )))
     }
 
     /// Rejects flags that conflict with the committee's current consensus protocol or chain rules. A

@@ -20,12 +20,12 @@ use crate::output::{in_quotes, quoted, shown};
 use crate::wallet::password::PasswordSource;
 
 /// The maximum time to wait for a new epoch to start, or for a verifiable committee.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// The polling interval while waiting for a new epoch to start.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The current committee and its quorum size, with the node session that reported them.
-pub(super) struct Standing {
+pub(super) struct CurrentCommittee {
     pub(super) session: Session,
     pub(super) record: EpochRecord,
     pub(super) quorum: usize,
@@ -48,7 +48,7 @@ pub(super) struct Approvers {
     member_password_file: Option<PathBuf>,
 }
 
-impl Standing {
+impl CurrentCommittee {
     /// Queries the node for the current committee. If that committee's epoch is ending, waits briefly for the
     /// next one.
     ///
@@ -59,7 +59,7 @@ impl Standing {
         let begun = Instant::now();
         loop {
             let view = Self::committee(&session)?;
-            if !view.ends || begun.elapsed() > PATIENCE {
+            if !view.ends || begun.elapsed() > TIMEOUT {
                 return Self::of(session, view);
             }
             session.node.pause(PAUSE).settle()?;
@@ -73,7 +73,7 @@ impl Standing {
         loop {
             let Checked { value, check } = session.node.checked_validators()?;
             match check {
-                Check::Unproven(reason) if begun.elapsed() > PATIENCE => return Err(not_checked(&reason)),
+                Check::Unproven(reason) if begun.elapsed() > TIMEOUT => return Err(not_checked(&reason)),
                 Check::Unproven(_) => session.node.pause(PAUSE)?,
                 _ => return Ok(value),
             }
@@ -95,7 +95,7 @@ impl Standing {
     /// alone could report the committee of a past epoch.
     ///
     /// # Errors
-    /// Fails in the same cases as [`Standing::ask`], and if no quorum responds.
+    /// Fails in the same cases as [`CurrentCommittee::ask`], and if no quorum responds.
     pub(super) fn ask_quorum(context: &Context) -> Outcome<Self> {
         let begun = Instant::now();
         loop {
@@ -105,7 +105,7 @@ impl Standing {
             if view.height >= known && !view.ends {
                 return Self::of(session, view);
             }
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > TIMEOUT {
                 let message = format!("epoch {} has ended, but the next one has not begun yet", view.epoch);
                 return Err(Failure::failed("epoch_ends", message).hint("try again"));
             }
@@ -237,14 +237,14 @@ impl Approvers {
     pub(super) fn approve(
         &self,
         context: &Context,
-        standing: &Standing,
+        current: &CurrentCommittee,
         signed: &mut SignedChange,
         what: &str,
     ) -> Outcome<()> {
         if !self.folders.is_empty() {
             context.output.note(format_args!("signing: {what}"));
         }
-        let testnet = standing.session.network.testnet;
+        let testnet = current.session.network.testnet;
         let folders = match self.folders.is_empty() && testnet {
             true => local_folders(context)?,
             false => self.folders.clone(),
@@ -258,7 +258,7 @@ impl Approvers {
             let Some(key) = key else {
                 return Err(failed(format!("{} has no validator.key", folder.display())));
             };
-            let is_member = signed.approve(&standing.record, standing.genesis(), &key);
+            let is_member = signed.approve(&current.record, current.genesis(), &key);
             if !is_member && !self.folders.is_empty() {
                 return Err(failed(format!("the key in {} belongs to no member", folder.display())));
             }

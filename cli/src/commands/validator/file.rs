@@ -12,10 +12,10 @@ use synod_types::committee::{CHANGE_LIMIT, CommitteeChange, Member, SignedChange
 use synod_types::hash::sha256;
 
 use super::amend::consequences::Amended;
-use super::carry::CarryOptions;
-use super::change::{Approvers, Standing, ordering_of, refused};
-use super::fate::{is_foreign, unless_pending};
+use super::change::{Approvers, CurrentCommittee, ordering_of, refused};
+use super::change_status::{is_foreign, unless_pending};
 use super::ready::{self, Force};
+use super::submission::SubmissionOptions;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{quoted, shell_word};
@@ -39,7 +39,7 @@ pub(crate) struct Submit {
     #[command(flatten)]
     force: Force,
     #[command(flatten)]
-    carry: CarryOptions,
+    submission: SubmissionOptions,
 }
 
 /// The summary printed after a change file has been written.
@@ -56,38 +56,38 @@ struct Written {
 
 impl Sign {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let standing = Standing::ask(context)?;
-        let mut signed = read(&self.file, &standing)?;
-        let what = difference(&standing, &signed)?;
+        let current = CurrentCommittee::ask(context)?;
+        let mut signed = read(&self.file, &current)?;
+        let what = difference(&current, &signed)?;
         // Only warn here. Members can still be started or upgraded before `submit`, which enforces the check.
-        match ready::check(context, &standing, &signed.change, Force::default(), false) {
+        match ready::check(context, &current, &signed.change, Force::default(), false) {
             Err(failure) if failure.exit() != Exit::Interrupted => context.output.warning(failure),
             checked => checked?,
         }
-        self.approvers.approve(context, &standing, &mut signed, &what)?;
-        write(context, &self.file, &standing, &signed, &what)
+        self.approvers.approve(context, &current, &mut signed, &what)?;
+        write(context, &self.file, &current, &signed, &what)
     }
 }
 
 impl Submit {
-    /// Resumes an earlier, unreported submission of the same change file. See [`CarryOptions::resume`].
+    /// Resumes an earlier, unreported submission of the same change file. See [`SubmissionOptions::resume`].
     pub(super) fn resume(&mut self, context: &Context) -> Outcome<bool> {
         let change = codec::encode(&parse(&self.file)?.change);
-        self.carry.resume(context, format!("submit {}", sha256(&[&change])))
+        self.submission.resume(context, format!("submit {}", sha256(&[&change])))
     }
 
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let standing = Standing::ask(context)?;
-        let signed = read(&self.file, &standing)?;
-        let what = difference(&standing, &signed)?;
-        ready::check(context, &standing, &signed.change, self.force, true)?;
-        self.carry.carry(context, &standing, &signed, &what)
+        let current = CurrentCommittee::ask(context)?;
+        let signed = read(&self.file, &current)?;
+        let what = difference(&current, &signed)?;
+        ready::check(context, &current, &signed.change, self.force, true)?;
+        self.submission.submit_change(context, &current, &signed, &what)
     }
 }
 
 /// Describes the change for the members who approve it.
-fn difference(standing: &Standing, signed: &SignedChange) -> Outcome<String> {
-    let before = &standing.record.members;
+fn difference(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<String> {
+    let before = &current.record.members;
     let after = &signed.change.members;
     let replaces = |new: &Member, old: &Member, after: &[Member]| {
         new.name == old.name
@@ -97,8 +97,8 @@ fn difference(standing: &Standing, signed: &SignedChange) -> Outcome<String> {
     let gone =
         before.iter().filter(|old| !after.iter().any(|new| new.key == old.key || replaces(new, old, after)));
     let ordering = &ordering_of(&signed.change);
-    let is_switch = *ordering != standing.record.ordering;
-    let switch = is_switch.then(|| format!("order by {ordering} instead of {}", standing.record.ordering));
+    let is_switch = *ordering != current.record.ordering;
+    let switch = is_switch.then(|| format!("order by {ordering} instead of {}", current.record.ordering));
     let gone = gone.map(|member| format!("remove {}", quoted(&member.name)));
     let mut parts: Vec<String> = switch.into_iter().chain(gone).collect();
     for member in after {
@@ -116,7 +116,7 @@ fn difference(standing: &Standing, signed: &SignedChange) -> Outcome<String> {
             Some(_) => {}
         }
     }
-    parts.extend(Amended::by(standing, &signed.change)?.map(|amended| amended.words(standing)));
+    parts.extend(Amended::by(current, &signed.change)?.map(|amended| amended.words(current)));
     Ok(if parts.is_empty() { "begin a new epoch with the same members".to_owned() } else { parts.join(", ") })
 }
 
@@ -129,16 +129,16 @@ fn parse(path: &Path) -> Outcome<SignedChange> {
 
 /// Reads a change file, and checks that the change applies to the current epoch and that all its approvals
 /// are valid.
-fn read(path: &Path, standing: &Standing) -> Outcome<SignedChange> {
+fn read(path: &Path, current: &CurrentCommittee) -> Outcome<SignedChange> {
     let signed = parse(path)?;
     if signed.change.terms().is_none() {
         let message = format!("{} has an ordering or a rule that this release does not know", path.display());
         return Err(Failure::new(Exit::Refused, "bad_change", message)
             .hint("update synod; if the file was edited, create it again"));
     }
-    unless_pending(standing, &signed)?.map_or(Ok(()), Err)?;
-    signed.change.follow(&standing.record, standing.record.base).map_err(|error| refused(&error))?;
-    signed.check_approvals(&standing.record, standing.genesis()).map_err(|error| refused(&error))?;
+    unless_pending(current, &signed)?.map_or(Ok(()), Err)?;
+    signed.change.follow(&current.record, current.record.base).map_err(|error| refused(&error))?;
+    signed.check_approvals(&current.record, current.genesis()).map_err(|error| refused(&error))?;
     Ok(signed)
 }
 
@@ -150,7 +150,7 @@ fn read(path: &Path, standing: &Standing) -> Outcome<SignedChange> {
 /// as a key.
 pub(super) fn in_place_of(
     path: &Path,
-    standing: &Standing,
+    current: &CurrentCommittee,
     change: CommitteeChange,
 ) -> Outcome<SignedChange> {
     if !std::fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() > 0) {
@@ -159,15 +159,15 @@ pub(super) fn in_place_of(
     let holds = match parse(path) {
         Ok(old)
             if old.approvals.is_empty()
-                || (old.change.epoch < standing.record.epoch && !is_foreign(standing, &old)) =>
+                || (old.change.epoch < current.record.epoch && !is_foreign(current, &old)) =>
         {
             return Ok(SignedChange::new(change));
         }
-        Ok(old) if old.check_approvals(&standing.record, standing.genesis()).is_err() => {
+        Ok(old) if old.check_approvals(&current.record, current.genesis()).is_err() => {
             "a change that was signed for another network, or a later epoch".to_owned()
         }
         Ok(old) if old.change == change => return Ok(old),
-        Ok(old) => format!("a signed change that is still pending ({})", difference(standing, &old)?),
+        Ok(old) => format!("a signed change that is still pending ({})", difference(current, &old)?),
         Err(_) => "something other than a change".to_owned(),
     };
     Err(Failure::failed("exists", format!("{} holds {holds}", path.display()))
@@ -178,7 +178,7 @@ pub(super) fn in_place_of(
 pub(super) fn write(
     context: &Context,
     path: &Path,
-    standing: &Standing,
+    current: &CurrentCommittee,
     signed: &SignedChange,
     what: &str,
 ) -> Outcome<()> {
@@ -192,7 +192,7 @@ pub(super) fn write(
         epoch: signed.change.epoch.0,
         members: signed.change.members.iter().map(|member| member.name.clone()).collect(),
         approvals: signed.approvals.len(),
-        quorum: standing.quorum,
+        quorum: current.quorum,
     });
     Ok(())
 }

@@ -14,8 +14,8 @@ use synod_types::hash::sha256;
 use synod_types::rules::Amendment;
 use synod_wallet::home::private_folder;
 
-use super::change::Standing;
-use super::fate::{is_made, unless_without_effect};
+use super::change::CurrentCommittee;
+use super::change_status::{is_made, unless_without_effect};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::payments::store::Store;
@@ -38,12 +38,12 @@ pub(super) struct SentMint {
 impl SentMint {
     pub(super) fn of(
         context: &Context,
-        standing: &Standing,
+        current: &CurrentCommittee,
         request: &str,
         reference: Option<&str>,
     ) -> Outcome<Self> {
         // Keep the files in the location where release 0.4.0 looks for them.
-        let [_, outbox, _] = Store::directories(&context.wallet()?, &standing.session.network);
+        let [_, outbox, _] = Store::directories(&context.wallet()?, &current.session.network);
         let name =
             reference.map_or_else(|| request.to_owned(), |name| format!("reference {}", name.to_lowercase()));
         let path = outbox.join("mints").join(sha256(&[name.as_bytes()]).to_string());
@@ -52,7 +52,7 @@ impl SentMint {
 
     /// Fails if the previously recorded mint took effect or may have done so, because a new mint would then
     /// duplicate it.
-    pub(super) fn demand_no_effect(&self, standing: &Standing) -> Outcome<()> {
+    pub(super) fn demand_no_effect(&self, current: &CurrentCommittee) -> Outcome<()> {
         let bytes = match read_bytes(&self.path, LENGTH_LIMIT) {
             Err(FileError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => return Ok(()),
             read => read?,
@@ -63,8 +63,8 @@ impl SentMint {
                      anyway",
             )
         })?;
-        let fate = unless_without_effect(standing, &earlier)?;
-        fate.map_or(Ok(()), |fate| Err(fate.at("the same mint was sent before")))
+        let change_status = unless_without_effect(current, &earlier)?;
+        change_status.map_or(Ok(()), |change_status| Err(change_status.at("the same mint was sent before")))
     }
 
     pub(super) fn write(&self, signed: &SignedChange) -> Outcome<()> {

@@ -8,20 +8,19 @@
 //! - [`key`] generates a member's keys on its own machine.
 //! - [`change`] builds a change and signs it with the members' keys.
 //! - [`ready`] checks whether the members are ready for a change.
-//! - [`carry`] submits a change and waits for the next epoch.
+//! - [`submission`] submits a change and waits for the next epoch.
 //! - [`order`] switches the consensus protocol, and [`replace`] replaces a member's key.
 //! - [`rejoin`] readmits a member that lost its vote journal.
 //! - [`amend`] changes the rules and allowlists, and mints coins.
 //! - [`mod@file`] reads and writes change files.
-//! - [`fate`] determines whether a change is pending, in effect or void.
+//! - [`change_status`] determines whether a change is pending, in effect or void.
 //! - [`state`] and [`balances`] export the state for a new network when the committee has permanently lost
 //!   its quorum.
 
 mod amend;
 mod balances;
-mod carry;
 mod change;
-mod fate;
+mod change_status;
 mod file;
 mod key;
 mod mints;
@@ -30,6 +29,7 @@ mod ready;
 mod rejoin;
 mod replace;
 mod state;
+mod submission;
 
 use std::path::PathBuf;
 
@@ -38,9 +38,9 @@ use synod_types::committee::{CommitteeChange, SignedChange};
 use synod_types::{B256, PublicKey};
 
 pub(crate) use self::amend::admit_local_node;
-use self::carry::CarryOptions;
-use self::change::{Approvers, Standing};
+use self::change::{Approvers, CurrentCommittee};
 use self::rejoin::Rejoin;
+use self::submission::SubmissionOptions;
 use super::members::parse_key;
 use crate::context::Context;
 use crate::failure::Outcome;
@@ -112,7 +112,7 @@ pub(crate) struct ChangeOptions {
     #[command(flatten)]
     force: ready::Force,
     #[command(flatten)]
-    carry: CarryOptions,
+    submission: SubmissionOptions,
 }
 
 impl Validator {
@@ -157,57 +157,57 @@ impl Validator {
             Self::Submit(command) => return command.resume(context),
             _ => return Ok(false),
         };
-        Ok(options.out.is_none() && options.carry.resume(context, request)?)
+        Ok(options.out.is_none() && options.submission.resume(context, request)?)
     }
 }
 
 impl Add {
     fn run(self, context: &Context) -> Outcome<()> {
-        let standing = Standing::ask(context)?;
+        let current = CurrentCommittee::ask(context)?;
         let key = match self.key {
             Some(key) => key,
             None => change::key_of_node(context, &self.name, "with --key")?,
         };
         let name = change::full_name(&self.name);
-        let mut members = standing.record.members.clone();
+        let mut members = current.record.members.clone();
         change::check_is_new(&members, &key)?;
-        members.push(ready::newcomer(context, &standing, &name, key)?);
-        let change = standing.change(members)?;
-        self.options.pursue(context, standing, change, &format!("add {name}"))
+        members.push(ready::newcomer(context, &current, &name, key)?);
+        let change = current.change(members)?;
+        self.options.sign_and_submit(context, current, change, &format!("add {name}"))
     }
 }
 
 impl Remove {
     fn run(self, context: &Context) -> Outcome<()> {
-        let standing = Standing::ask(context)?;
-        let at = standing.find(&self.name)?;
-        let mut members = standing.record.members.clone();
+        let current = CurrentCommittee::ask(context)?;
+        let at = current.find(&self.name)?;
+        let mut members = current.record.members.clone();
         let name = members.remove(at).name;
-        let change = standing.change(members)?;
-        self.options.pursue(context, standing, change, &format!("remove {name}"))
+        let change = current.change(members)?;
+        self.options.sign_and_submit(context, current, change, &format!("remove {name}"))
     }
 }
 
 impl ChangeOptions {
-    fn pursue(
+    fn sign_and_submit(
         self,
         context: &Context,
-        standing: Standing,
+        current: CurrentCommittee,
         change: CommitteeChange,
         what: &str,
     ) -> Outcome<()> {
         // With `--out`, readiness problems are only warnings, because `submit` checks again. A protocol
         // switch is the exception, and is rejected immediately.
-        let is_binding = self.out.is_none() || change::ordering_of(&change) != standing.record.ordering;
+        let is_binding = self.out.is_none() || change::ordering_of(&change) != current.record.ordering;
         let mut signed = match &self.out {
-            Some(path) if !self.overwrite => file::in_place_of(path, &standing, change)?,
+            Some(path) if !self.overwrite => file::in_place_of(path, &current, change)?,
             _ => SignedChange::new(change),
         };
-        ready::check(context, &standing, &signed.change, self.force, is_binding)?;
-        self.approvers.approve(context, &standing, &mut signed, what)?;
+        ready::check(context, &current, &signed.change, self.force, is_binding)?;
+        self.approvers.approve(context, &current, &mut signed, what)?;
         match &self.out {
-            Some(path) => file::write(context, path, &standing, &signed, what),
-            None => self.carry.carry(context, &standing, &signed, what),
+            Some(path) => file::write(context, path, &current, &signed, what),
+            None => self.submission.submit_change(context, &current, &signed, what),
         }
     }
 }

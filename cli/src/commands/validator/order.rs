@@ -6,7 +6,7 @@ use clap::Args;
 use synod_types::committee::Member;
 use synod_types::genesis::Ordering;
 
-use super::change::{self, Standing};
+use super::change::{self, CurrentCommittee};
 
 use super::{ChangeOptions, parse_key};
 use crate::choice::committees;
@@ -47,37 +47,37 @@ impl Order {
     }
 
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let standing = Standing::ask(context)?;
+        let current = CurrentCommittee::ask(context)?;
         let name = self.ordering.name();
-        if standing.record.ordering == name {
+        if current.record.ordering == name {
             let failure = Failure::usage("same_ordering", format!("{name} orders this network already"));
             let hint = "to change only the members, use `synod validator add` or `synod validator remove`";
             let has_members = !(self.add.is_empty() && self.remove.is_empty());
             return Err(if has_members { failure.hint(hint) } else { failure });
         }
-        let mut members = standing.record.members.clone();
+        let mut members = current.record.members.clone();
         let mut what = format!("order by {name}");
-        let leaving: Outcome<BTreeSet<usize>> = self.remove.iter().map(|name| standing.find(name)).collect();
-        for gone in leaving?.into_iter().map(|at| &standing.record.members[at]) {
+        let leaving: Outcome<BTreeSet<usize>> = self.remove.iter().map(|name| current.find(name)).collect();
+        for gone in leaving?.into_iter().map(|at| &current.record.members[at]) {
             members.retain(|member| member.key != gone.key);
             what += &format!(", remove {}", shown(&gone.name));
         }
         for new in &self.add {
-            let new = joining(context, &standing, new)?;
+            let new = joining(context, &current, new)?;
             change::check_is_new(&members, &new.key)?;
             what += &format!(", add {}", shown(&new.name));
             members.push(new);
         }
-        let change = standing.change_to(name, members)?;
+        let change = current.change_to(name, members)?;
 
-        self.options.pursue(context, standing, change, &what)
+        self.options.sign_and_submit(context, current, change, &what)
     }
 }
 
-fn joining(context: &Context, standing: &Standing, text: &str) -> Outcome<Member> {
+fn joining(context: &Context, current: &CurrentCommittee, text: &str) -> Outcome<Member> {
     let (name, key) = match text.split_once('=') {
         Some((name, key)) => (name, parse_key(key).map_err(|problem| Failure::usage("key", problem))?),
         None => (text, change::key_of_node(context, text, "as --add NAME=KEY")?),
     };
-    super::ready::newcomer(context, standing, &change::full_name(name), key)
+    super::ready::newcomer(context, current, &change::full_name(name), key)
 }

@@ -18,7 +18,7 @@ use synod_types::genesis::Ordering;
 use synod_types::{Height, PublicKey};
 
 use super::amend::consequences::{Amended, review};
-use super::change::{Standing, folder_of_node, ordering_of};
+use super::change::{CurrentCommittee, folder_of_node, ordering_of};
 use crate::client::{CallError, Settle};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -28,7 +28,7 @@ use crate::output::{count, shell_word, shown};
 /// while the members respond.
 const NEAR: u64 = 64;
 /// The time allowed for members to start an epoch, connect or load a new key before they count as not ready.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The `--force` flag, which overrides the readiness checks for a committee change.
@@ -46,21 +46,21 @@ pub(super) struct Force {
 /// Fails with an error that describes the problem and the members involved.
 pub(super) fn check(
     context: &Context,
-    standing: &Standing,
+    current: &CurrentCommittee,
     change: &CommitteeChange,
     force: Force,
     is_binding: bool,
 ) -> Outcome<()> {
-    let amended = Amended::by(standing, change)?;
-    review(standing, change, amended.as_ref())?.iter().for_each(|warning| context.output.warning(warning));
+    let amended = Amended::by(current, change)?;
+    review(current, change, amended.as_ref())?.iter().for_each(|warning| context.output.warning(warning));
     let change = &CommitteeChange { ordering: ordering_of(change), ..change.clone() };
     let model = Ordering::from_name(&change.ordering).and_then(fault_model).unwrap_or(FaultModel::Byzantine);
-    let present = &standing.record;
-    let until = Instant::now() + PATIENCE;
+    let present = &current.record;
+    let until = Instant::now() + TIMEOUT;
     let is_switch = change.ordering != present.ordering;
     // Retry briefly, because a node that has just started or received a new key may be ready in a moment.
     let told = loop {
-        let Some(told) = ask(context, standing, is_switch)? else { return Ok(()) };
+        let Some(told) = ask(context, current, is_switch)? else { return Ok(()) };
         let next = Next { told: &told, present, change, model };
         let may_improve = next.joining().any(|member| next.absence(member).is_some())
             || (is_binding && next.no_quorum()?.is_some());
@@ -112,11 +112,11 @@ pub(super) fn check(
 /// number of the vote journal that it still has.
 pub(super) fn newcomer(
     context: &Context,
-    standing: &Standing,
+    current: &CurrentCommittee,
     name: &str,
     key: PublicKey,
 ) -> Outcome<Member> {
-    let candidates = match readiness(context, standing) {
+    let candidates = match readiness(context, current) {
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => Vec::new(),
         told => told.settle()?.candidates,
     };
@@ -134,10 +134,10 @@ pub(super) fn newcomer(
     Ok(Member { name: name.to_owned(), key, incarnation: reported.or_else(in_local_folder).unwrap_or(0) })
 }
 
-fn readiness(context: &Context, standing: &Standing) -> Result<ReadinessView, CallError> {
+fn readiness(context: &Context, current: &CurrentCommittee) -> Result<ReadinessView, CallError> {
     let _progress = context.output.progress("querying the members");
-    let node = &standing.session.node;
-    let until = Instant::now() + 3 * PATIENCE;
+    let node = &current.session.node;
+    let until = Instant::now() + 3 * TIMEOUT;
     let mut told = node.readiness();
     while matches!(&told, Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Busy)
         && Instant::now() < until
@@ -150,9 +150,9 @@ fn readiness(context: &Context, standing: &Standing) -> Result<ReadinessView, Ca
 
 /// Queries the members' readiness through the node. Returns `None` if the node's release does not support the
 /// query and the change does not switch protocols.
-fn ask(context: &Context, standing: &Standing, is_switch: bool) -> Outcome<Option<ReadinessView>> {
-    let node = &standing.session.node;
-    match readiness(context, standing) {
+fn ask(context: &Context, current: &CurrentCommittee, is_switch: bool) -> Outcome<Option<ReadinessView>> {
+    let node = &current.session.node;
+    match readiness(context, current) {
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound && !is_switch => {
             context.output.warning("this node's release cannot check whether enough members are online");
             Ok(None)

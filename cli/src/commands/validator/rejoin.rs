@@ -9,7 +9,7 @@ use synod_node::identity::NEXT_VALIDATOR_KEY_FILE;
 use synod_node::lean_genesis;
 
 use super::ChangeOptions;
-use super::change::{self, Standing};
+use super::change::{self, CurrentCommittee};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{shell_word, shown};
@@ -41,9 +41,9 @@ impl Rejoin {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         // Confirm the committee with a quorum. A lagging node could report an old incarnation, whose
         // successor may already have cast votes that the new journal would not contain.
-        let standing = Standing::ask_quorum(context)?;
-        let at = standing.find(&self.name)?;
-        let mut members = standing.record.members.clone();
+        let current = CurrentCommittee::ask_quorum(context)?;
+        let at = current.find(&self.name)?;
+        let mut members = current.record.members.clone();
         let member = &mut members[at];
         let folder = match self.folder {
             Some(folder) => folder,
@@ -57,7 +57,7 @@ impl Rejoin {
                 name = shell_word(&member.name)
             )));
         }
-        let genesis = standing.session.network.genesis_hash;
+        let genesis = current.session.network.genesis_hash;
         if lean_genesis::read(&folder).is_ok_and(|own| own.hash() != genesis) {
             let message =
                 format!("{} belongs to another network than the node that was queried", folder.display());
@@ -66,12 +66,12 @@ impl Rejoin {
             );
         }
         member.incarnation = keeping_owner(&folder, || {
-            prepare_rejoin(&folder, member, standing.record.epoch, genesis)
+            prepare_rejoin(&folder, member, current.record.epoch, genesis)
                 .map_err(|error| refusal(error, &member.name, &folder))
         })?;
         let what = format!("readmit {} as incarnation {}", shown(&member.name), member.incarnation);
-        let change = standing.change(members)?;
-        self.options.pursue(context, standing, change, &what)
+        let change = current.change(members)?;
+        self.options.sign_and_submit(context, current, change, &what)
     }
 }
 

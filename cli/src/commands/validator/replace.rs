@@ -16,7 +16,7 @@ use synod_node::home::read_genesis;
 use synod_node::identity::{self, NEXT_VALIDATOR_KEY_FILE, NODE_KEY_FILE};
 use synod_types::{Epoch, PublicKey, SecretKey};
 
-use super::change::{self, Standing};
+use super::change::{self, CurrentCommittee};
 use super::{ChangeOptions, parse_key};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -58,15 +58,15 @@ struct NextKey {
 
 impl Replace {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let standing = Standing::ask(context)?;
-        let at = standing.find(&self.name)?;
-        let mut members = standing.record.members.clone();
+        let current = CurrentCommittee::ask(context)?;
+        let at = current.find(&self.name)?;
+        let mut members = current.record.members.clone();
         let name = members[at].name.clone();
         let key = match self.key {
             Some(key) => key,
             None => {
                 let local = change::folder_of_node(context, &name).ok().filter(|folder| {
-                    read_genesis(folder).is_ok_and(|genesis| genesis.hash() == standing.genesis())
+                    read_genesis(folder).is_ok_and(|genesis| genesis.hash() == current.genesis())
                 });
                 let folder = local.ok_or_else(|| {
                     Failure::usage(
@@ -85,9 +85,14 @@ impl Replace {
             )
             .hint("generate a new key on the member's machine with `synod validator key FOLDER --next`"));
         }
-        members[at] = super::ready::newcomer(context, &standing, &name, key)?;
-        let change = standing.change(members)?;
-        self.options.pursue(context, standing, change, &format!("replace the key of {}", shown(&name)))
+        members[at] = super::ready::newcomer(context, &current, &name, key)?;
+        let change = current.change(members)?;
+        self.options.sign_and_submit(
+            context,
+            current,
+            change,
+            &format!("replace the key of {}", shown(&name)),
+        )
     }
 }
 
@@ -96,7 +101,7 @@ impl Replace {
 fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
     let key = next_key(folder, &PasswordSource::from_file(None))?;
     if !has_votes(folder) {
-        let present = Standing::ask_quorum(context)?.record;
+        let present = CurrentCommittee::ask_quorum(context)?.record;
         if present.find(&key).is_none() {
             begin_seat_in(folder, &key, Epoch(present.epoch.0.saturating_add(1)))
                 .map_err(|error| Failure::failed("file", error.to_string()))?;

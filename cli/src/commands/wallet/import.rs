@@ -16,7 +16,7 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::mnemonic::Kind;
 use crate::wallet::password::PasswordSource;
 use crate::wallet::secret::{Choice, Secret, of_keystore, recognise, what_is_missing};
-use crate::wallet::terminal::{NothingLeft, Typed, Unseen, is_terminal};
+use crate::wallet::terminal::{DiscardInputGuard, NoEchoTerminal, Typed, is_terminal};
 
 /// The maximum size of the imported secret, in bytes. Every supported key format is far smaller.
 const LENGTH_LIMIT: usize = 16 * 1024;
@@ -70,7 +70,7 @@ impl Import {
         // Discard unread terminal input on exit, even after an error, so that no part of a pasted secret
         // reaches the shell.
         let source = self.from_file.as_deref().unwrap_or(Path::new("-"));
-        let _left = is_terminal(source).then_some(NothingLeft);
+        let _left = is_terminal(source).then_some(DiscardInputGuard);
         let name = new_name(context, &self.name, self.label.as_deref())?;
         let keystore = context.keystore()?;
         let choice = Choice { kind: self.kind, index: self.index };
@@ -116,7 +116,7 @@ fn read_secret(source: &Path, choice: Choice) -> Outcome<Zeroizing<String>> {
         let failed = |error: std::io::Error| {
             Failure::failed("file", format!("cannot read from the terminal: {error}"))
         };
-        let mut terminal = Unseen::begin().map_err(failed)?;
+        let mut terminal = NoEchoTerminal::begin().map_err(failed)?;
         let typed =
             terminal.read("Recovery phrase or seed (not shown): ", |text| what_is_missing(text, choice));
         return match typed.map_err(failed)? {

@@ -2,6 +2,7 @@
 
 mod balance;
 mod contact;
+pub(crate) mod dry_run;
 mod export;
 mod hints;
 mod history;
@@ -23,7 +24,6 @@ mod runs;
 mod send;
 mod sign;
 mod submit;
-pub(crate) mod trial;
 
 use clap::Subcommand;
 

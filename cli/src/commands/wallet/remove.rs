@@ -96,8 +96,8 @@ fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
     held.extend(tokens.known.iter().map(|(token, amount)| token.told(*amount)));
     let others = (tokens.others.unwrap_or_default().len() + session.questions.left_out()) as u64;
     if others > 0 {
-held.push(count(others, "unknown token"));
-}
+        held.push(count(others, "unknown token"));
+    }
     Ok(held)
 }
 

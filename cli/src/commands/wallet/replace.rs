@@ -8,9 +8,9 @@ use clap::Args;
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, Gas, TransactionId};
 
+use super::dry_run::renew_gas;
 use super::hints::Rerun;
 use super::payment::{Payment, Sent, WaitOptions, open, parse_id};
-use super::trial::renew_gas;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::Unsigned;

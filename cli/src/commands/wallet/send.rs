@@ -10,9 +10,9 @@ use synod_client::Checked;
 use synod_types::amount::{format_syn, parse_amount};
 use synod_types::{Bytes, U256};
 
+use super::dry_run::{payment_gas, request_for, token_gas, token_warning};
 use super::intent::{Intent, Reference, SendOptions, lack_of_funds};
 use super::payment::{Paid, Payment, Sent, verdict};
-use super::trial::{payment_gas, request_for, token_gas, token_warning};
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};

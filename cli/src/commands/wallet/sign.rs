@@ -10,8 +10,8 @@ use synod_types::address::format_address;
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
 
+use super::dry_run::demand_gas_offline;
 use super::payment::open;
-use super::trial::demand_gas_offline;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;

@@ -7,9 +7,9 @@ use synod_node::files;
 use synod_types::Transaction;
 use synod_types::address::format_address;
 
+use super::dry_run::demand_success;
 use super::hints::Rerun;
 use super::payment::{Payment, Sent, WaitOptions};
-use super::trial::demand_success;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::{Draft, Unsigned};

@@ -69,8 +69,8 @@ fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Opt
         return None;
     }
     if !is_small(event.inputs.iter().filter(|param| !param.indexed), data) {
-return None;
-}
+        return None;
+    }
     let decoded = event.decode_log_parts(topics.iter().copied(), data).ok()?;
     let mut indexed = decoded.indexed.into_iter();
     let mut body = decoded.body.into_iter();

@@ -226,8 +226,8 @@ mod tests {
         let mut code = vec![0x60];
         for (index, byte) in bytes.iter().enumerate() {
             if index > 0 {
-code.push(0x61);
-}
+                code.push(0x61);
+            }
             code.extend([*byte; 20]);
         }
         code.push(0);

@@ -3,7 +3,7 @@
 
 pub mod maturity;
 pub mod pages;
-pub mod questions;
+pub mod query_budget;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,11 +15,11 @@ use synod_types::{B256, Genesis, Height};
 
 use crate::home::network::Network;
 use crate::names::Names;
-use crate::session::questions::Questions;
+use crate::session::query_budget::QueryBudget;
 use crate::text::shown;
 
 /// The age of a node's latest block above which the wallet checks whether the node lags behind the committee.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A connection to a node of the wallet's pinned network, with the context that commands need on that
 /// network.
@@ -34,7 +34,7 @@ pub struct Session {
     /// Resolves account names on this network.
     pub names: Names,
     /// The time budget for read-only calls to untrusted token contracts.
-    pub questions: Questions,
+    pub questions: QueryBudget,
     /// The directory that records each token's decimals at first use. `None` if the node is trusted without
     /// checks.
     pub decimals: Option<PathBuf>,
@@ -82,8 +82,7 @@ impl Session {
     /// arriving.
     fn members_ahead(&self) -> Option<Height> {
         let age = Duration::from_millis(self.status.clock.0.saturating_sub(self.status.head.time.0));
-        let view =
-            (self.network_has_committee() && age > PATIENCE).then(|| self.node.validators().ok())??;
+        let view = (self.network_has_committee() && age > TIMEOUT).then(|| self.node.validators().ok())??;
         let mut heights: Vec<Height> = view.members.iter().filter_map(|member| member.height).collect();
         heights.sort_unstable();
         heights.into_iter().nth_back(view.faults as usize).filter(|height| *height > self.status.head.height)

@@ -116,7 +116,7 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
     while let Some(page) = next {
         book.learn_tokens(&page.items)?;
         blocks.base = blocks.base.max(page.base_height.0);
-        seen = seen + page.items.len() as u64;
+        seen += page.items.len() as u64;
         for item in page.items {
             let Height(height) = item.height;
             let is_kept = (start..end).contains(&height) || height <= blocks.base;
@@ -132,8 +132,8 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
                 opening = rest;
             }
             if is_kept {
-rows.push(row);
-}
+                rows.push(row);
+            }
         }
         progress.say(&format!("reading the history: {}", count(seen, "item")));
         next = pages.next(PAGE).settle()?;

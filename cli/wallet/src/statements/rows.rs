@@ -14,7 +14,7 @@ use synod_client::failure::Outcome;
 use synod_types::{Address, Height, U256};
 
 use super::book::Book;
-use crate::session::questions;
+use crate::session::query_budget;
 use crate::tokens::{balance_of, number};
 
 /// One row of an account statement.
@@ -156,7 +156,7 @@ fn balances(
         .clone()
         .map(|height| (balance_of(token, book.of.address), BlockReference::Height(Height(*height))));
     let mut balances: BTreeMap<_, _> = heights.iter().map(|height| (*height, None)).collect();
-    for (height, output) in kept.zip(questions::ask(book.session, &Vec::from_iter(calls))?) {
+    for (height, output) in kept.zip(query_budget::ask(book.session, &Vec::from_iter(calls))?) {
         let Some(output) = output else { continue };
         balances.insert(
             *height,

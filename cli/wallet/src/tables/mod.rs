@@ -174,8 +174,8 @@ impl<'a> Reader<'a> {
         }
         table.ignored = columns.into_iter().map(|column| layout.name(column)).collect();
         if !remarks.is_empty() {
-table.ignored.push(ranges(remarks));
-}
+            table.ignored.push(ranges(remarks));
+        }
         Ok(candidates)
     }
 

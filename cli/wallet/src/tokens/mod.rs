@@ -24,7 +24,7 @@ use crate::home::{Home, private_folder};
 use crate::names::{Account, Name};
 use crate::session::Session;
 use crate::session::pages::{PAGE, Pages};
-use crate::session::questions;
+use crate::session::query_budget;
 use crate::text::amount::{Units, decimal, is_coin_unit};
 use crate::text::{briefly, count, in_quotes};
 
@@ -34,7 +34,7 @@ const SYMBOL: [u8; 4] = [0x95, 0xd8, 0x9b, 0x41];
 const TRANSFER: [u8; 4] = [0xa9, 0x05, 0x9c, 0xbb];
 /// The gas limit of each read-only call to a token. An untrusted contract could otherwise keep the node busy
 /// for seconds.
-const QUESTION_GAS: u64 = 300_000;
+const QUERY_GAS: u64 = 300_000;
 /// The largest supported number of token decimals. With more, one whole token would not fit into 256 bits.
 const MOST_DECIMALS: usize = 77;
 /// The maximum length of a token symbol that can be used as a unit.
@@ -85,8 +85,10 @@ impl Token {
     pub fn named(session: &Session, text: &str) -> Outcome<Self> {
         let contract = session.names.account(text).map_err(|failure| unknown(session, text, failure))?;
         let token = Self::ask(session, &[contract.address])?.pop().flatten().ok_or_else(|| {
-            let message =
-                format!("{} is not an ERC-20 token: it reports neither decimals nor balances", contract.short());
+            let message = format!(
+                "{} is not an ERC-20 token: it reports neither decimals nor balances",
+                contract.short()
+            );
             Failure::usage("not_a_token", message)
                 .hint("`synod wallet balance ACCOUNT` shows an account's tokens")
         })?;
@@ -178,7 +180,11 @@ impl Token {
         // ERC-721 also has `balanceOf`, but reverts for the zero address, which tells the two standards
         // apart.
         let three = |to: &Address| {
-            [question(*to, DECIMALS.into()), question(*to, SYMBOL.into()), balance_of(*to, Address::ZERO)]
+            [
+                call_request(*to, DECIMALS.into()),
+                call_request(*to, SYMBOL.into()),
+                balance_of(*to, Address::ZERO),
+            ]
         };
         let questions = addresses.iter().flat_map(three).map(|call| (call, BlockReference::Latest));
         let answers = ask(&Vec::from_iter(questions))?;
@@ -205,7 +211,7 @@ impl Token {
             let contract = Account { name: session.names.title(*address)?, address: *address };
             Ok(token.unwrap_or(Self { contract, symbol: String::new(), decimals: 0, has_decimals: false }))
         };
-        let tokens = Self::ask_by(session, addresses, |calls| questions::ask(session, calls))?;
+        let tokens = Self::ask_by(session, addresses, |calls| query_budget::ask(session, calls))?;
         addresses.iter().zip(tokens).map(or_bare).collect()
     }
 
@@ -245,7 +251,8 @@ impl Token {
         let mut outputs =
             session.node.outputs(&[(balance_of(self.contract.address, holder), at)]).settle()?;
         outputs.pop().flatten().as_ref().and_then(number).ok_or_else(|| {
-            let message = format!("{} is not an ERC-20 token: it does not report balances", self.contract.short());
+            let message =
+                format!("{} is not an ERC-20 token: it does not report balances", self.contract.short());
             Failure::usage("not_a_token", message)
         })
     }
@@ -302,12 +309,12 @@ pub fn balances(
     at: BlockReference,
 ) -> Outcome<Vec<Option<U256>>> {
     let questions = Vec::from_iter(tokens.iter().map(|token| (balance_of(*token, holder), at)));
-    Ok(questions::ask(session, &questions)?.iter().map(|output| number(output.as_ref()?)).collect())
+    Ok(query_budget::ask(session, &questions)?.iter().map(|output| number(output.as_ref()?)).collect())
 }
 
 /// Builds the read-only call `balanceOf(holder)` to `token`.
 pub fn balance_of(token: Address, holder: Address) -> CallRequest {
-    question(token, [&BALANCE_OF, holder.into_word().as_slice()].concat().into())
+    call_request(token, [&BALANCE_OF, holder.into_word().as_slice()].concat().into())
 }
 
 /// Decodes the first 32 bytes of a call's output as a number. Extra bytes are ignored, because some proxies
@@ -369,8 +376,8 @@ fn met(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
     Ok(Some(tokens.into_iter().collect()))
 }
 
-fn question(to: Address, data: Bytes) -> CallRequest {
-    CallRequest { to: Some(to), data, gas_limit: Some(QUESTION_GAS), ..CallRequest::default() }
+fn call_request(to: Address, data: Bytes) -> CallRequest {
+    CallRequest { to: Some(to), data, gas_limit: Some(QUERY_GAS), ..CallRequest::default() }
 }
 
 /// Decodes the output of `symbol()`, which is a string, or `bytes32` in early tokens.

@@ -26,7 +26,7 @@ use crate::payments::record::{Call, Inclusion, Origin, Payment, Status};
 use crate::payments::store::Store;
 use crate::payments::unresolved::UnresolvedPayment;
 use crate::session::Session;
-use crate::session::questions::Questions;
+use crate::session::query_budget::QueryBudget;
 use crate::text::date;
 use crate::tokens::asset::Transfer;
 use crate::tokens::effect::{Effect, foresee};
@@ -78,7 +78,7 @@ impl Wallet {
         let network = Network::from(&status);
         Pin::new(&home.wallet()).check(&network, None).map_err(Failure::for_program)?;
         let names = Names::on(home.clone(), &network);
-        let session = Session { node, status, network, names, questions: Questions::default(), decimals };
+        let session = Session { node, status, network, names, questions: QueryBudget::default(), decimals };
         Ok(Self { home, session, timeout: Duration::from_secs(60), fees: FeeChoice::default() })
     }
 
@@ -326,7 +326,7 @@ impl Wallet {
             status,
             network: network.clone(),
             names: names.clone(),
-            questions: Questions::default(),
+            questions: QueryBudget::default(),
             decimals: decimals.clone(),
         };
         call(&session).map_err(Failure::for_program)

@@ -147,8 +147,7 @@ impl<V> Leadership<V> {
         if ballot <= self.promised {
             return self.refuse(from, ballot, common, cx);
         }
-        let has_lost_leader =
-            self.has_lost_leader(common, cx.now()) || self.is_out_of_patience(common, cx.now());
+        let has_lost_leader = self.has_lost_leader(common, cx.now()) || self.has_timed_out(common, cx.now());
         if self.leads_by().is_none() && has_lost_leader {
             cx.send(from.peer(), P::election(Election::Willing(ballot)));
         }
@@ -271,7 +270,7 @@ impl<V> Leadership<V> {
         }
         // Keep probing against a stalled leader: the responses may take longer than the leader's next
         // heartbeat.
-        if !matches!(self.role, Role::Probing { .. }) || !self.is_out_of_patience(common, cx.now()) {
+        if !matches!(self.role, Role::Probing { .. }) || !self.has_timed_out(common, cx.now()) {
             self.role = Role::Following;
         }
         self.heard_leader(common, cx);
@@ -362,12 +361,12 @@ impl<V> Leadership<V> {
     }
 
     /// Returns the time at which this member gives up on a leader that is alive but makes no progress.
-    fn patience_deadline(&self, common: &Common) -> Option<Time> {
+    fn suspicion_deadline(&self, common: &Common) -> Option<Time> {
         common.live_leader_deadline(self.timeout_ms(common))
     }
 
-    fn is_out_of_patience(&self, common: &Common, now: Time) -> bool {
-        self.patience_deadline(common).is_some_and(|at| at <= now)
+    fn has_timed_out(&self, common: &Common, now: Time) -> bool {
+        self.suspicion_deadline(common).is_some_and(|at| at <= now)
     }
 
     /// Returns the time at which the timer of the current role expires, if a timer is running.
@@ -375,7 +374,7 @@ impl<V> Leadership<V> {
         common.me().filter(|_| common.end_certificate().is_none())?;
         let due_at = self.timers.due_at;
         match self.role {
-            Role::Following => Some(due_at.min(self.patience_deadline(common).unwrap_or(due_at))),
+            Role::Following => Some(due_at.min(self.suspicion_deadline(common).unwrap_or(due_at))),
             Role::Probing { .. } => None,
             Role::Preparing { .. } | Role::Leading { .. } => Some(due_at),
         }
@@ -408,8 +407,8 @@ impl<V> Leadership<V> {
         let Role::Leading { ballot, followers } = &self.role else { return None };
         let ballot = *ballot;
         let now = cx.now();
-        let patience_ms = common.limits().base_timeout_ms.saturating_mul(2);
-        let following = followers.values().filter(|at| now.ms_since(**at) < patience_ms).count();
+        let timeout_ms = common.limits().base_timeout_ms.saturating_mul(2);
+        let following = followers.values().filter(|at| now.ms_since(**at) < timeout_ms).count();
         let is_alone = following + 1 < common.quorum() && !mutant!("mpx-12-no-step-down");
         if is_alone || common.progress.is_stuck() {
             self.step_down(common, cx);

@@ -21,7 +21,7 @@ use self::leadership::{Leadership, Role, Turn};
 use self::promises::{Accepted, Phase1, Promise};
 use crate::committee::fault::check_speaker;
 use crate::committee::rules::Rules;
-use crate::committee::{Committee, Common, Fault, MemberIndex, Standing};
+use crate::committee::{Committee, Common, Fault, MemberIndex, SyncStatus};
 use crate::effects::Context;
 use crate::protocol::Peer;
 
@@ -217,17 +217,17 @@ pub(crate) trait ByBallots: Rules {
     }
 
     /// Sends a lagging member the chosen values that it lacks, and the newest certificate.
-    fn on_standing(&mut self, from: MemberIndex, standing: Standing, cx: &mut Context<'_, Self>) {
+    fn on_status(&mut self, from: MemberIndex, sync_status: SyncStatus, cx: &mut Context<'_, Self>) {
         let common = self.common_mut();
         if !common.may_help(from.peer(), cx.now()) {
             return;
         }
         for ahead in 1..=CHOSEN {
-            let slot = Slot(standing.executed.0.saturating_add(ahead));
+            let slot = Slot(sync_status.executed.0.saturating_add(ahead));
             let Some(digest) = common.decided(slot) else { break };
             cx.send(from.peer(), Self::chosen(slot, digest));
         }
-        common.show_certificate(from.peer(), standing.certified, cx);
+        common.show_certificate(from.peer(), sync_status.certified, cx);
     }
 }
 

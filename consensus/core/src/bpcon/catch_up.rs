@@ -3,7 +3,7 @@
 
 use synod_types::{Slot, mutant};
 
-use super::messages::{Message, Standing};
+use super::messages::{Message, ViewStatus};
 use super::{Bpcon, Cx};
 use crate::protocol::Peer;
 
@@ -11,8 +11,8 @@ use crate::protocol::Peer;
 const DECISIONS: u64 = 8;
 
 impl Bpcon {
-    pub(super) fn standing(&self) -> Standing {
-        Standing {
+    pub(super) fn sync_status(&self) -> ViewStatus {
+        ViewStatus {
             view: self.ballot,
             is_active: self.is_active,
             executed: self.common.executed,
@@ -20,21 +20,22 @@ impl Bpcon {
         }
     }
 
-    pub(super) fn on_standing(&mut self, from: Peer, standing: Standing, cx: &mut Cx<'_>) {
+    pub(super) fn on_status(&mut self, from: Peer, sync_status: ViewStatus, cx: &mut Cx<'_>) {
         if !self.common.may_help(from, cx.now()) {
             return;
         }
-        let is_behind = standing.view < self.ballot || (standing.view == self.ballot && !standing.is_active);
+        let is_behind =
+            sync_status.view < self.ballot || (sync_status.view == self.ballot && !sync_status.is_active);
         if is_behind {
             self.show_ballot(from, cx);
         }
         for ahead in 1..=DECISIONS {
-            let slot = Slot(standing.executed.0.saturating_add(ahead));
+            let slot = Slot(sync_status.executed.0.saturating_add(ahead));
             let decision = self.slots.get(&slot).and_then(|state| state.decision.clone());
             let Some(decision) = decision else { break };
             cx.send(from, Message::Committed(decision));
         }
-        self.common.show_certificate(from, standing.certified, cx);
+        self.common.show_certificate(from, sync_status.certified, cx);
     }
 
     /// Sends the current NEW-BALLOT to a member that is in a lower ballot. During a ballot change, sends this

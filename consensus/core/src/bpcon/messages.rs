@@ -8,8 +8,10 @@ use synod_types::Slot;
 use synod_types::codec::{BLOCK_LIMIT, fixed};
 
 use crate::committee::{Attestation, Certificate, Payload, Signatures, committee_message};
+#[allow(deprecated)]
+pub use crate::views::messages::Standing;
 use crate::views::messages::{self, Carried};
-pub use crate::views::messages::{Choice, Decision, Standing, View as Ballot};
+pub use crate::views::messages::{Choice, Decision, View as Ballot, ViewStatus};
 
 /// The maximum size of an encoded message, in bytes. The largest messages are a proposal with its payload and
 /// a NEW-BALLOT.
@@ -157,7 +159,7 @@ pub enum Message {
     /// A certificate that makes a block final.
     Certified(Certificate),
     /// The sender's ballot and progress, so that peers can help it catch up.
-    Standing(Standing),
+    Standing(ViewStatus),
     /// The sender requests a ballot change, but keeps voting in this ballot until a quorum complains
     /// (PBFT-25).
     Complaint(Ballot),

@@ -82,7 +82,7 @@ impl Rules for Bpcon {
         machine
     }
 
-    fn whole_memory(&mut self) -> Vec<Record> {
+    fn compacted_records(&mut self) -> Vec<Record> {
         self.anchored = self.common.certified();
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let begun = self.begun.as_ref().map(|begun| begun.view);
@@ -135,9 +135,9 @@ impl Rules for Bpcon {
                 self.go_on(waited, cx);
             }
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
-            Message::Standing(standing) => {
-                self.complaints.note_standing(from, standing);
-                self.on_standing(from.peer(), standing, cx);
+            Message::Standing(sync_status) => {
+                self.complaints.record_status(from, sync_status);
+                self.on_status(from.peer(), sync_status, cx);
             }
             Message::Complaint(ballot) if ballot < self.ballot => self.show_ballot(from.peer(), cx),
             Message::Complaint(ballot) => self.complaints.hear(from, ballot, cx.now()),
@@ -215,7 +215,7 @@ impl Rules for Bpcon {
     fn pending(&mut self, _: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let ballot = self.ballot;
         let limits = self.common.limits();
-        let mut messages = vec![Message::Standing(self.standing())];
+        let mut messages = vec![Message::Standing(self.sync_status())];
         let Some(me) = self.common.me() else { return messages };
         if !self.is_active {
             let own = self.promises.get(&me).filter(|own| own.view() == ballot);
@@ -247,13 +247,13 @@ impl Rules for Bpcon {
         let primary = self.primary();
         let is_kept_waiting = self.waits_for_primary_until().is_some_and(|at| at <= cx.now());
         if !self.is_active || self.common.me() == Some(primary) || is_kept_waiting {
-            return self.say_again(None, cx);
+            return self.retransmit(None, cx);
         }
-        self.say_again(Some(primary.peer()), cx);
+        self.retransmit(Some(primary.peer()), cx);
         let members = self.common.config.committee.len() as u64;
         let other = MemberIndex(cx.random().below(members) as u8);
         if other != primary && self.common.me() != Some(other) {
-            cx.send(other.peer(), Message::Standing(self.standing()));
+            cx.send(other.peer(), Message::Standing(self.sync_status()));
         }
     }
 

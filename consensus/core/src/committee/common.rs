@@ -28,7 +28,7 @@ use super::proposing::Proposing;
 use super::repeats::Repeats;
 use super::timeout::AdaptiveTimeout;
 use super::watch::Watch;
-use super::{Certificate, CommitteeProtocol, Config, History, Limits, MemberIndex, Standing};
+use super::{Certificate, CommitteeProtocol, Config, History, Limits, MemberIndex, SyncStatus};
 use crate::effects::Context;
 use crate::protocol::{Peer, Status};
 use crate::time::Time;
@@ -231,8 +231,8 @@ impl Common {
     }
 
     /// Returns this member's progress report: its last executed and last certified slots.
-    pub(crate) fn standing(&self) -> Standing {
-        Standing { executed: self.executed, certified: self.certified() }
+    pub(crate) fn sync_status(&self) -> SyncStatus {
+        SyncStatus { executed: self.executed, certified: self.certified() }
     }
 
     /// True if this member may respond to a peer's progress report now. Each peer gets at most one response
@@ -254,7 +254,7 @@ impl Common {
 
     /// Returns true, and resets the size count, if the journal must be compacted (GEN-13). At least
     /// `journal_bytes` are therefore written between two compactions, however large the compacted state is.
-    pub(crate) fn begins_journal_anew(&mut self) -> bool {
+    pub(crate) fn take_compaction_due(&mut self) -> bool {
         let is_long = self.journalled > self.config.limits.journal_bytes;
         if is_long {
             self.journalled = 0;

@@ -119,7 +119,7 @@ macro_rules! committee_message {
             }
 
             fn executed(&self) -> Option<synod_types::Slot> {
-                if let Self::Standing(standing) = self { Some(standing.executed) } else { None }
+                if let Self::Standing(sync_status) = self { Some(sync_status.executed) } else { None }
             }
 
             fn payload(&self) -> Option<&$crate::committee::Payload> {
@@ -137,7 +137,7 @@ pub(crate) use committee_message;
 /// A member's progress report. Members that are further ahead respond with the decisions or the certificate
 /// that the sender lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Standing {
+pub struct SyncStatus {
     /// The last slot whose block is durable at the sender.
     pub executed: Slot,
     /// The slot of the highest block certificate that the sender knows.
@@ -301,3 +301,7 @@ pub enum Event {
         height: Height,
     },
 }
+
+/// The former name of [`SyncStatus`].
+#[deprecated(note = "use `SyncStatus`")]
+pub type Standing = SyncStatus;

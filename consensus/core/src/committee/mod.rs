@@ -46,9 +46,11 @@ pub use common::Common;
 pub use config::{Config, Limits};
 pub use fault::{Evidence, Fault, SignedStatement};
 pub use footprint::Footprint;
+#[allow(deprecated)]
+pub use interface::Standing;
 pub(crate) use interface::committee_message;
 pub use interface::{
-    CommitteeMessage, CommitteeProtocol, Event, History, Job, Outcome, Pickup, Standing, Validity,
+    CommitteeMessage, CommitteeProtocol, Event, History, Job, Outcome, Pickup, SyncStatus, Validity,
 };
 pub use members::{Committee, MemberIndex, Signer};
 pub use payload::{Payload, PayloadError};

@@ -20,7 +20,7 @@ use super::common::Common;
 use crate::time::Time;
 
 /// The number of timeouts for which an elected leader may be alive without making progress.
-const PATIENCE: u64 = 8;
+const TIMEOUT_FACTOR: u64 = 8;
 
 /// The timestamps used to detect a stalled leader or a stuck ledger.
 #[derive(Debug, Clone, Default)]
@@ -88,7 +88,7 @@ impl Common {
     /// Returns the time at which this member gives up on an elected leader that is alive but makes no
     /// progress.
     pub(crate) fn live_leader_deadline(&self, timeout_ms: u64) -> Option<Time> {
-        let deadline = self.progress_deadline(timeout_ms.saturating_mul(PATIENCE));
+        let deadline = self.progress_deadline(timeout_ms.saturating_mul(TIMEOUT_FACTOR));
         deadline.filter(|_| self.fetching.is_none() && !mutant!("gen-18-alive-is-enough"))
     }
 

@@ -58,7 +58,7 @@ pub trait Rules: Sized + Debug {
     ) -> Self;
     /// Returns the records for a compacted journal, which describe this member's entire durable voting state
     /// (GEN-13).
-    fn whole_memory(&mut self) -> Vec<Self::Record>;
+    fn compacted_records(&mut self) -> Vec<Self::Record>;
 
     fn common(&self) -> &Common;
     fn common_mut(&mut self) -> &mut Common;
@@ -100,7 +100,7 @@ pub trait Rules: Sized + Debug {
     fn pending(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) -> Vec<Self::Message>;
     /// Retransmits the pending messages when the retransmission timer expires.
     fn repeat(&mut self, cx: &mut Context<'_, Self>) {
-        self.say_again(None, cx);
+        self.retransmit(None, cx);
     }
     /// Returns the members that should have a missing payload. They are queried first.
     fn holders(&self, _digest: B256) -> Vec<MemberIndex> {
@@ -109,7 +109,7 @@ pub trait Rules: Sized + Debug {
 
     /// Retransmits the unacknowledged messages and this member's uncertified attestations to `to`, or to all
     /// members.
-    fn say_again(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) {
+    fn retransmit(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) {
         for (slot, digest) in self.common().lacking() {
             self.want_body(digest, slot, cx);
         }
@@ -161,7 +161,7 @@ pub trait Rules: Sized + Debug {
             }
             Input::Connected(peer) => {
                 common.repeats.fetch_again(cx.now());
-                self.say_again(Some(peer), cx);
+                self.retransmit(Some(peer), cx);
                 self.on_link(peer, true, cx);
             }
             Input::Disconnected(peer) => self.on_link(peer, false, cx),
@@ -312,8 +312,8 @@ impl<R: Rules> Protocol for R {
         if is_pending {
             common.repeats.begin(&common.config, cx);
         }
-        if common.begins_journal_anew() {
-            cx.restate(self.whole_memory());
+        if common.take_compaction_due() {
+            cx.restate(self.compacted_records());
         }
     }
 

@@ -46,7 +46,7 @@ impl EPaxos {
             return false;
         }
         if !self.open.contains_key(&id) {
-            let recover_at = self.patience(id.at.member, cx);
+            let recover_at = self.time_limit(id.at.member, cx);
             self.open.insert(id, Instance::new(State::default(), recover_at, cx.now()));
             if self.is_gone(id.at.member, cx.now()) {
                 // The coordinator is gone and will send no commit, but another member may have the commit.

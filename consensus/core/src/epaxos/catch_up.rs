@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::messages::{Ballot, Id, Message, Phase};
 use super::{Cx, EPaxos, Instance, Lead};
-use crate::committee::{MemberIndex, Standing};
+use crate::committee::{MemberIndex, SyncStatus};
 
 impl EPaxos {
     pub(super) fn on_ask(&self, from: MemberIndex, ids: &[Id], cx: &mut Cx<'_>) {
@@ -19,21 +19,21 @@ impl EPaxos {
         }
     }
 
-    pub(super) fn on_standing(&mut self, from: MemberIndex, standing: Standing, cx: &mut Cx<'_>) {
+    pub(super) fn on_status(&mut self, from: MemberIndex, sync_status: SyncStatus, cx: &mut Cx<'_>) {
         if !self.common.may_help(from.peer(), cx.now()) {
             return;
         }
-        if standing.executed < self.newest().last() {
-            self.show_cuts(from.peer(), standing.executed, cx);
+        if sync_status.executed < self.newest().last() {
+            self.show_cuts(from.peer(), sync_status.executed, cx);
         }
-        self.common.show_certificate(from.peer(), standing.certified, cx);
+        self.common.show_certificate(from.peer(), sync_status.certified, cx);
     }
 }
 
 impl Instance {
     /// Returns the outstanding request for an instance that this member leads, and the members that have
     /// already responded.
-    pub(super) fn question(&self, id: Id) -> Option<(Message, BTreeSet<MemberIndex>)> {
+    pub(super) fn query(&self, id: Id) -> Option<(Message, BTreeSet<MemberIndex>)> {
         Some(match self.lead.as_ref()? {
             Lead::PreAccepting { replies } => {
                 let initial = self.state.initial.clone()?;

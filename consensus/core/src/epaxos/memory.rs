@@ -14,7 +14,7 @@ impl EPaxos {
             Record::Body { slot, payload } => self.common.bodies.restore(payload, slot),
             Record::Instance { id, state } => {
                 if !self.covered(id.kind).covers(id.at) {
-                    let recover_at = self.patience(id.at.member, cx);
+                    let recover_at = self.time_limit(id.at.member, cx);
                     self.open.insert(id, Instance::new(state, recover_at, cx.now()));
                 }
             }

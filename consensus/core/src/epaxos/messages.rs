@@ -9,7 +9,7 @@ use synod_types::codec::{BLOCK_LIMIT, fixed};
 
 use super::vector::{Vector, Vertex};
 pub use crate::ballots::Ballot;
-use crate::committee::{Attestation, Certificate, Payload, Standing, committee_message};
+use crate::committee::{Attestation, Certificate, Payload, SyncStatus, committee_message};
 
 /// The maximum size of an encoded message, in bytes. The largest message is a proposal with its payload.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
@@ -219,7 +219,7 @@ pub enum Message {
     /// A block certificate, sent to a lagging member.
     Certified(Certificate),
     /// The sender's progress report, so that peers can help it catch up.
-    Standing(Standing),
+    Standing(SyncStatus),
 }
 
 /// A vote journal record. Each record is durable before any message that depends on it is sent.

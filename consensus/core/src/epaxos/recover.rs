@@ -52,7 +52,7 @@ pub(crate) fn conclude(id: Id, reports: &BTreeMap<MemberIndex, State>, quorums: 
 impl EPaxos {
     /// Returns when to start recovery of an instance of `coordinator`. If the coordinator is disconnected,
     /// the lowest-numbered connected member starts immediately.
-    pub(super) fn patience(&self, coordinator: MemberIndex, cx: &mut Cx<'_>) -> Time {
+    pub(super) fn time_limit(&self, coordinator: MemberIndex, cx: &mut Cx<'_>) -> Time {
         let limits = self.common.limits();
         if self.is_gone(coordinator, cx.now()) {
             let wait_ms = limits.base_timeout_ms / 4;
@@ -98,7 +98,7 @@ impl EPaxos {
         if is_there {
             return;
         }
-        let due = self.patience(member, cx);
+        let due = self.time_limit(member, cx);
         for (id, instance) in &mut self.open {
             if id.at.member == member {
                 instance.recover_at = instance.recover_at.min(due);
@@ -106,7 +106,7 @@ impl EPaxos {
         }
         self.broken_at = Some(cx.now());
         // The disconnected member's last commits may have reached only some members, so request them now.
-        self.say_again(None, cx);
+        self.retransmit(None, cx);
         self.recover_late(cx);
         // Stop waiting for the disconnected member's responses.
         for id in self.open.keys().copied().collect::<Vec<Id>>() {

@@ -76,7 +76,7 @@ impl Rules for EPaxos {
     }
 
     /// Returns the records for a compacted journal. Payloads come before the cuts that assign slots to them.
-    fn whole_memory(&mut self) -> Vec<Record> {
+    fn compacted_records(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let bodies = self.common.bodies.begin_anew_above(self.common.done());
         let bodies = bodies.map(|(slot, payload)| Record::Body { slot, payload });
@@ -132,7 +132,7 @@ impl Rules for EPaxos {
                 self.hold(body, cx);
                 self.go_on_recovering(cx);
             }
-            Message::Standing(standing) => self.on_standing(from, standing, cx),
+            Message::Standing(sync_status) => self.on_status(from, sync_status, cx),
         }
     }
 
@@ -204,14 +204,14 @@ impl Rules for EPaxos {
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let me = self.common.me();
         for (id, instance) in &self.open {
-            let Some((message, answered)) = instance.question(*id) else { continue };
+            let Some((message, answered)) = instance.query(*id) else { continue };
             let others = self.common.config.committee.indexes().filter(|member| Some(*member) != me);
             let others = others.filter(|member| to.is_none_or(|to| to == member.peer()));
             for member in others.filter(|member| !answered.contains(member)) {
                 cx.send(member.peer(), message.clone());
             }
         }
-        let mut messages = vec![Message::Standing(self.common.standing())];
+        let mut messages = vec![Message::Standing(self.common.sync_status())];
         let is_unknown =
             |instance: &Instance| instance.lead.is_none() && instance.state.phase != Phase::Committed;
         let unknown = self.open.iter().filter(|(_, instance)| is_unknown(instance)).map(|(id, _)| *id);
@@ -234,6 +234,6 @@ impl Rules for EPaxos {
         for id in late.map(|(id, _)| *id).collect::<Vec<Id>>() {
             self.count_pre_accepted(id, true, cx);
         }
-        self.say_again(None, cx);
+        self.retransmit(None, cx);
     }
 }

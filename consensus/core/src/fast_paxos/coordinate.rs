@@ -117,8 +117,8 @@ impl FastPaxos {
 
     /// Whether a slot has been known for so long that its payload should have arrived.
     fn is_long_open(&self, state: &SlotState, cx: &Cx<'_>) -> bool {
-        let patience_ms = self.leadership.timeout_ms(&self.common).saturating_mul(2);
-        state.since.is_some_and(|at| cx.now().ms_since(at) >= patience_ms)
+        let timeout_ms = self.leadership.timeout_ms(&self.common).saturating_mul(2);
+        state.since.is_some_and(|at| cx.now().ms_since(at) >= timeout_ms)
     }
 
     fn propose_no_op(&mut self, slot: Slot, cx: &mut Cx<'_>) {

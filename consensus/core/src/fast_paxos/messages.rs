@@ -9,7 +9,7 @@ use synod_types::codec::{BLOCK_LIMIT, fixed};
 
 pub use crate::ballots::Ballot;
 use crate::ballots::promises::{self, Accepted};
-use crate::committee::{Attestation, Certificate, Payload, Standing, committee_message};
+use crate::committee::{Attestation, Certificate, Payload, SyncStatus, committee_message};
 
 /// The maximum size of an encoded message, in bytes. The largest message is a proposal with its payload.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
@@ -150,7 +150,7 @@ pub enum Message {
     /// A block certificate, sent to a lagging member.
     Certified(Certificate),
     /// The sender's progress report, so that peers can help it catch up.
-    Standing(Standing),
+    Standing(SyncStatus),
     /// Like [`Self::Any`], but the members resolve collisions by uncoordinated recovery, without the leader
     /// (FPX-8).
     AnyUncoordinated {

@@ -44,9 +44,8 @@ impl FastPaxos {
             return;
         }
         if !is_coordinated && !is_picked && silent > 0 && !mutant!("fpx-8-any-quorum") {
-            let patience_ms =
-                self.common.limits().base_timeout_ms * 3 / 4 + self.common.timeout.farthest_ms();
-            let is_long = state.since.is_some_and(|at| cx.now().ms_since(at) >= patience_ms);
+            let timeout_ms = self.common.limits().base_timeout_ms * 3 / 4 + self.common.timeout.farthest_ms();
+            let is_long = state.since.is_some_and(|at| cx.now().ms_since(at) >= timeout_ms);
             if leads && (self.misses_a_member || (is_late && is_long)) {
                 self.fall_back(ballot, cx);
             }

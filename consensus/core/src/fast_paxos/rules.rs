@@ -109,7 +109,7 @@ impl Rules for FastPaxos {
 
     /// Returns the records for a compacted journal. The newest block certificate replaces the votes in the
     /// slots that it covers.
-    fn whole_memory(&mut self) -> Vec<Record> {
+    fn compacted_records(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let promised = Record::Promised(self.leadership.promised());
         let bodies = self.common.bodies.begin_anew_above(self.common.done());
@@ -169,7 +169,7 @@ impl Rules for FastPaxos {
             }
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
-            Message::Standing(standing) => self.on_standing(from, standing, cx),
+            Message::Standing(sync_status) => self.on_status(from, sync_status, cx),
         }
     }
 
@@ -241,9 +241,9 @@ impl Rules for FastPaxos {
     /// all uncertified slots within the in-flight limit, because other members may not have decided those
     /// slots.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
-        let question = self.ask_again(to, cx);
-        let mut messages = vec![Message::Standing(self.common.standing())];
-        messages.extend(question);
+        let query = self.ask_again(to, cx);
+        let mut messages = vec![Message::Standing(self.common.sync_status())];
+        messages.extend(query);
         let ballot = self.leadership.leads_by();
         let is_ours = |vote: &Vote| Some(vote.round.ballot) == ballot;
         let open = self.slots.range(Slot(self.common.certified().0 + 1)..);

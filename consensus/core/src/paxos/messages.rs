@@ -9,7 +9,9 @@ pub use crate::ballots::Ballot;
 pub use crate::ballots::ROUND_LIMIT;
 use crate::ballots::promises::{self, Accepted};
 pub use crate::ballots::promises::{PART_LIMIT, PARTS_LIMIT, SPAN};
+#[allow(deprecated)]
 pub use crate::committee::Standing;
+pub use crate::committee::SyncStatus;
 use crate::committee::{Attestation, Certificate, Payload, committee_message};
 #[allow(deprecated)]
 pub use crate::deprecated::protocol::Fault;
@@ -121,7 +123,7 @@ pub enum Message {
     /// A block certificate, sent to a lagging member.
     Certified(Certificate),
     /// The sender's progress report, so that peers can help it catch up.
-    Standing(Standing),
+    Standing(SyncStatus),
 }
 
 /// A vote journal record. Each record is durable before any message that depends on it is sent.

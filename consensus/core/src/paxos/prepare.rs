@@ -55,9 +55,9 @@ impl Paxos {
     /// value is then presumably down with the only copy, so no quorum has accepted the value. A new ballot
     /// without that member's promise frees the leader from proposing it.
     fn lacks_a_body_for_long(&self, cx: &Cx<'_>) -> bool {
-        let patience_ms = self.leadership.timeout_ms(&self.common).saturating_mul(2);
+        let timeout_ms = self.leadership.timeout_ms(&self.common).saturating_mul(2);
         self.open_proposals().any(|(state, vote)| {
-            let is_long = state.since.is_some_and(|at| cx.now().ms_since(at) >= patience_ms);
+            let is_long = state.since.is_some_and(|at| cx.now().ms_since(at) >= timeout_ms);
             is_long && !self.has_digest(vote.digest)
         })
     }

@@ -93,7 +93,7 @@ impl Rules for Paxos {
 
     /// Returns the records for a compacted journal. The newest block certificate replaces the votes in the
     /// slots that it covers.
-    fn whole_memory(&mut self) -> Vec<Record> {
+    fn compacted_records(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let promised = Record::Promised(self.leadership.promised());
         let bodies = self.common.bodies.begin_anew_above(self.common.done());
@@ -143,7 +143,7 @@ impl Rules for Paxos {
             }
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
-            Message::Standing(standing) => self.on_standing(from, standing, cx),
+            Message::Standing(sync_status) => self.on_status(from, sync_status, cx),
         }
     }
 
@@ -211,9 +211,9 @@ impl Rules for Paxos {
     /// Returns the messages to retransmit. The leader's undecided proposals are included unless they were
     /// sent only recently.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
-        let question = self.ask_again(to, cx);
-        let mut messages = vec![Message::Standing(self.common.standing())];
-        messages.extend(question);
+        let query = self.ask_again(to, cx);
+        let mut messages = vec![Message::Standing(self.common.sync_status())];
+        messages.extend(query);
         if let Some(ballot) = self.leadership.leads_by() {
             messages.push(Message::Heartbeat { ballot });
             let limits = self.common.limits();

@@ -3,7 +3,7 @@
 
 use synod_types::{Epoch, Position, Slot};
 
-use super::messages::{Message, Promise, Standing, Vote};
+use super::messages::{Message, Promise, SyncStatus, Vote};
 use super::prepare::plan;
 use super::stage::{Stage, ballot, vote};
 use super::*;
@@ -436,8 +436,8 @@ fn a_laggard_is_told_what_is_chosen() {
     let mut stage = Stage::new(1);
     stage.hear(0, Message::Chosen { slot: Slot(1), digest: None });
     stage.take_said();
-    let standing = Standing { executed: Slot(0), certified: Slot(0) };
-    stage.hear(2, Message::Standing(standing));
+    let sync_status = SyncStatus { executed: Slot(0), certified: Slot(0) };
+    stage.hear(2, Message::Standing(sync_status));
     assert_eq!(stage.take_said(), [Message::Chosen { slot: Slot(1), digest: None }]);
 }
 

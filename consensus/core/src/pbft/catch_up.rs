@@ -6,7 +6,7 @@
 
 use synod_types::{Slot, mutant};
 
-use super::messages::{Message, Standing};
+use super::messages::{Message, ViewStatus};
 use super::{Cx, Pbft};
 use crate::protocol::Peer;
 
@@ -14,8 +14,8 @@ use crate::protocol::Peer;
 const DECISIONS: u64 = 8;
 
 impl Pbft {
-    pub(super) fn standing(&self) -> Standing {
-        Standing {
+    pub(super) fn sync_status(&self) -> ViewStatus {
+        ViewStatus {
             view: self.view,
             is_active: self.is_active,
             executed: self.common.executed,
@@ -23,21 +23,22 @@ impl Pbft {
         }
     }
 
-    pub(super) fn on_standing(&mut self, from: Peer, standing: Standing, cx: &mut Cx<'_>) {
+    pub(super) fn on_status(&mut self, from: Peer, sync_status: ViewStatus, cx: &mut Cx<'_>) {
         if !self.common.may_help(from, cx.now()) {
             return;
         }
-        let is_behind = standing.view < self.view || (standing.view == self.view && !standing.is_active);
+        let is_behind =
+            sync_status.view < self.view || (sync_status.view == self.view && !sync_status.is_active);
         if is_behind {
             self.show_view(from, cx);
         }
         for ahead in 1..=DECISIONS {
-            let slot = Slot(standing.executed.0.saturating_add(ahead));
+            let slot = Slot(sync_status.executed.0.saturating_add(ahead));
             let decision = self.slots.get(&slot).and_then(|state| state.decision.clone());
             let Some(decision) = decision else { break };
             cx.send(from, Message::Decided(decision));
         }
-        self.common.show_certificate(from, standing.certified, cx);
+        self.common.show_certificate(from, sync_status.certified, cx);
     }
 
     /// Sends the current NEW-VIEW to a member that is in a lower view. During a view change, sends this

@@ -10,8 +10,10 @@ use synod_types::codec::{BLOCK_LIMIT, fixed};
 use crate::committee::{Attestation, Certificate, Payload, Signatures, committee_message};
 #[allow(deprecated)]
 pub use crate::deprecated::protocol::Fault;
+#[allow(deprecated)]
+pub use crate::views::messages::Standing;
 use crate::views::messages::{self, Carried};
-pub use crate::views::messages::{Choice, Decision, Standing, View};
+pub use crate::views::messages::{Choice, Decision, View, ViewStatus};
 
 /// The maximum size of an encoded message, in bytes. The largest messages are a proposal with its payload and
 /// a NEW-VIEW.
@@ -142,7 +144,7 @@ pub enum Message {
     /// The certificate of a stable checkpoint, sent to a lagging member.
     Certified(Certificate),
     /// The sender's view and progress, so that peers can help it catch up.
-    Standing(Standing),
+    Standing(ViewStatus),
     /// The sender requests a view change, but keeps voting in this view until a quorum complains (PBFT-25).
     Complaint(View),
 }

@@ -74,7 +74,7 @@ impl Rules for Pbft {
         machine
     }
 
-    fn whole_memory(&mut self) -> Vec<Record> {
+    fn compacted_records(&mut self) -> Vec<Record> {
         self.anchored = self.common.certified();
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let begun = self.new_view.as_ref().map(|new_view| new_view.view);
@@ -129,9 +129,9 @@ impl Rules for Pbft {
             }
             Message::Decided(decision) => self.decide(decision, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
-            Message::Standing(standing) => {
-                self.complaints.note_standing(from, standing);
-                self.on_standing(from.peer(), standing, cx);
+            Message::Standing(sync_status) => {
+                self.complaints.record_status(from, sync_status);
+                self.on_status(from.peer(), sync_status, cx);
             }
             Message::Complaint(view) if view < self.view => self.show_view(from.peer(), cx),
             Message::Complaint(view) => self.complaints.hear(from, view, cx.now()),
@@ -202,7 +202,7 @@ impl Rules for Pbft {
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let view = self.view;
         let limits = self.common.limits();
-        let mut messages = vec![Message::Standing(self.standing())];
+        let mut messages = vec![Message::Standing(self.sync_status())];
         let Some(me) = self.common.me() else { return messages };
         if !self.is_active {
             let own = self.view_changes.get(&me).filter(|own| own.view() == view);

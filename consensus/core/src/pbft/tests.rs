@@ -368,17 +368,17 @@ fn pbft_18_a_censoring_primary_is_left_and_a_busy_one_is_not() {
 fn pbft_14_a_member_knows_when_it_is_alone_in_its_view() {
     let mut stage = Stage::new(1);
     [2, 3].into_iter().for_each(|member| stage.hear(member, Message::Complaint(View(0))));
-    let standing = |view, is_active| {
-        Message::Standing(super::messages::Standing {
+    let sync_status = |view, is_active| {
+        Message::Standing(super::messages::ViewStatus {
             view: View(view),
             is_active,
             executed: Slot(0),
             certified: Slot(0),
         })
     };
-    [0, 2, 3].into_iter().for_each(|member| stage.hear(member, standing(0, true)));
+    [0, 2, 3].into_iter().for_each(|member| stage.hear(member, sync_status(0, true)));
     assert_eq!(stage.fact("alone"), "true");
-    stage.hear(2, standing(1, false));
+    stage.hear(2, sync_status(1, false));
     assert_eq!(stage.fact("alone"), "false");
 }
 

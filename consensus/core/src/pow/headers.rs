@@ -32,7 +32,7 @@ pub(super) enum Verdict {
 }
 
 /// Whether a peer may send one more header.
-enum Room {
+enum HeaderQuota {
     Free,
     None,
     /// The peer is flooding: it has sent too many headers of branches that an honest node would have
@@ -76,10 +76,10 @@ impl ProofOfWork {
         if is_too_early(time, cx.wall().seconds(), self.config.rules.future_limit_seconds) {
             return self.postpone(newcomer, cx);
         }
-        match self.room_for(&newcomer, &place) {
-            Room::Free => {}
-            Room::None => return Verdict::NoRoom,
-            Room::Flooded => return self.blame(&newcomer, Fault::Flood, cx),
+        match self.quota_of(&newcomer, &place) {
+            HeaderQuota::Free => {}
+            HeaderQuota::None => return Verdict::NoRoom,
+            HeaderQuota::Flooded => return self.blame(&newcomer, Fault::Flood, cx),
         }
         self.tree.insert(newcomer.header, newcomer.from);
         self.take_body(newcomer, cx);
@@ -134,16 +134,18 @@ impl ProofOfWork {
     /// penalty. However, each header that an honest node forwards has more total work than all that it
     /// forwarded before. A peer that breaks this rule more often than reordering can explain is trying to
     /// fill our memory with low-work headers.
-    fn room_for(&mut self, newcomer: &Newcomer, place: &Place) -> Room {
+    fn quota_of(&mut self, newcomer: &Newcomer, place: &Place) -> HeaderQuota {
         let limit = self.config.limits.side_headers_per_peer;
         let tip = self.tree.tip().work;
-        let Some(peer) = newcomer.from.and_then(|from| self.peers.get_mut(&from)) else { return Room::Free };
+        let Some(peer) = newcomer.from.and_then(|from| self.peers.get_mut(&from)) else {
+            return HeaderQuota::Free;
+        };
         let work = place.work.plus(super::header::work_of(newcomer.header.header()));
         if newcomer.asked && work <= tip {
-            let Some(session) = &mut peer.session else { return Room::None };
-            let Some(left) = session.allowance.checked_sub(1) else { return Room::None };
+            let Some(session) = &mut peer.session else { return HeaderQuota::None };
+            let Some(left) = session.allowance.checked_sub(1) else { return HeaderQuota::None };
             session.allowance = left;
-            return Room::Free;
+            return HeaderQuota::Free;
         }
         let goes_back = !newcomer.asked && work <= peer.passed_on;
         if !newcomer.asked {
@@ -152,17 +154,17 @@ impl ProofOfWork {
         if work > tip {
             peer.side_headers = 0;
             peer.steps_back = 0;
-            return Room::Free;
+            return HeaderQuota::Free;
         }
         peer.steps_back += usize::from(goes_back);
         if peer.steps_back > limit / STEPS_BACK {
-            return Room::Flooded;
+            return HeaderQuota::Flooded;
         }
         if peer.side_headers >= limit {
-            return Room::None;
+            return HeaderQuota::None;
         }
         peer.side_headers += 1;
-        Room::Free
+        HeaderQuota::Free
     }
 
     fn blame(&mut self, newcomer: &Newcomer, fault: Fault, cx: &mut Cx<'_>) -> Verdict {

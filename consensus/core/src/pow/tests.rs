@@ -366,8 +366,8 @@ fn p2p_9_sync_ends_with_one_honest_peer_among_liars() {
     story.hear(9, tip.clone());
     for _ in 0..400 {
         let questions = std::mem::take(&mut story.sent);
-        for (to, question) in questions.into_iter().filter(|(to, _)| *to == Peer(9)) {
-            match question {
+        for (to, query) in questions.into_iter().filter(|(to, _)| *to == Peer(9)) {
+            match query {
                 Message::AskTip => story.hear(to.0, tip.clone()),
                 Message::AskHeaders { locator } => {
                     let from =
@@ -490,8 +490,8 @@ fn a7_a_branch_larger_than_memory_is_executed_while_it_is_fetched() {
     let work = Work(alloy_primitives::U256::from(48));
     story.hear(2, Message::Tip { block_hash: new[23].hash(), height: Height(24), work });
     for _ in 0..200 {
-        for (to, question) in std::mem::take(&mut story.sent) {
-            match question {
+        for (to, query) in std::mem::take(&mut story.sent) {
+            match query {
                 Message::AskHeaders { .. } => story.hear(to.0, Message::Headers { headers: headers(&new) }),
                 Message::AskBody { block_hash } => {
                     let body = new.iter().find(|body| body.hash() == block_hash).unwrap();

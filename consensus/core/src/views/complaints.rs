@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use synod_types::mutant;
 
-use super::messages::{Standing, View};
+use super::messages::{View, ViewStatus};
 use crate::committee::{Common, MemberIndex};
 use crate::time::Time;
 
@@ -49,9 +49,9 @@ impl Complaints {
         *known = (view, now).max(*known);
     }
 
-    pub(crate) fn note_standing(&mut self, from: MemberIndex, standing: Standing) {
-        match standing.is_active {
-            true => self.working.insert(from, standing.view),
+    pub(crate) fn record_status(&mut self, from: MemberIndex, sync_status: ViewStatus) {
+        match sync_status.is_active {
+            true => self.working.insert(from, sync_status.view),
             false => self.working.remove(&from),
         };
     }

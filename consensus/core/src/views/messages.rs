@@ -184,7 +184,7 @@ impl<P: Phase, C: Carried> NewView<P, C> {
 
 /// A member's progress report. Members that are further ahead respond with what the sender lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Standing {
+pub struct ViewStatus {
     /// The sender's current view.
     pub view: View,
     /// True if the sender has entered the view, and false during a view change.
@@ -194,3 +194,7 @@ pub struct Standing {
     /// The slot of the highest block certificate that the sender knows.
     pub certified: Slot,
 }
+
+/// The former name of [`ViewStatus`].
+#[deprecated(note = "use `ViewStatus`")]
+pub type Standing = ViewStatus;

@@ -11,7 +11,7 @@ use crate::time::Time;
 /// The number of timeouts that the next sender in the mempool queue may wait before the primary is considered
 /// slow or censoring (PBFT-18). Also the minimum number of base timeouts that an executed block waits for its
 /// certificate (PBFT-24).
-const PATIENCE: u64 = 4;
+const TIMEOUT_FACTOR: u64 = 4;
 /// How far a new proposal's time may be ahead of the local clock, in milliseconds.
 const FUTURE_LIMIT_MS: u64 = 10_000;
 
@@ -87,18 +87,18 @@ impl Common {
     pub(crate) fn view_deadline(&self, timers: &Timers, is_active: bool) -> Option<Time> {
         let timeout_ms = timers.timeout_ms(&self.config.limits);
         let progress = self.progress_deadline(timeout_ms).filter(|_| is_active);
-        let patience = self.patience_deadline(timers).filter(|_| is_active);
+        let time_limit = self.suspicion_deadline(timers).filter(|_| is_active);
         let turn = self.end_of_turn(timers).filter(|_| is_active);
         let certificate = self.certificate_deadline(timers).filter(|_| is_active);
-        [timers.wanted_until, progress, patience, turn, certificate].into_iter().flatten().min()
+        [timers.wanted_until, progress, time_limit, turn, certificate].into_iter().flatten().min()
     }
 
     /// Returns the deadline for a slow or censoring primary, whose blocks include nothing from the next
     /// sender in this member's mempool queue (PBFT-18). Full blocks do not extend the deadline, because this
     /// member has forwarded that sender's transaction to the primary.
-    fn patience_deadline(&self, timers: &Timers) -> Option<Time> {
-        let patience_ms = timers.timeout_ms(&self.config.limits).saturating_mul(PATIENCE);
-        let due = self.turn_has_waited(patience_ms, self.progress.leader_began());
+    fn suspicion_deadline(&self, timers: &Timers) -> Option<Time> {
+        let timeout_ms = timers.timeout_ms(&self.config.limits).saturating_mul(TIMEOUT_FACTOR);
+        let due = self.turn_has_waited(timeout_ms, self.progress.leader_began());
         due.filter(|_| self.may_blame_leader() && !mutant!("pbft-18-patient"))
     }
 
@@ -108,7 +108,7 @@ impl Common {
     fn end_of_turn(&self, timers: &Timers) -> Option<Time> {
         let oldest = self.proposing.demand.oldest_since.filter(|_| self.may_blame_leader())?;
         let turn_ms =
-            self.limits().turn_ms.max(timers.timeout_ms(self.limits()).saturating_mul(2 * PATIENCE));
+            self.limits().turn_ms.max(timers.timeout_ms(self.limits()).saturating_mul(2 * TIMEOUT_FACTOR));
         Some(oldest.max(self.progress.leader_began()).plus_ms(turn_ms))
             .filter(|_| !mutant!("pbft-26-endless-turn"))
     }
@@ -123,8 +123,8 @@ impl Common {
         let is_owed = self.votes() && self.executed > self.certified() && !mutant!("pbft-24-content");
         let limits = &self.config.limits;
         // A member that is only faster than the others must not leave the view alone.
-        let patience = timers.timeout_ms(limits).max(limits.base_timeout_ms.saturating_mul(PATIENCE));
+        let time_limit = timers.timeout_ms(limits).max(limits.base_timeout_ms.saturating_mul(TIMEOUT_FACTOR));
         let from = self.progress_at().max(timers.certified_at);
-        (is_owed && !self.is_executing()).then(|| from.plus_ms(patience))
+        (is_owed && !self.is_executing()).then(|| from.plus_ms(time_limit))
     }
 }

@@ -210,11 +210,11 @@ impl Zab {
         }
         let me = self.common.me();
         let now = cx.now();
-        let patience = self.timers.silence_ms(self.common.limits()).saturating_mul(2);
+        let time_limit = self.timers.silence_ms(self.common.limits()).saturating_mul(2);
         let Role::Leading(leading) = &mut self.role else { return };
         let mut following = 0;
         for (member, follower) in &mut leading.followers {
-            if Some(*member) == me || now.ms_since(follower.heard_at) < patience {
+            if Some(*member) == me || now.ms_since(follower.heard_at) < time_limit {
                 following += usize::from(follower.votes);
             } else {
                 // Absent followers are sent no proposals, and join again later.

@@ -16,11 +16,11 @@ use crate::time::Time;
 impl Zab {
     /// Repeats a follower's CEPOCH or ACK-E until the leader's NEWLEADER has arrived.
     pub(super) fn ask_again(&mut self, cx: &mut Cx<'_>) {
-        let patience = self.timers.timeout_ms(self.common.limits()).saturating_mul(2);
+        let time_limit = self.timers.timeout_ms(self.common.limits()).saturating_mul(2);
         let Role::Following(following) = &mut self.role else { return };
         if self.common.fetching.is_none() {
             // The leader may no longer have a missing payload, so drop this NEWLEADER and request a new one.
-            following.staged.take_if(|staged| cx.now().ms_since(staged.since) >= patience);
+            following.staged.take_if(|staged| cx.now().ms_since(staged.since) >= time_limit);
         }
         if !following.is_synced && following.staged.is_none() {
             self.join(cx);
@@ -92,8 +92,8 @@ impl Zab {
             None
         };
         // The others may have gone on without a member that has looked for a leader for long.
-        let patience = self.common.limits().base_timeout_ms.saturating_mul(4);
-        let is_left_behind = matches!(&self.role, Role::Looking(it) if now.ms_since(it.since) >= patience);
+        let time_limit = self.common.limits().base_timeout_ms.saturating_mul(4);
+        let is_left_behind = matches!(&self.role, Role::Looking(it) if now.ms_since(it.since) >= time_limit);
         let is_alone = !self.common.votes() || (is_left_behind && !mutant!("zab-left-behind"));
         let newest = self.common.attestations.newest().filter(|_| is_alone);
         snap.filter(is_missing).or(self.lost_blocks()).or(newest.filter(is_missing))

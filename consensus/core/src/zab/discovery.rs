@@ -15,14 +15,14 @@ impl Zab {
         let Role::Following(Following { leader, epoch, .. }) = self.role else { return };
         let accepted = self.accepted;
         let votes = self.common.votes();
-        let question = match epoch {
+        let query = match epoch {
             None => Message::FollowerInfo { accepted: accepted.0, votes },
             Some(epoch) => {
                 let is_promised = accepted == (epoch, leader) || mutant!("zab-3-ack-epoch-twice");
                 Message::AckEpoch { epoch, counts: is_promised && votes, state: self.state() }
             }
         };
-        cx.send(leader.peer(), question);
+        cx.send(leader.peer(), query);
     }
 
     pub(super) fn on_join(&mut self, from: MemberIndex, accepted: ZabEpoch, votes: bool, cx: &mut Cx<'_>) {

@@ -74,7 +74,7 @@ impl Zab {
     }
 
     /// Returns when this follower abandons its established leader if the leader makes no progress.
-    pub(super) fn patience_deadline(&self) -> Option<Time> {
+    pub(super) fn suspicion_deadline(&self) -> Option<Time> {
         let Role::Following(Following { is_active: true, is_synced: true, .. }) = self.role else {
             return None;
         };
@@ -83,7 +83,7 @@ impl Zab {
 
     pub(super) fn give_up_stalled_leader(&mut self, cx: &mut Cx<'_>) {
         if let Role::Following(Following { leader, epoch, .. }) = self.role
-            && self.patience_deadline().is_some_and(|at| at <= cx.now())
+            && self.suspicion_deadline().is_some_and(|at| at <= cx.now())
         {
             self.attempt_failed(cx);
             self.given_up = epoch.map(|epoch| (epoch, leader));

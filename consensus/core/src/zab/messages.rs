@@ -6,7 +6,9 @@ use synod_types::Slot;
 use synod_types::codec::{BLOCK_LIMIT, fixed};
 
 use super::zxid::{Point, ZabEpoch, Zxid};
+#[allow(deprecated)]
 pub use crate::committee::Standing;
+pub use crate::committee::SyncStatus;
 use crate::committee::{Attestation, Certificate, MemberIndex, Payload, committee_message};
 #[allow(deprecated)]
 pub use crate::deprecated::protocol::Fault;
@@ -204,7 +206,7 @@ pub enum Message {
     /// A block certificate, sent to a lagging member.
     Certified(Certificate),
     /// The sender's progress report, so that peers can help it catch up.
-    Standing(Standing),
+    Standing(SyncStatus),
 }
 
 impl Message {

@@ -75,7 +75,7 @@ impl Rules for Zab {
     }
 
     /// Returns the records for a compacted journal, in the order in which they would normally be written.
-    fn whole_memory(&mut self) -> Vec<Record> {
+    fn compacted_records(&mut self) -> Vec<Record> {
         let base =
             self.settled.clone().map(|certificate| Record::Base { point: self.log.base(), certificate });
         let settled = self.common.executed.min(self.settled());
@@ -118,9 +118,9 @@ impl Rules for Zab {
             Message::Body(body) => drop(self.common.bodies.hold_wanted(body)),
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
-            Message::Standing(standing) => {
+            Message::Standing(sync_status) => {
                 if self.common.may_help(from.peer(), cx.now()) {
-                    self.common.show_certificate(from.peer(), standing.certified, cx);
+                    self.common.show_certificate(from.peer(), sync_status.certified, cx);
                 }
             }
             // All other messages count only between a leader and its followers.
@@ -189,7 +189,7 @@ impl Rules for Zab {
 
     fn deadline(&self) -> Option<Time> {
         let is_over = matches!(self.role, Role::Looking(_)) || self.common.end_certificate().is_some();
-        [self.timers.due_at].into_iter().chain(self.patience_deadline()).min().filter(|_| !is_over)
+        [self.timers.due_at].into_iter().chain(self.suspicion_deadline()).min().filter(|_| !is_over)
     }
 
     fn on_wake(&mut self, cx: &mut Cx<'_>) {
@@ -241,7 +241,7 @@ impl Rules for Zab {
             Role::Following(_) => self.ask_again(cx),
             Role::Leading(_) => self.feed_all(to, cx),
         }
-        vec![Message::Standing(self.common.standing())]
+        vec![Message::Standing(self.common.sync_status())]
     }
 
     /// Returns this follower's leader, which is queried first for a missing payload.

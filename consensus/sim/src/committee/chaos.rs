@@ -99,11 +99,11 @@ impl<C: Chain> World<C> {
         }
         let now = self.scheduler.now();
         self.trace.cut(now, &directions);
-        self.scheduler.schedule(now.plus_ms(lasts_ms), Event::Mend(directions));
+        self.scheduler.schedule(now.plus_ms(lasts_ms), Event::Heal(directions));
     }
 
     /// Restores cut links. Each restored link is a new connection.
-    pub(super) fn mend(&mut self, directions: &[(usize, usize)]) {
+    pub(super) fn reconnect(&mut self, directions: &[(usize, usize)]) {
         self.trace.event(self.scheduler.now(), 11, 0, directions.len() as u64);
         for (from, to) in directions {
             self.network.cut(*from, *to, false);

@@ -34,7 +34,11 @@ pub(super) struct Memory {
 impl<C: Chain> World<C> {
     /// Returns the committee of the epoch that a node's disk has reached, and whether the tip is that epoch's
     /// last block.
-    pub(super) fn standing(&self, node: &C::Node, ends: &BTreeMap<Epoch, Certificate>) -> (Committee, bool) {
+    pub(super) fn current_committee(
+        &self,
+        node: &C::Node,
+        ends: &BTreeMap<Epoch, Certificate>,
+    ) -> (Committee, bool) {
         let mut committee = self.committee.clone();
         for end in ends.values() {
             let height = end.statement.height;
@@ -69,7 +73,7 @@ impl<C: Chain> World<C> {
     /// the epoch has already ended there.
     pub(super) fn enter(&mut self, at: usize) -> bool {
         let process = &self.processes[at];
-        let (committee, has_ended) = self.standing(&process.node, &process.ends);
+        let (committee, has_ended) = self.current_committee(&process.node, &process.ends);
         let process = &mut self.processes[at];
         let epoch = committee.epoch();
         let incarnation =

@@ -150,7 +150,7 @@ enum Event<T, P: Protocol> {
     Submit,
     Arrive { process: u8, transaction: T },
     Chaos,
-    Mend(Vec<(usize, usize)>),
+    Heal(Vec<(usize, usize)>),
     Strategies,
     Held { from: u8, to: u8, message: Rc<P::Message> },
     Audit,
@@ -470,7 +470,7 @@ impl<C: Chain> World<C> {
             Event::Submit => self.submit(),
             Event::Arrive { process, transaction } => self.arrive(process.into(), &transaction),
             Event::Chaos => self.chaos(),
-            Event::Mend(directions) => self.mend(&directions),
+            Event::Heal(directions) => self.reconnect(&directions),
             Event::Strategies => self.change_strategies(),
             Event::Held { from, to, message } => {
                 self.post(from.into(), to.into(), Packet::Protocol(MessageOf::<C>::clone(&message)));

@@ -152,7 +152,7 @@ impl<C: Chain> World<C> {
         let mut random = Random::new(self.scheduler.now().0);
         let mut left = process.node.after_power_cut(&mut random);
         let complaint = left.complaint();
-        let (committee, has_ended) = self.standing(&left, &process.ends);
+        let (committee, has_ended) = self.current_committee(&left, &process.ends);
         if committee.epoch() != process.committee.epoch() {
             return self.violate("A10", || format!("process {at} would forget its epoch in a power cut"));
         }
@@ -211,10 +211,10 @@ impl<C: Chain> World<C> {
         };
         // If more members are Byzantine than the committee tolerates, give them more time to cause a
         // violation.
-        let patience = if self.is_beyond_budget() { 4 } else { 1 };
-        let height = self.observer.chain.len() as u64 / patience;
+        let time_limit = if self.is_beyond_budget() { 4 } else { 1 };
+        let height = self.observer.chain.len() as u64 / time_limit;
         let is_led_honestly = || self.leader().is_some_and(|leader| self.is_honest(leader));
-        if patience > 1 && !is_strict && is_led_honestly() && self.random.chance(50_000) {
+        if time_limit > 1 && !is_strict && is_led_honestly() && self.random.chance(50_000) {
             self.isolate_primary();
         }
         // A slow asynchronous run continues until it has enough blocks. If it never gets them, it is healed.

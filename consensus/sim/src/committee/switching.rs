@@ -55,8 +55,8 @@ const ROUND: [(&str, FaultModel); 30] = {
         let mut later = one + 1;
         while later < ORDERINGS.len() {
             (round[at], round[at + 1]) = (ORDERINGS[one], ORDERINGS[later]);
-            at = at + 2;
-            later = later + 1;
+            at += 2;
+            later += 1;
         }
         one += 1;
     }

@@ -332,11 +332,11 @@ pub(super) fn hunt_all(
 ) {
     let mut survivors = Vec::new();
     for prey in mutants {
-        let fate = hunt(prey, runs, run, |tried| tried < budget);
-        let oracle = fate.oracle.clone().unwrap_or_default();
-        println!("{:<32} {:>4} seeds  {oracle:<8} {}", fate.mutant, fate.seeds, fate.meaning);
-        if fate.oracle.is_none() {
-            survivors.push(fate.mutant);
+        let outcome = hunt(prey, runs, run, |tried| tried < budget);
+        let oracle = outcome.oracle.clone().unwrap_or_default();
+        println!("{:<32} {:>4} seeds  {oracle:<8} {}", outcome.mutant, outcome.seeds, outcome.meaning);
+        if outcome.oracle.is_none() {
+            survivors.push(outcome.mutant);
         }
     }
     assert!(survivors.is_empty(), "survived {budget} seeds: {survivors:?}");

@@ -35,7 +35,7 @@ pub(super) struct Attacker<L> {
     /// The blocks that the attacker has mined but not released, lowest first.
     private: Vec<Body>,
     /// The length at which the attacker releases its private branch.
-    patience: u64,
+    release_after_blocks: u64,
     /// If set, the attacker never abandons its first branch, and keeps it private until the public chain
     /// exceeds this height.
     deeper_than: Option<u64>,
@@ -56,8 +56,16 @@ impl<L: Ledger> Attacker<L> {
     pub(super) fn new(ledger: L, random: &mut Random) -> Self {
         let percent = random.between(10, 45);
         let power = super::POWER * percent / (100 - percent);
-        let patience = random.between(1, 12);
-        Self { ledger, power, shown: None, private: Vec::new(), patience, deeper_than: None, search: None }
+        let release_after_blocks = random.between(1, 12);
+        Self {
+            ledger,
+            power,
+            shown: None,
+            private: Vec::new(),
+            release_after_blocks,
+            deeper_than: None,
+            search: None,
+        }
     }
 
     /// Gives the attacker the hash rate `power`, and makes it aim only to revert blocks that are `depth`
@@ -219,7 +227,7 @@ impl<L: Ledger> World<'_, L> {
         let is_enough = match attacker.deeper_than {
             Some(height) => self.facts.height(public) > height,
             None => {
-                attacker.private.len() as u64 >= attacker.patience
+                attacker.private.len() as u64 >= attacker.release_after_blocks
                     || (is_caught_up && attacker.private.len() > 1)
             }
         };
@@ -227,7 +235,7 @@ impl<L: Ledger> World<'_, L> {
             return;
         }
         attacker.shown = Some(tip.hash());
-        attacker.patience = self.random.between(1, 12);
+        attacker.release_after_blocks = self.random.between(1, 12);
         if attacker.private.len() > 1 {
             self.coverage.entry("private chain released").and_modify(|count| *count += 1).or_insert(1);
         }

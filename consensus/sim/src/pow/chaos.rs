@@ -16,7 +16,7 @@ const HOUR_MS: i64 = 3_600_000;
 const PARTITION_MS: (u64, u64) = (1_000, 40_000);
 
 /// An action that ends an injected fault.
-pub(super) enum Mend {
+pub(super) enum Heal {
     /// Restore the given one-way links.
     Join(Vec<(usize, usize)>),
     /// Free up space on the given node's full disk.
@@ -89,14 +89,14 @@ impl<L: Ledger> World<'_, L> {
         }
         self.trace.cut(self.scheduler.now(), &directions);
         let lasts = self.random.between(PARTITION_MS.0, PARTITION_MS.1);
-        self.scheduler.schedule(self.scheduler.now().plus_ms(lasts), Event::Mend(Mend::Join(directions)));
+        self.scheduler.schedule(self.scheduler.now().plus_ms(lasts), Event::Heal(Heal::Join(directions)));
     }
 
     /// Ends a fault. Each restored link is a new connection.
-    pub(super) fn mend(&mut self, mend: &Mend) {
-        let directions = match mend {
-            Mend::Join(directions) => directions,
-            Mend::Free(node) => return self.free_disk(*node),
+    pub(super) fn end_fault(&mut self, heal: &Heal) {
+        let directions = match heal {
+            Heal::Join(directions) => directions,
+            Heal::Free(node) => return self.free_disk(*node),
         };
         self.trace.event(self.scheduler.now(), 11, 0, directions.len() as u64);
         for (from, to) in directions {

@@ -5,7 +5,7 @@
 //! responding, and continues once there is free space. Proof of work has no votes, so a node with a wiped or
 //! outdated disk only has to sync the chain again, which A6 checks.
 
-use super::chaos::Mend;
+use super::chaos::Heal;
 use super::{Event, World};
 use crate::ledger::{DiskState, Ledger, SyncError};
 use crate::swarm::Fault;
@@ -60,7 +60,7 @@ impl<L: Ledger> World<'_, L> {
         self.nodes[node].is_full = true;
         self.nodes[node].ledger.set_disk(DiskState::Full);
         let lasts = self.random.between(FULL_MS.0, FULL_MS.1);
-        self.scheduler.schedule(self.scheduler.now().plus_ms(lasts), Event::Mend(Mend::Free(node)));
+        self.scheduler.schedule(self.scheduler.now().plus_ms(lasts), Event::Heal(Heal::Free(node)));
     }
 
     pub(super) fn free_disk(&mut self, node: usize) {

@@ -69,7 +69,7 @@ enum Event {
     Restart { node: u8 },
     Client,
     Chaos,
-    Mend(chaos::Mend),
+    Heal(chaos::Heal),
     Attack,
     AttackerMines,
     Audit,
@@ -228,7 +228,7 @@ impl<'a, L: Ledger> World<'a, L> {
             }
             Event::Client => self.client(),
             Event::Chaos => self.chaos(),
-            Event::Mend(mend) => self.mend(&mend),
+            Event::Heal(heal) => self.end_fault(&heal),
             Event::Attack => self.attack(),
             Event::AttackerMines => self.attacker_mines(),
             Event::Audit => self.audit(),

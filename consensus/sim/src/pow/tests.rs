@@ -36,16 +36,16 @@ fn the_mutants_of_proof_of_work_die() {
     let budget = seeds(40).max(400);
     let mut survivors = Vec::new();
     for prey in crate::mutants::MUTANTS {
-        let fate = crate::mutants::hunt(prey, &Options::seed(0), &run, |seeds| seeds < budget);
+        let outcome = crate::mutants::hunt(prey, &Options::seed(0), &run, |seeds| seeds < budget);
         println!(
             "{:<26} {:>4} seeds  {:<4} {}",
-            fate.mutant,
-            fate.seeds,
-            fate.oracle.clone().unwrap_or_default(),
-            fate.meaning
+            outcome.mutant,
+            outcome.seeds,
+            outcome.oracle.clone().unwrap_or_default(),
+            outcome.meaning
         );
-        if fate.oracle.is_none() {
-            survivors.push(fate.mutant);
+        if outcome.oracle.is_none() {
+            survivors.push(outcome.mutant);
         }
     }
     assert!(survivors.is_empty(), "survived {budget} seeds: {survivors:?}");

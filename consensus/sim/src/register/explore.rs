@@ -56,10 +56,10 @@ impl World {
 
     /// Returns how many steps a process needs to decide if it runs alone from this state, or `None` if it
     /// exceeds the given step limit. A process that was stopped without a decision resumes.
-    pub(super) fn alone(&self, algorithms: &[Algorithm<'_>], who: usize, patience: usize) -> Option<usize> {
+    pub(super) fn alone(&self, algorithms: &[Algorithm<'_>], who: usize, time_limit: usize) -> Option<usize> {
         let mut world = self.clone();
         world.processes[who].decided = None;
-        (1..=patience).find(|_| {
+        (1..=time_limit).find(|_| {
             world.step(algorithms, who);
             assert!(!world.disagrees(), "process {who} alone decides something else");
             world.decided(who).is_some()

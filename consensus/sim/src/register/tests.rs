@@ -61,11 +61,11 @@ fn disagreement(algorithms: &[Algorithm<'_>]) -> Option<Vec<usize>> {
 }
 
 /// The most steps that a process without a decision needs alone, from any of these states on; `None` if it does not end.
-fn most_alone(found: &Explored, algorithms: &[Algorithm<'_>], patience: usize) -> Option<usize> {
+fn most_alone(found: &Explored, algorithms: &[Algorithm<'_>], time_limit: usize) -> Option<usize> {
     let mut most = 0;
     for world in &found.worlds {
         for who in (0..algorithms.len()).filter(|who| matches!(world.decided(*who), None | Some(0))) {
-            most = most.max(world.alone(algorithms, who, patience)?);
+            most = most.max(world.alone(algorithms, who, time_limit)?);
         }
     }
     Some(most)

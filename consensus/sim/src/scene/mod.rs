@@ -161,9 +161,9 @@ impl Play {
             "expect" => self.expect(line)?,
             _ => loop {
                 let stage = self.stage.as_mut().ok_or("a scene begins with its protocol")?;
-                let goes_on = stage.perform(line, &mut self.log)?;
+                let keep_running = stage.perform(line, &mut self.log)?;
                 self.end_step(line)?;
-                if !goes_on {
+                if !keep_running {
                     break;
                 }
             },

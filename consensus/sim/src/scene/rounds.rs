@@ -107,7 +107,7 @@ impl Rounds {
             log.mark(if is_late { Kind::Delay } else { Kind::Receive }, &ticket);
         }
         self.network = Some(network);
-        self.round = self.round + 1;
+        self.round += 1;
         self.wishes.clear();
         for (at, (now, before)) in self.states().iter().zip(before).enumerate() {
             if let Some(value) = now.decided.iter().flatten().next().filter(|_| now.decided != before.decided)

@@ -32,10 +32,10 @@ pub(super) fn tell(cast: &[String], events: &[Event], in_order: bool) -> Vec<Par
         let mut senders = group.members.clone();
         senders.sort_unstable();
         for clause in &group.clauses {
-            let fate = if clause.event.kind == Kind::Lose { "lost" } else { "delayed" };
+            let outcome = if clause.event.kind == Kind::Lose { "lost" } else { "delayed" };
             let from = named(cast, &senders);
             let to = group.peers(clause, cast);
-            let head = format!("{} from {from} to {to} is {fate}", clause.event.text);
+            let head = format!("{} from {from} to {to} is {outcome}", clause.event.text);
             told.push(Paragraph { head, lines: Vec::new() });
         }
     }

@@ -6,7 +6,8 @@ use synod_consensus_core::{fast_paxos, paxos};
 use synod_types::Slot;
 
 use super::{
-    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, few, payload, standing,
+    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, few, payload,
+    sync_status,
 };
 
 fn of_ballot(name: &'static str, ballot: Ballot) -> Words {
@@ -67,7 +68,7 @@ impl Spoken for paxos::Message {
             Self::Body(body) => payload(body, names),
             Self::Attestation(it) => attestation(it),
             Self::Certified(it) => certificate(it),
-            Self::Standing(it) => standing(it.executed, it.certified),
+            Self::Standing(it) => sync_status(it.executed, it.certified),
         }
     }
 }
@@ -124,7 +125,7 @@ impl Spoken for fast_paxos::Message {
             Self::Body(body) => payload(body, names),
             Self::Attestation(it) => attestation(it),
             Self::Certified(it) => certificate(it),
-            Self::Standing(it) => standing(it.executed, it.certified),
+            Self::Standing(it) => sync_status(it.executed, it.certified),
         }
     }
 }

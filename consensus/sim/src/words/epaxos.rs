@@ -6,7 +6,7 @@ use synod_consensus_core::epaxos::{Message, Record, Vector};
 
 use super::{
     Fact, Names, Spoken, Vertex, Words, Written, ask_payload, attestation, certificate, fact, few, payload,
-    standing,
+    sync_status,
 };
 
 fn instance(id: Id) -> String {
@@ -108,7 +108,7 @@ impl Spoken for Message {
             Self::Body(body) => payload(body, names),
             Self::Attestation(it) => attestation(it),
             Self::Certified(it) => certificate(it),
-            Self::Standing(it) => standing(it.executed, it.certified),
+            Self::Standing(it) => sync_status(it.executed, it.certified),
         }
     }
 }

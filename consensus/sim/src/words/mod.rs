@@ -220,7 +220,7 @@ fn certificate(certificate: &Certificate) -> Words {
     Words::new("CERTIFICATE", format!("block {height}, signed by {signers}"))
 }
 
-fn standing(executed: Slot, certified: Slot) -> Words {
+fn sync_status(executed: Slot, certified: Slot) -> Words {
     Words::new("STANDING", format!("executed {executed}, certified {certified}"))
 }
 

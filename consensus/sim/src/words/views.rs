@@ -6,7 +6,7 @@ use synod_consensus_core::{bpcon, pbft};
 
 use super::{
     Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, few, payload, signers,
-    standing,
+    sync_status,
 };
 
 fn choice(round: &str, choice: Choice, names: &mut Names) -> String {
@@ -60,7 +60,7 @@ impl Spoken for pbft::Message {
             Self::Body(body) => payload(body, names),
             Self::Attestation(it) => attestation(it),
             Self::Certified(it) => certificate(it),
-            Self::Standing(it) => standing(it.executed, it.certified),
+            Self::Standing(it) => sync_status(it.executed, it.certified),
         }
     }
 }
@@ -103,7 +103,7 @@ impl Spoken for bpcon::Message {
             Self::Body(body) => payload(body, names),
             Self::Attestation(it) => attestation(it),
             Self::Certified(it) => certificate(it),
-            Self::Standing(it) => standing(it.executed, it.certified),
+            Self::Standing(it) => sync_status(it.executed, it.certified),
         }
     }
 }

@@ -5,7 +5,8 @@ use synod_consensus_core::zab::{Message, Record, ZabEpoch};
 use synod_types::Slot;
 
 use super::{
-    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, few, payload, standing,
+    Fact, Names, Spoken, Words, Written, ask_payload, attestation, certificate, fact, few, payload,
+    sync_status,
 };
 
 fn entry(entry: &Entry, names: &mut Names) -> String {
@@ -66,7 +67,7 @@ impl Spoken for Message {
             Self::Body(body) => payload(body, names),
             Self::Attestation(it) => attestation(it),
             Self::Certified(it) => certificate(it),
-            Self::Standing(it) => standing(it.executed, it.certified),
+            Self::Standing(it) => sync_status(it.executed, it.certified),
         }
     }
 }

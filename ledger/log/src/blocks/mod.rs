@@ -25,7 +25,9 @@ pub use crate::deprecated::open_shelf;
 pub use damaged::{DamagedBlockLog, LostBlocks};
 pub use error::BlockLogError;
 pub use lost::{Fetched, FetchedBlocks};
-pub use older::{Head, mend_segment, open_sealed};
+#[allow(deprecated)]
+pub use older::mend_segment;
+pub use older::{Head, open_sealed, repair_segment};
 pub use record::{Record, Tip};
 pub use replace::{begin_copy, finish_replacement, forget_replaced, replace_by_copy, replaced_log};
 pub use sealed::ReadOnlyBlocks;
@@ -268,8 +270,14 @@ impl<D: Disk> BlockLog<D> {
     /// # Errors
     /// Fails with [`LogError::WrongRepair`](super::LogError::WrongRepair) if `records` do not match the hash
     /// chain.
+    pub fn repair(&mut self, frame: FrameNumber, records: &[Record<'_>]) -> Result<(), BlockLogError> {
+        Ok(self.frames.repair(frame, &record::encode_all(records))?)
+    }
+
+    /// The former name of [`Self::repair`].
+    #[deprecated(note = "use `repair`")]
     pub fn mend(&mut self, frame: FrameNumber, records: &[Record<'_>]) -> Result<(), BlockLogError> {
-        Ok(self.frames.mend(frame, &record::encode_all(records))?)
+        self.repair(frame, records)
     }
 
     /// Returns up to `limit` of the newest stored blocks that are no longer on the chain, in order of

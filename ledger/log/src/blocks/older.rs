@@ -82,14 +82,14 @@ fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
 /// `fetch` cannot supply a block.
 ///
 /// # Errors
-/// Fails in the same cases as [`SealedSegments::mend`]. A frame cannot be rebuilt if it held a block that is
+/// Fails in the same cases as [`SealedSegments::repair`]. A frame cannot be rebuilt if it held a block that is
 /// no longer on the chain.
-pub fn mend_segment<D: Disk>(
+pub fn repair_segment<D: Disk>(
     sealed: &SealedSegments<D>,
     summary: &Summary,
     fetch: &mut dyn FnMut(Height, &Head) -> Option<Fetched>,
 ) -> Result<bool, LogError> {
-    sealed.mend(summary, |frame, rows| {
+    sealed.repair(summary, |frame, rows| {
         let mut payload = Vec::new();
         if summary.restarts && frame == summary.begin.frame {
             let base = Tip { height: Height(summary.low.checked_sub(1)?), hash: BlockHash(summary.below) };
@@ -101,6 +101,16 @@ pub fn mend_segment<D: Disk>(
         }
         Some(payload)
     })
+}
+
+/// The former name of [`repair_segment`].
+#[deprecated(note = "use `repair_segment`")]
+pub fn mend_segment<D: Disk>(
+    sealed: &SealedSegments<D>,
+    summary: &Summary,
+    fetch: &mut dyn FnMut(Height, &Head) -> Option<Fetched>,
+) -> Result<bool, LogError> {
+    repair_segment(sealed, summary, fetch)
 }
 
 /// The older part of the chain, which is stored in sealed segments and is not indexed in memory.

@@ -13,7 +13,7 @@
 //! Because startup never reads sealed segments, the log's owner must verify them periodically with
 //! [`SealedSegments::check`].
 
-mod mend;
+mod rewrite;
 mod summary;
 
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};

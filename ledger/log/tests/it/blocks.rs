@@ -352,10 +352,10 @@ fn s_d5_a_block_that_rots_after_the_boot_is_not_served_and_can_be_put_back() {
     assert!(matches!(log.block_at(Height(1)), Err(BlockLogError::Log(LogError::Damaged { .. }))));
     assert!(log.block_with(hash(1)).is_err());
     log.block_at(Height(2)).unwrap();
-    let refused = log.mend(FrameNumber(1), &records(1, &[b"another".to_vec()])[0]);
+    let refused = log.repair(FrameNumber(1), &records(1, &[b"another".to_vec()])[0]);
     assert!(matches!(refused, Err(BlockLogError::Log(LogError::WrongRepair { .. }))));
     for number in 1..=3 {
-        log.mend(FrameNumber(number), &records(number, &[block_bytes(number)])[0]).unwrap();
+        log.repair(FrameNumber(number), &records(number, &[block_bytes(number)])[0]).unwrap();
     }
     model.check(&log, 1);
     drop(log);

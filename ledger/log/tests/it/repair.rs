@@ -153,7 +153,7 @@ fn s_d5_what_was_not_fetched_is_not_made_up() {
 }
 
 /// Opens the log and repairs it if it is damaged.
-fn mend(disk: &SimDisk, story: &Story) -> Result<BlockLog<SimDisk>, BlockLogError> {
+fn repair(disk: &SimDisk, story: &Story) -> Result<BlockLog<SimDisk>, BlockLogError> {
     let mut log = match BlockLog::open(disk.clone(), options(7))? {
         OpenedBlocks::Damaged(log) => log,
         OpenedBlocks::Whole(log, _) => return Ok(log),
@@ -177,9 +177,9 @@ fn s_d5_a_repair_that_a_power_cut_ends_is_done_again() {
             disk.restore(&damaged);
             let last = disk.operations() + crash;
             disk.set_faults(Faults { power_off_after: Some(last), ..Faults::default() });
-            let survived = mend(&disk, &story).is_ok();
+            let survived = repair(&disk, &story).is_ok();
             disk.power_cut(cut, &mut Choices::new(crash));
-            story.check_everything(&mend(&disk, &story).unwrap());
+            story.check_everything(&repair(&disk, &story).unwrap());
             survived
         };
         let points = (0..).find(|crash| survived(*crash)).unwrap();

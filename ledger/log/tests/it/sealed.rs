@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use synod_log::LogError;
-use synod_log::blocks::{BlockLog, Fetched, OpenedBlocks, ReadOnlyBlocks, Tip, mend_segment, open_sealed};
+use synod_log::blocks::{BlockLog, Fetched, OpenedBlocks, ReadOnlyBlocks, Tip, open_sealed, repair_segment};
 use synod_log::disk::{Choices, Disk, SimDisk};
 use synod_types::hash::sha256;
 use synod_types::{BlockHash, Height};
@@ -159,12 +159,12 @@ fn a_damaged_or_missing_segment_is_found_and_takes_back_only_its_own_blocks() {
         assert!(log.block_at(Height(summary.low)).is_err() && sealed.take_suspect() == Some(segment));
         assert!(matches!(sealed.check(&summary), Err(LogError::Damaged { .. })));
         let at = |height: Height| chain[(height.0 - first) as usize].clone();
-        let lie = mend_segment(&sealed, &summary, &mut |height, _| {
+        let lie = repair_segment(&sealed, &summary, &mut |height, _| {
             Some(Fetched { bytes: chain[1].bytes.slice(1..), ..at(height) })
         });
         assert!(matches!(lie, Err(LogError::WrongRepair { .. })));
-        assert!(!mend_segment(&sealed, &summary, &mut |_, _| None).unwrap());
-        assert!(mend_segment(&sealed, &summary, &mut |height, _| Some(at(height))).unwrap());
+        assert!(!repair_segment(&sealed, &summary, &mut |_, _| None).unwrap());
+        assert!(repair_segment(&sealed, &summary, &mut |height, _| Some(at(height))).unwrap());
         check(&log, &chain);
         check(&whole(BlockLog::open(disk, options(3)).unwrap()).0, &chain);
     }

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use super::Url;
-use super::socket::{HttpError, Patience, Socket, cut_short};
+use super::socket::{HttpError, RequestTimeout, Socket, cut_short};
 
 /// The maximum size of an HTTP response. Nodes send at most 16 MiB (rule RPC-1).
 const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
@@ -15,23 +15,23 @@ const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
 const IDLE: Duration = Duration::from_secs(10);
 
 /// Posts a JSON body over a new connection, and returns the response body.
-pub fn post(url: &Url, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
-    let mut socket = Socket::connect(url, patience)?;
+pub fn post(url: &Url, body: &[u8], time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
+    let mut socket = Socket::connect(url, time_limit)?;
     if let Err(broken) = socket.write(&[post_head(url, "1.0", body).as_bytes(), body]) {
         // A proxy may reject a request based on its headers, and close the connection while the body is being
         // written.
-        let answer = read_until(&mut socket, patience, is_whole).and_then(body_of);
+        let answer = read_until(&mut socket, time_limit, is_whole).and_then(body_of);
         return Err(answer.err().filter(|error| matches!(error, HttpError::TooLarge)).unwrap_or(broken));
     }
-    body_of(read_until(&mut socket, patience, is_whole)?)
+    body_of(read_until(&mut socket, time_limit, is_whole)?)
 }
 
 /// Sends a GET request, and returns the whole response, including the status line and the headers.
-pub fn get(url: &Url, patience: Patience<'_>) -> Result<String, HttpError> {
-    let mut socket = Socket::connect(url, patience)?;
+pub fn get(url: &Url, time_limit: RequestTimeout<'_>) -> Result<String, HttpError> {
+    let mut socket = Socket::connect(url, time_limit)?;
     let head = format!("GET {} HTTP/1.1\r\n{}Connection: close\r\n\r\n", url.path(), url.headers());
     socket.write(&[head.as_bytes()])?;
-    Ok(String::from_utf8_lossy(&read_until(&mut socket, patience, is_whole)?).into_owned())
+    Ok(String::from_utf8_lossy(&read_until(&mut socket, time_limit, is_whole)?).into_owned())
 }
 
 /// A persistent HTTP connection. After an error, the next request reconnects.
@@ -47,8 +47,8 @@ impl Connection {
     ///
     /// # Errors
     /// Fails with [`HttpError::Connect`] if the server is unreachable.
-    pub fn open(url: &Url, patience: Patience<'_>) -> Result<Self, HttpError> {
-        Ok(Self { url: url.clone(), open: Some((Socket::connect(url, patience)?, Instant::now())) })
+    pub fn open(url: &Url, time_limit: RequestTimeout<'_>) -> Result<Self, HttpError> {
+        Ok(Self { url: url.clone(), open: Some((Socket::connect(url, time_limit)?, Instant::now())) })
     }
 
     /// Returns the node's URL.
@@ -57,13 +57,13 @@ impl Connection {
     }
 
     /// Posts a JSON body, and returns the response body.
-    pub fn post(&mut self, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
+    pub fn post(&mut self, body: &[u8], time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
         let mut socket = match self.open.take() {
             Some((socket, used)) if used.elapsed() < IDLE => socket,
-            _ => Socket::connect(&self.url, patience)?,
+            _ => Socket::connect(&self.url, time_limit)?,
         };
         socket.write(&[post_head(&self.url, "1.1", body).as_bytes(), body])?;
-        let answer = read_until(&mut socket, patience, is_whole_and_kept)?;
+        let answer = read_until(&mut socket, time_limit, is_whole_and_kept)?;
         if !is_whole(&answer)? {
             return Err(cut_short());
         }
@@ -85,13 +85,13 @@ fn post_head(url: &Url, version: &str, body: &[u8]) -> String {
 /// Reads until the response is complete or the server closes the connection.
 fn read_until(
     socket: &mut Socket,
-    patience: Patience<'_>,
+    time_limit: RequestTimeout<'_>,
     is_complete: fn(&[u8]) -> Result<bool, HttpError>,
 ) -> Result<Vec<u8>, HttpError> {
     let mut answer = Vec::new();
     let mut slice = [0; 32 * 1024];
     while !is_complete(&answer)? {
-        match socket.read(&mut slice, patience)? {
+        match socket.read(&mut slice, time_limit)? {
             0 => break,
             length => answer.extend_from_slice(&slice[..length]),
         }
@@ -210,10 +210,10 @@ pub(super) mod tests {
     #[test]
     fn a_connection_that_was_idle_is_opened_anew() {
         let (url, node) = closing_node();
-        let mut connection = Connection::open(&url, Patience::of(MINUTE)).unwrap();
-        assert_eq!(connection.post(b"{}", Patience::of(MINUTE)).unwrap(), br#"{"result":1}"#);
+        let mut connection = Connection::open(&url, RequestTimeout::of(MINUTE)).unwrap();
+        assert_eq!(connection.post(b"{}", RequestTimeout::of(MINUTE)).unwrap(), br#"{"result":1}"#);
         connection.open.as_mut().unwrap().1 -= IDLE;
-        assert_eq!(connection.post(b"{}", Patience::of(MINUTE)).unwrap(), br#"{"result":2}"#);
+        assert_eq!(connection.post(b"{}", RequestTimeout::of(MINUTE)).unwrap(), br#"{"result":2}"#);
         node.join().unwrap();
     }
 
@@ -221,9 +221,9 @@ pub(super) mod tests {
     fn a_silent_server_is_left_at_the_deadline_or_when_the_caller_gives_up() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = Url::at(listener.local_addr().unwrap(), "/");
-        let late = post(&url, b"{}", Patience::of(Duration::from_millis(200)));
+        let late = post(&url, b"{}", RequestTimeout::of(Duration::from_millis(200)));
         assert!(matches!(late, Err(HttpError::Timeout(_))), "{late:?}");
-        let left = post(&url, b"{}", Patience::of(MINUTE).unless(&AtomicBool::new(true)));
+        let left = post(&url, b"{}", RequestTimeout::of(MINUTE).unless(&AtomicBool::new(true)));
         assert!(matches!(left, Err(HttpError::Interrupted)), "{left:?}");
     }
 
@@ -232,7 +232,7 @@ pub(super) mod tests {
         // This address leads to the listener, but is not loopback.
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = Url::parse(&format!("al:token@0.0.0.0:{}", listener.local_addr().unwrap().port())).unwrap();
-        assert!(matches!(post(&url, b"{}", Patience::of(MINUTE)), Err(HttpError::Exposed)));
+        assert!(matches!(post(&url, b"{}", RequestTimeout::of(MINUTE)), Err(HttpError::Exposed)));
         listener.set_nonblocking(true).unwrap();
         assert!(listener.accept().is_err());
     }

@@ -6,7 +6,7 @@
 //!   so for batches.
 //! - [`Pool`] keeps connections open between calls.
 //!
-//! Reads block only for short intervals, so that a deadline or Ctrl-C can end a long poll ([`Patience`]).
+//! Reads block only for short intervals, so that a deadline or Ctrl-C can end a long poll ([`RequestTimeout`]).
 //! Every response has a size limit.
 
 mod call;
@@ -22,7 +22,9 @@ pub use self::call::{Answers, answer, batch_answer, batch_request, request};
 pub use self::credentials::Credentials;
 pub use self::http::Connection;
 pub use self::pool::Pool;
-pub use self::socket::{HttpError, Patience};
+#[allow(deprecated)]
+pub use self::socket::Patience;
+pub use self::socket::{HttpError, RequestTimeout};
 pub use self::tls::{Roots, TlsError};
 pub use self::url::Url;
 pub use self::websocket::WebSocket;

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::{Connection, HttpError, Patience, Url};
+use super::{Connection, HttpError, RequestTimeout, Url};
 
 /// The maximum number of idle connections in a pool.
 const KEPT: usize = 16;
@@ -14,12 +14,12 @@ pub struct Pool(Arc<Mutex<Vec<Connection>>>);
 impl Pool {
     /// Sends a request, and retries once if the node has closed the connection. The retry is safe because
     /// nonces prevent a transaction from executing twice.
-    pub fn post(&self, url: &Url, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
+    pub fn post(&self, url: &Url, body: &[u8], time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
         let idle = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let kept = idle().pop();
-        let mut connection = kept.map_or_else(|| Connection::open(url, patience), Ok)?;
-        let answer = match connection.post(body, patience) {
-            Err(HttpError::Broken(_)) => connection.post(body, patience),
+        let mut connection = kept.map_or_else(|| Connection::open(url, time_limit), Ok)?;
+        let answer = match connection.post(body, time_limit) {
+            Err(HttpError::Broken(_)) => connection.post(body, time_limit),
             answer => answer,
         }?;
         let mut idle = idle();
@@ -41,9 +41,9 @@ mod tests {
     fn a_call_is_sent_again_when_the_node_has_closed_the_connection() {
         let (url, node) = closing_node();
         let pool = Pool::default();
-        let patience = Patience::of(std::time::Duration::from_secs(60));
+        let time_limit = RequestTimeout::of(std::time::Duration::from_secs(60));
         for number in [1, 2] {
-            let body = pool.post(&url, &request(1, "count", serde_json::Value::Null), patience).unwrap();
+            let body = pool.post(&url, &request(1, "count", serde_json::Value::Null), time_limit).unwrap();
             assert_eq!(answer::<u32>(&body).unwrap().unwrap(), number);
         }
         node.join().unwrap();

@@ -49,13 +49,13 @@ pub enum HttpError {
 
 /// The deadline of one request, with an optional cancellation flag.
 #[derive(Debug, Clone, Copy)]
-pub struct Patience<'a> {
+pub struct RequestTimeout<'a> {
     begun: Instant,
     timeout: Duration,
     interrupted: Option<&'a AtomicBool>,
 }
 
-impl<'a> Patience<'a> {
+impl<'a> RequestTimeout<'a> {
     /// Creates a deadline that expires `timeout` from now.
     pub fn of(timeout: Duration) -> Self {
         Self { begun: Instant::now(), timeout, interrupted: None }
@@ -91,21 +91,21 @@ pub(super) enum Socket {
 }
 
 impl Socket {
-    pub(super) fn connect(url: &Url, patience: Patience<'_>) -> Result<Self, HttpError> {
+    pub(super) fn connect(url: &Url, time_limit: RequestTimeout<'_>) -> Result<Self, HttpError> {
         if url.would_expose_credentials() {
             return Err(HttpError::Exposed);
         }
         let session = url.roots().map(|roots| roots.session(url.host())).transpose()?;
-        let connected = url.connect(patience.timeout).and_then(|stream| {
+        let connected = url.connect(time_limit.timeout).and_then(|stream| {
             stream.set_nodelay(true)?;
             stream.set_read_timeout(Some(SLICE))?;
-            stream.set_write_timeout(Some(patience.timeout))?;
+            stream.set_write_timeout(Some(time_limit.timeout))?;
             Ok(stream)
         });
         let mut stream = connected.map_err(HttpError::Connect)?;
         let Some(mut session) = session else { return Ok(Self::Plain(stream)) };
         while session.is_handshaking() {
-            patience.wait_for(|| session.complete_io(&mut stream)).map_err(of_handshake)?;
+            time_limit.wait_for(|| session.complete_io(&mut stream)).map_err(of_handshake)?;
         }
         Ok(Self::Secure(Box::new(StreamOwned::new(session, stream))))
     }
@@ -119,16 +119,24 @@ impl Socket {
     }
 
     /// Reads at least one byte into `bytes`. Returns 0 at the end of the stream.
-    pub(super) fn read(&mut self, bytes: &mut [u8], patience: Patience<'_>) -> Result<usize, HttpError> {
-        patience.wait_for(|| match self {
+    pub(super) fn read(
+        &mut self,
+        bytes: &mut [u8],
+        time_limit: RequestTimeout<'_>,
+    ) -> Result<usize, HttpError> {
+        time_limit.wait_for(|| match self {
             Self::Plain(stream) => stream.read(bytes),
             Self::Secure(stream) => stream.read(bytes),
         })
     }
 
-    pub(super) fn fill(&mut self, mut bytes: &mut [u8], patience: Patience<'_>) -> Result<(), HttpError> {
+    pub(super) fn fill(
+        &mut self,
+        mut bytes: &mut [u8],
+        time_limit: RequestTimeout<'_>,
+    ) -> Result<(), HttpError> {
         while !bytes.is_empty() {
-            match self.read(bytes, patience)? {
+            match self.read(bytes, time_limit)? {
                 0 => return Err(cut_short()),
                 length => bytes = &mut bytes[length..],
             }
@@ -149,3 +157,7 @@ pub(super) fn cut_short() -> HttpError {
 fn is_pause(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted)
 }
+
+/// The former name of [`RequestTimeout`].
+#[deprecated(note = "use `RequestTimeout`")]
+pub type Patience<'a> = RequestTimeout<'a>;

@@ -2,7 +2,7 @@
 
 use super::Url;
 use super::http::check_status;
-use super::socket::{HttpError, Patience, Socket};
+use super::socket::{HttpError, RequestTimeout, Socket};
 
 /// The maximum size of a WebSocket message. Nodes send at most 4 MiB (rule RPC-1).
 const MESSAGE_LIMIT: usize = 4 << 20;
@@ -24,8 +24,8 @@ impl WebSocket {
     /// # Errors
     /// Fails with an [`HttpError`]. If the server rejects the upgrade for a reason other than the token, the
     /// error is an [`HttpError::Answer`] with the status line.
-    pub fn open(url: &Url, patience: Patience<'_>) -> Result<Self, HttpError> {
-        Self::open_with(url, &url.headers(), patience)
+    pub fn open(url: &Url, time_limit: RequestTimeout<'_>) -> Result<Self, HttpError> {
+        Self::open_with(url, &url.headers(), time_limit)
     }
 
     /// Opens a WebSocket connection with custom headers. The headers must include `Host`, and each must end
@@ -33,8 +33,8 @@ impl WebSocket {
     ///
     /// # Errors
     /// Fails in the same cases as [`WebSocket::open`].
-    pub fn open_with(url: &Url, headers: &str, patience: Patience<'_>) -> Result<Self, HttpError> {
-        let mut socket = Socket::connect(url, patience)?;
+    pub fn open_with(url: &Url, headers: &str, time_limit: RequestTimeout<'_>) -> Result<Self, HttpError> {
+        let mut socket = Socket::connect(url, time_limit)?;
         let head = format!(
             "GET {} HTTP/1.1\r\n{headers}Connection: Upgrade\r\nUpgrade: websocket\r\n\
              Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n",
@@ -44,7 +44,7 @@ impl WebSocket {
         let mut answer = Vec::new();
         while !answer.ends_with(b"\r\n\r\n") && answer.len() < HEAD_LIMIT {
             let mut byte = [0];
-            socket.fill(&mut byte, patience)?;
+            socket.fill(&mut byte, time_limit)?;
             answer.push(byte[0]);
         }
         if answer.starts_with(b"HTTP/1.1 101") {
@@ -67,19 +67,19 @@ impl WebSocket {
     ///
     /// # Errors
     /// Fails with an [`HttpError`], after which the socket is unusable.
-    pub fn message(&mut self, patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
+    pub fn message(&mut self, time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
         loop {
-            let [kind, length] = self.array(patience)?;
+            let [kind, length] = self.array(time_limit)?;
             let length = match length {
-                126 => usize::from(u16::from_be_bytes(self.array(patience)?)),
-                127 => usize::try_from(u64::from_be_bytes(self.array(patience)?)).unwrap_or(usize::MAX),
+                126 => usize::from(u16::from_be_bytes(self.array(time_limit)?)),
+                127 => usize::try_from(u64::from_be_bytes(self.array(time_limit)?)).unwrap_or(usize::MAX),
                 short => usize::from(short),
             };
             if length > MESSAGE_LIMIT {
                 return Err(HttpError::Answer("a message is longer than 4 MiB".to_owned()));
             }
             let mut payload = vec![0; length];
-            self.0.fill(&mut payload, patience)?;
+            self.0.fill(&mut payload, time_limit)?;
             match kind & 0x0f {
                 TEXT => return Ok(payload),
                 PING => self.send_frame(PONG, &payload)?,
@@ -99,9 +99,9 @@ impl WebSocket {
         self.0.write(&[&[0x80 | kind, 0x80 | short], length, &[0; 4], payload])
     }
 
-    fn array<const N: usize>(&mut self, patience: Patience<'_>) -> Result<[u8; N], HttpError> {
+    fn array<const N: usize>(&mut self, time_limit: RequestTimeout<'_>) -> Result<[u8; N], HttpError> {
         let mut bytes = [0; N];
-        self.0.fill(&mut bytes, patience)?;
+        self.0.fill(&mut bytes, time_limit)?;
         Ok(bytes)
     }
 }

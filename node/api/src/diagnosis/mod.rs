@@ -15,7 +15,7 @@ use crate::shell::shell_word;
 use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
 
 /// How long an executable transaction may stay pending before the delay is reported.
-const PATIENCE_SECONDS: u64 = 10;
+const STALL_SECONDS: u64 = 10;
 /// How far the local clock may lag behind the timestamps of peers' blocks before it is reported.
 const CLOCK_BEHIND_SECONDS: i64 = 30;
 /// How far the local clock may run ahead of the timestamps of peers' blocks before it is reported. The limit
@@ -329,8 +329,8 @@ fn is_heard_of(view: &CommitteeView, index: u8) -> bool {
 
 /// Returns a concern if the committee has a quorum and pending transactions, but produces no blocks.
 fn undecided(facts: &CommitteeFacts<'_>) -> Option<Concern> {
-    let waited = facts.oldest_wait_seconds.filter(|waited| *waited >= PATIENCE_SECONDS)?;
-    (facts.head_age_seconds >= PATIENCE_SECONDS).then(|| {
+    let waited = facts.oldest_wait_seconds.filter(|waited| *waited >= STALL_SECONDS)?;
+    (facts.head_age_seconds >= STALL_SECONDS).then(|| {
         let sentence = format!(
             "a payment has waited for {} and no block came: the committee waits for {}",
             duration(waited),

@@ -102,8 +102,8 @@ async fn p2p_8_a_flood_that_nobody_reads_stops_at_the_sender() {
         body[..4].copy_from_slice(&written.to_be_bytes());
         let mut framed = Vec::new();
         frame::append(&mut framed, &body);
-        let patience = if written as usize * FRAME >= waiting { Duration::from_millis(500) } else { BOUND };
-        if attacker.during(frame::write(&mut stream, &framed, patience)).await.is_err() {
+        let time_limit = if written as usize * FRAME >= waiting { Duration::from_millis(500) } else { BOUND };
+        if attacker.during(frame::write(&mut stream, &framed, time_limit)).await.is_err() {
             break;
         }
         written += 1;

@@ -72,7 +72,7 @@ impl Tally {
 struct Samples {
     messages: Vec<Vec<u8>>,
     gossip: Vec<Vec<u8>>,
-    questions: Vec<Vec<u8>>,
+    queries: Vec<Vec<u8>>,
     hellos: Vec<Vec<u8>>,
     frames: Vec<Vec<u8>>,
     sockets: Vec<Vec<u8>>,
@@ -135,8 +135,8 @@ impl Samples {
             [&b"\x13/multistream/1.0.0\n\x07/noise\n\0\x20"[..], &[5; 32]].concat(),
             b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n".to_vec(),
         ];
-        let questions = vec![b"question".to_vec(), messages[2].clone(), vec![0; 1000]];
-        Self { messages, gossip, questions, hellos: vec![hello], frames, sockets }
+        let queries = vec![b"question".to_vec(), messages[2].clone(), vec![0; 1000]];
+        Self { messages, gossip, queries, hellos: vec![hello], frames, sockets }
     }
 }
 
@@ -249,7 +249,7 @@ impl Flooder {
             match self.mutator.below(8) {
                 0 => buffer.extend_from_slice(&(REQUEST_LIMIT as u32 + 1).to_be_bytes()),
                 1 => buffer = self.mutator.noise(100),
-                _ => frame::append(&mut buffer, &self.mutator.bytes(&self.samples.questions)),
+                _ => frame::append(&mut buffer, &self.mutator.bytes(&self.samples.queries)),
             }
             written(&mut attacker, &mut stream, &buffer).await;
             self.tally.count(Front::Requests, 1);

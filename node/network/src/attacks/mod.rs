@@ -209,9 +209,9 @@ impl Attacker {
 
     /// The same. `None` when the victim ends the connection or sends nothing.
     async fn direct_or_end(&mut self) -> Option<Stream> {
-        let patience = tokio::time::Instant::now() + Duration::from_secs(5);
+        let time_limit = tokio::time::Instant::now() + Duration::from_secs(5);
         while self.direct.is_none() && !self.dropped {
-            let event = tokio::time::timeout_at(patience, self.swarm.select_next_some()).await.ok()?;
+            let event = tokio::time::timeout_at(time_limit, self.swarm.select_next_some()).await.ok()?;
             self.note(event);
         }
         self.direct.take()
@@ -219,9 +219,9 @@ impl Attacker {
 
     /// Gives the victim a moment to read what was sent, or until it ends the connection.
     async fn lingers(&mut self) {
-        let patience = tokio::time::Instant::now() + Duration::from_millis(20);
+        let time_limit = tokio::time::Instant::now() + Duration::from_millis(20);
         while !self.dropped {
-            let Ok(event) = tokio::time::timeout_at(patience, self.swarm.select_next_some()).await else {
+            let Ok(event) = tokio::time::timeout_at(time_limit, self.swarm.select_next_some()).await else {
                 return;
             };
             self.note(event);

@@ -14,10 +14,10 @@ async fn a_host_name_is_looked_up_again_at_each_dial() {
     let answer = Arc::new(Mutex::new(nowhere));
     let told = Arc::clone(&answer);
     let asked = Arc::new(tokio::sync::Semaphore::new(0));
-    let questions = Arc::clone(&asked);
+    let queries = Arc::clone(&asked);
     let lookup = Lookup::with(move |name, port| {
         assert_eq!((name.as_str(), port), ("paris.example", 30300));
-        questions.add_permits(1);
+        queries.add_permits(1);
         let socket = *told.lock().unwrap();
         async move { Ok(vec![socket]) }
     });

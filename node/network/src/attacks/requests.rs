@@ -10,10 +10,10 @@ fn sync_name() -> String {
 }
 
 /// Asks on a new stream and reads the answer's status. `None` if the stream or the connection ended.
-async fn ask(attacker: &mut Attacker, question: &[u8]) -> Option<u8> {
+async fn ask(attacker: &mut Attacker, query: &[u8]) -> Option<u8> {
     let mut stream = attacker.open().await?;
     let mut framed = Vec::new();
-    frame::append(&mut framed, question);
+    frame::append(&mut framed, query);
     let work = async {
         frame::write(&mut stream, &framed, BOUND).await.ok()?;
         let length = frame::read_length(&mut stream, MIB, BOUND).await.ok()?;
@@ -100,17 +100,17 @@ async fn p2p_5_questions_that_never_come_hold_only_their_own_peers_places() {
 /// a long chain in this way.
 #[tokio::test]
 async fn p2p_5_direct_questions_beyond_the_allowance_wait_at_their_sender_and_none_is_lost() {
-    const QUESTIONS: u32 = 100;
+    const QUERIES: u32 = 100;
     let limits =
         NetworkLimits { request_burst: 20, requests_per_second: 200, events: 8, ..Default::default() };
     let mut victim = Victim::with(limits).await;
     let asker = victim.friend.name();
     let begun = std::time::Instant::now();
-    for number in 0..QUESTIONS {
-        let question = Bytes::from(number.to_be_bytes().to_vec());
-        assert!(victim.friend.send(victim.network.name(), crate::Class::Vote, question));
+    for number in 0..QUERIES {
+        let query = Bytes::from(number.to_be_bytes().to_vec());
+        assert!(victim.friend.send(victim.network.name(), crate::Class::Vote, query));
     }
-    for number in 0..QUESTIONS {
+    for number in 0..QUERIES {
         loop {
             if let NetworkEvent::Message { data, .. } = victim.event().await {
                 break assert_eq!(data[..], number.to_be_bytes());
@@ -121,7 +121,7 @@ async fn p2p_5_direct_questions_beyond_the_allowance_wait_at_their_sender_and_no
     }
     // One token for each question and each answer, less the burst and what was in flight before it was
     // charged.
-    let least = Duration::from_secs(1) * (2 * QUESTIONS - 20 - 2 * 16) / 200;
+    let least = Duration::from_secs(1) * (2 * QUERIES - 20 - 2 * 16) / 200;
     assert!(begun.elapsed() >= least, "{:?}", begun.elapsed());
     assert!(victim.figure("paused_total") > 0);
     assert_eq!(victim.figure("demerits_total{reason=\"eager\"}"), 0);

@@ -34,7 +34,7 @@ use self::book::{Address, BUCKET};
 use self::selector::{Action, Addresses, Connection, Event, OWN_ADDRESSES, Selector, TICK};
 use crate::driver::Command;
 use crate::lookup::{Lookup, Source};
-use crate::request::Question;
+use crate::request::Query;
 use crate::{Endpoint, Network, PeerInfo, RequestError, Scope, Subject, interface_addresses};
 
 const ANSWER_LIMIT: usize = 8 * 1024;
@@ -70,7 +70,7 @@ impl Network {
         stored: watch::Sender<Vec<u8>>,
     ) {
         book.seed = RandomState::new().hash_one(self.name());
-        let mut questions = self.0.services.register(Subject::Peers);
+        let mut queries = self.0.services.register(Subject::Peers);
         let genesis = self.0.genesis;
         let mut last = book.to_bytes(genesis);
         let mut discovery = Discovery {
@@ -87,7 +87,7 @@ impl Network {
         loop {
             tokio::select! {
                 _ = ticks.tick() => discovery.tick(),
-                Some(question) = questions.recv() => discovery.answer(question),
+                Some(query) = queries.recv() => discovery.answer(query),
                 Some(done) = discovery.jobs.join_next() => if let Ok(event) = done {
                     discovery.handle(event);
                 },
@@ -169,7 +169,7 @@ impl Discovery {
                 }
             }
             Action::Probe(address) => {
-                let reaching = timeout(self.network.0.patience, feeler::reaches(address));
+                let reaching = timeout(self.network.0.time_limit, feeler::reaches(address));
                 self.jobs
                     .spawn(async move { Event::Probed { address, is_reached: reaching.await == Ok(true) } });
             }
@@ -190,16 +190,14 @@ impl Discovery {
         }
     }
 
-    fn answer(&mut self, question: Question) {
-        let peer = self.network.0.links.find(&question.from).and_then(|link| link.info());
+    fn answer(&mut self, query: Query) {
+        let peer = self.network.0.links.find(&query.from).and_then(|link| link.info());
         let Some(peer) = peer.filter(|_| self.is_on()) else { return };
         // Sampling reads the whole book, so charge the peer as much as for the largest response.
         self.network.charge_answer(peer.name, crate::RESPONSE_LIMIT);
         let scope = connection_of(&peer).address.scope();
         let own = own_addresses(&self.advertised(scope), self.network.listening(), scope);
-        question
-            .reply
-            .send(codec::encode(&Answer { own, others: self.selector.addresses_for(scope) }).into());
+        query.reply.send(codec::encode(&Answer { own, others: self.selector.addresses_for(scope) }).into());
     }
 
     /// Returns this node's addresses that a peer cannot infer from its connection. The address mapped by the
@@ -247,24 +245,24 @@ fn own_addresses(announced: &[Endpoint], listening: &[SocketAddr], scope: Scope)
 }
 
 async fn request_addresses(network: &Network, peer: Address) -> Result<Addresses, RequestError> {
-    let patience = network.0.patience;
-    let answer = timeout(patience, network.ask(peer.name, Subject::Peers, &[])).await;
+    let time_limit = network.0.time_limit;
+    let answer = timeout(time_limit, network.ask(peer.name, Subject::Peers, &[])).await;
     let answer = codec::decode::<Answer, ANSWER_LIMIT>(&answer.unwrap_or(Err(RequestError::TimedOut))?);
     let Answer { own, mut others } = answer.map_err(|error| RequestError::Broken(error.to_string()))?;
     others.truncate(BUCKET);
-    Ok(Addresses { own: resolve(&own, peer.socket, &Lookup::system(), patience).await, others })
+    Ok(Addresses { own: resolve(&own, peer.socket, &Lookup::system(), time_limit).await, others })
 }
 
 /// Resolves the addresses that the peer at `from` advertises for itself, dropping those outside the scope
 /// that it may share.
-async fn resolve(own: &[String], from: SocketAddr, lookup: &Lookup, patience: Duration) -> Vec<SocketAddr> {
+async fn resolve(own: &[String], from: SocketAddr, lookup: &Lookup, time_limit: Duration) -> Vec<SocketAddr> {
     let complete = |endpoint: Endpoint| match endpoint.socket() {
         Some(socket) if socket.ip().is_unspecified() => SocketAddr::new(from.ip(), socket.port()).into(),
         _ => endpoint,
     };
     let own: Vec<_> =
         own.iter().take(OWN_ADDRESSES).filter_map(|text| text.parse().ok()).map(complete).collect();
-    lookup.sockets(&own, Source::Peer(Scope::of_peer(from.ip())), patience).await
+    lookup.sockets(&own, Source::Peer(Scope::of_peer(from.ip())), time_limit).await
 }
 
 #[cfg(test)]

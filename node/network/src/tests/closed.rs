@@ -79,9 +79,9 @@ async fn a_node_with_an_old_list_fetches_from_an_unknown_peer_and_gives_it_nothi
     behind.connected_to(1).await;
     assert!(behind.network.is_sync_only(name(5)));
 
-    let question = Bytes::from_static(b"blocks");
-    assert!(ahead.network.request(name(1), question.clone()).await.is_err());
-    assert!(behind.network.request_about(name(5), Subject::Pool, question.clone()).await.is_err());
+    let query = Bytes::from_static(b"blocks");
+    assert!(ahead.network.request(name(1), query.clone()).await.is_err());
+    assert!(behind.network.request_about(name(5), Subject::Pool, query.clone()).await.is_err());
     ahead.network.gossip(Topic::Transactions, Bytes::from_static(b"in")).unwrap();
     behind.network.gossip(Topic::Transactions, Bytes::from_static(b"out")).unwrap();
     assert!(!behind.network.send(name(5), Class::Vote, Bytes::from_static(b"vote")));
@@ -93,7 +93,7 @@ async fn a_node_with_an_old_list_fetches_from_an_unknown_peer_and_gives_it_nothi
         };
         reply.send(Bytes::from_static(b"here"));
     };
-    let (answer, ()) = tokio::join!(behind.network.request(name(5), question), serving);
+    let (answer, ()) = tokio::join!(behind.network.request(name(5), query), serving);
     assert_eq!(answer.unwrap(), Bytes::from_static(b"here"));
 
     // Once it has caught up, it knows the peer. No gossip and no request of the sync-only peer has reached it.

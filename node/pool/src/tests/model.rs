@@ -126,7 +126,7 @@ impl Model {
             self.held.retain(|held| held.transaction.id() != victim);
             evicted.push(victim);
         }
-        self.mend_line();
+        self.repair_queue();
         Outcome::Added { replaced, evicted }
     }
 
@@ -143,7 +143,7 @@ impl Model {
         tails.min_by_key(rank).unwrap().transaction.id()
     }
 
-    pub(super) fn mend_line(&mut self) {
+    pub(super) fn repair_queue(&mut self) {
         let waiting: Vec<Address> = self.held.iter().map(|held| held.transaction.sender()).collect();
         self.line.retain(|sender| waiting.contains(sender));
         for sender in waiting {
@@ -168,7 +168,7 @@ impl Model {
             let alive = body.valid_until.is_none_or(|until| until.0 > tip.height.0);
             alive && body.nonce >= next && body.nonce < next + window
         });
-        self.mend_line();
+        self.repair_queue();
         for (sender, _) in included {
             if let Some(at) = self.line.iter().position(|one| one == sender) {
                 let sender = self.line.remove(at);

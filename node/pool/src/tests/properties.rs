@@ -6,8 +6,8 @@ use synod_types::{Address, Gas, Height, TransactionId, U256, VerifiedTransaction
 use super::model::{Model, Outcome};
 use crate::fixture::{Accounts, NOW, TIP, Terms, address, pool, verified};
 use crate::{
-    AccountState, AccountView, BlockRoom, Changed, Insertion, NewTip, Origin, Pool, PoolLimits, Rejection,
-    Tip,
+    AccountState, AccountView, BlockCapacity, Changed, Insertion, NewTip, Origin, Pool, PoolLimits,
+    Rejection, Tip,
 };
 
 const SENDERS: u8 = 4;
@@ -111,7 +111,7 @@ impl Pair {
                 }
                 let id = *index.get(&ids);
                 self.model.held.retain(|held| held.transaction.id() != id);
-                self.model.mend_line();
+                self.model.repair_queue();
                 assert_eq!(self.pool.remove(id).map(|one| one.id()), Some(id));
             }
             Act::Reset { moves, height, included, reverted, whole } => {
@@ -176,7 +176,7 @@ impl Pair {
         assert!(self.pool.bytes() <= self.pool.limits().bytes);
         assert_eq!((self.pool.len(), self.pool.senders()), (ids.len(), self.model.line.len()));
         for (count, gas, base_fee) in [(100, 10_000_000, 0), (100, 200_000, 12), (3, 10_000_000, 20)] {
-            let room = BlockRoom { gas: Gas(gas), bytes: 1 << 20, transactions: count };
+            let room = BlockCapacity { gas: Gas(gas), bytes: 1 << 20, transactions: count };
             let selected: Vec<_> =
                 self.pool.select(room, base_fee).iter().map(VerifiedTransaction::id).collect();
             assert_eq!(selected, self.model.select(count, gas, base_fee));

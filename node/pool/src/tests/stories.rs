@@ -6,8 +6,8 @@ use synod_types::{ForkName, Gas, Height, TransactionId, U256, UnixMillis, Verifi
 use crate::fixture::{Accounts, FLOOR, GENESIS, NOW, ROOM, TIP, Terms, address, pool, rules, verified};
 use crate::journal::PoolLog;
 use crate::{
-    BlockRoom, ChainRules, Changed, Insertion, NewTip, Origin, Pool, PoolLimits, Rejection, ResetReport, Tip,
-    Waiting,
+    BlockCapacity, ChainRules, Changed, Insertion, NewTip, Origin, Pool, PoolLimits, Rejection, ResetReport,
+    Tip, Waiting,
 };
 
 fn insert(pool: &mut Pool, accounts: &Accounts, terms: Terms) -> Result<Insertion, Rejection> {
@@ -112,7 +112,7 @@ fn a_served_sender_goes_to_the_end_of_the_queue() {
     }
     let mut served = std::collections::BTreeMap::new();
     for _ in 0..4 {
-        let block = pool.select(BlockRoom { transactions: 5, ..ROOM }, 50);
+        let block = pool.select(BlockCapacity { transactions: 5, ..ROOM }, 50);
         assert_eq!(block.len(), 5);
         for transaction in &block {
             *served.entry(transaction.sender()).or_insert(0) += 1;
@@ -138,7 +138,7 @@ fn a_large_transaction_gets_its_turn() {
         }
     }
     let large = added(&mut pool, &accounts, Terms { sender: 4, gas: 5 * 21_000, ..Terms::default() });
-    let room = BlockRoom { gas: synod_types::Gas(6 * 21_000), ..ROOM };
+    let room = BlockCapacity { gas: synod_types::Gas(6 * 21_000), ..ROOM };
     for block in 0.. {
         assert!(block < 3, "three senders come before it");
         let selected = pool.select(room, 50);

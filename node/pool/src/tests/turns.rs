@@ -4,10 +4,10 @@
 use synod_types::{Gas, UnixMillis, VerifiedTransaction, mutant};
 
 use crate::fixture::{Accounts, NOW, ROOM, TIP, Terms, pool, verified};
-use crate::{BlockRoom, Changed, NewTip, Offers, Origin, Pool, PoolLimits};
+use crate::{BlockCapacity, Changed, NewTip, Offers, Origin, Pool, PoolLimits};
 
 /// Room for one transfer.
-const ONE: BlockRoom = BlockRoom { gas: Gas(21_000), ..ROOM };
+const ONE: BlockCapacity = BlockCapacity { gas: Gas(21_000), ..ROOM };
 
 struct Member {
     pool: Pool,
@@ -52,7 +52,7 @@ impl Member {
 
     /// The next payloads, all in flight together. Each has gas for one [`heavy`] transaction.
     fn propose(&self, offers: &mut Offers, payloads: usize) -> Vec<VerifiedTransaction> {
-        let room = BlockRoom { gas: Gas(heavy(1, 0).gas), ..ROOM };
+        let room = BlockCapacity { gas: Gas(heavy(1, 0).gas), ..ROOM };
         let payload = |_| {
             let selected = self.pool.select_beyond(offers, room, TIP.base_fee);
             offers.begin(selected[0].id().0, selected.iter().map(|one| (one.id(), 0)));
@@ -177,7 +177,7 @@ fn pbft_19_heavy_transactions_fill_two_payloads_in_flight_and_hold_back_no_payme
         let mut leader = Member::new((1..30).map(whole));
         let mut offers = Offers::default();
         let mut in_flight = |leader: &Member| {
-            let room = BlockRoom { gas: Gas(2_000_000), ..ROOM };
+            let room = BlockCapacity { gas: Gas(2_000_000), ..ROOM };
             let payload = || {
                 let only = leader.pool.select_beyond(&offers, room, TIP.base_fee).pop()?;
                 offers.begin(only.id().0, [(only.id(), 0)]);

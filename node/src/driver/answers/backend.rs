@@ -10,7 +10,7 @@ use crossbeam_channel::{Sender, bounded};
 use synod_consensus_core::Status;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::AccountProof;
-use synod_ledger::simulation::{Plan, SimulatedBlock};
+use synod_ledger::simulated_blocks::{Plan, SimulatedBlock};
 use synod_ledger::state::StateRead;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{
@@ -26,10 +26,10 @@ use super::refusals;
 use crate::config::Config;
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
-use crate::driver::committee::CommitteeSide;
+use crate::driver::committee::CommitteeBackend;
 use crate::driver::intake::{Intake, Refused, Submitted};
 use crate::driver::peers::PeerTable;
-use crate::driver::pow::MiningSide;
+use crate::driver::pow::MiningBackend;
 use crate::driver::views;
 use crate::mempool::{Listed, Waiting};
 use crate::network::Network;
@@ -48,7 +48,7 @@ use crate::rpc::types::{
 };
 
 /// How long an RPC request waits for the ledger's thread, or for a block's certificate.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before retrying an account proof when the tip block has no finality certificate.
 const PAUSE: Duration = Duration::from_millis(10);
 /// For this many milliseconds after its arrival, a transaction is expected to be executed at any moment. A
@@ -73,29 +73,29 @@ pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) nat: NatStatus,
     pub(in crate::driver) ordering: watch::Receiver<Status>,
     pub(in crate::driver) prove: Prove,
-    pub(in crate::driver) side: OrderingSide,
+    pub(in crate::driver) rpc_backend: OrderingBackend,
     pub(in crate::driver) clock: Clock,
     pub(in crate::driver) started_at: UnixMillis,
 }
 
 /// The part of the RPC backend that is specific to either proof of work or committee consensus.
-pub(in crate::driver) enum OrderingSide {
-    Mining(MiningSide),
-    Committee(Box<CommitteeSide>),
+pub(in crate::driver) enum OrderingBackend {
+    Mining(MiningBackend),
+    Committee(Box<CommitteeBackend>),
 }
 
-impl OrderingSide {
-    pub(in crate::driver) fn mining(&self) -> Option<&MiningSide> {
+impl OrderingBackend {
+    pub(in crate::driver) fn mining(&self) -> Option<&MiningBackend> {
         match self {
-            Self::Mining(side) => Some(side),
+            Self::Mining(rpc_backend) => Some(rpc_backend),
             Self::Committee(_) => None,
         }
     }
 
-    pub(in crate::driver) fn committee(&self) -> Option<&CommitteeSide> {
+    pub(in crate::driver) fn committee(&self) -> Option<&CommitteeBackend> {
         match self {
             Self::Mining(_) => None,
-            Self::Committee(side) => Some(side),
+            Self::Committee(rpc_backend) => Some(rpc_backend),
         }
     }
 }
@@ -138,7 +138,7 @@ impl Backend for NodeBackend {
 
     fn template_base(&self) -> watch::Receiver<Option<TemplateBase>> {
         // Committees have no mining template, so the sender is dropped.
-        self.side.mining().map_or_else(|| watch::channel(None).1, MiningSide::template_base)
+        self.rpc_backend.mining().map_or_else(|| watch::channel(None).1, MiningBackend::template_base)
     }
 
     fn heights(&self) -> (Height, Height) {
@@ -169,13 +169,13 @@ impl Backend for NodeBackend {
     }
 
     fn validators(&self) -> Result<CommitteeView, Refusal> {
-        let side = self.committee()?;
-        Ok(side.view(&self.peers, &self.chain.reader().head()))
+        let rpc_backend = self.committee()?;
+        Ok(rpc_backend.view(&self.peers, &self.chain.reader().head()))
     }
 
     async fn read_index(&self) -> Result<ReadIndexView, Refusal> {
-        let side = self.committee()?;
-        side.reads().index().await.map(|height| ReadIndexView { height })
+        let rpc_backend = self.committee()?;
+        rpc_backend.reads().index().await.map(|height| ReadIndexView { height })
     }
 
     async fn readiness(&self) -> Result<ReadinessView, Refusal> {
@@ -192,8 +192,8 @@ impl Backend for NodeBackend {
     }
 
     fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
-        let side = self.committee()?;
-        side.evidence().map_err(|error| {
+        let rpc_backend = self.committee()?;
+        rpc_backend.evidence().map_err(|error| {
             tracing::error!(%error, "evidence/ cannot be read");
             Refusal::new(
                 ErrorCode::Internal,
@@ -203,13 +203,13 @@ impl Backend for NodeBackend {
     }
 
     fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, Refusal> {
-        let side = self.committee()?;
+        let rpc_backend = self.committee()?;
         let tip = self.chain.reader().head().height();
         let height = match at {
             Some(at) => self.reference(at)?.0,
             None => self.chain.settled_height(),
         };
-        side.certificate(height, tip).ok_or_else(|| {
+        rpc_backend.certificate(height, tip).ok_or_else(|| {
             Refusal::new(ErrorCode::NotFound, format!("block {height} is not certified yet"))
                 .hint("run `synod chain status` to see the last final block")
         })
@@ -365,7 +365,7 @@ impl Backend for NodeBackend {
     }
 
     fn covering_certificate(&self, height: Height) -> Option<Bytes> {
-        Some(self.side.committee()?.covering(height)?.to_bytes().into())
+        Some(self.rpc_backend.committee()?.covering(height)?.to_bytes().into())
     }
 
     fn epoch_ends(&self, epochs: Range<Epoch>) -> Result<Vec<Bytes>, Refusal> {
@@ -596,10 +596,10 @@ impl NodeBackend {
             if !(self.prove)(address, reply) {
                 return Err(busy());
             }
-            let proof = answer.recv_timeout(PATIENCE).map_err(|_| busy())?;
-            let Some(side) = self.side.committee() else { return Ok((proof, None)) };
-            let certificate = side.of_block(proof.commitment.height, PATIENCE);
-            if certificate.is_some() || begun.elapsed() >= PATIENCE {
+            let proof = answer.recv_timeout(TIMEOUT).map_err(|_| busy())?;
+            let Some(rpc_backend) = self.rpc_backend.committee() else { return Ok((proof, None)) };
+            let certificate = rpc_backend.of_block(proof.commitment.height, TIMEOUT);
+            if certificate.is_some() || begun.elapsed() >= TIMEOUT {
                 return Ok((proof, certificate));
             }
             std::thread::sleep(PAUSE);
@@ -612,12 +612,12 @@ impl NodeBackend {
         self.chain.reader().rules().genesis
     }
 
-    fn committee(&self) -> Result<&CommitteeSide, Refusal> {
-        self.side.committee().ok_or_else(Refusal::no_committee)
+    fn committee(&self) -> Result<&CommitteeBackend, Refusal> {
+        self.rpc_backend.committee().ok_or_else(Refusal::no_committee)
     }
 
-    fn mining(&self) -> Result<&MiningSide, Refusal> {
-        self.side.mining().ok_or_else(|| {
+    fn mining(&self) -> Result<&MiningBackend, Refusal> {
+        self.rpc_backend.mining().ok_or_else(|| {
             let message = "there is no mining here: a committee orders this network";
             Refusal::new(ErrorCode::Unavailable, message).hint("`synod chain status` shows the ordering")
         })

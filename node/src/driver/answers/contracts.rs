@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 use std::time::Instant;
 
-use synod_ledger::call::{At, Bounds, CallError};
+use synod_ledger::call_at_block::{At, Bounds, CallError};
 use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_BLOCKS, PAGE_LOGS, each_matching};
-use synod_ledger::overrides::Question;
-use synod_ledger::simulation::{Base, Plan, SimulatedBlock, simulate};
+use synod_ledger::overrides::CallQuery;
+use synod_ledger::simulated_blocks::{Base, Plan, SimulatedBlock, simulate};
 use synod_ledger::state::StateRead;
 use synod_types::{Address, B256, Block, BlockHash, Height, Log, U256};
 use synod_vm::tracer::{NoTracer, Tracer};
@@ -49,17 +49,17 @@ impl NodeBackend {
     pub(super) fn run<T: Tracer>(&self, trial: &Trial, tracer: T) -> Result<(At<Execution>, T), Refusal> {
         let reader = self.chain.reader();
         let transaction = self.tried(trial);
-        let question = Question { call: &transaction, overrides: trial.overrides.as_ref() };
+        let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };
         match trial.at {
             Some(at) if at != BlockReference::Latest => {
                 let (height, hash) = self.reference(at)?;
-                let ran = self.bounded(|bounds| reader.call_traced(height, question, tracer, bounds))?;
+                let ran = self.bounded(|bounds| reader.call_traced(height, query, tracer, bounds))?;
                 check_block(&ran.0, hash)?;
                 Ok(ran)
             }
             _ => {
                 let next = self.next(trial);
-                self.bounded(|bounds| reader.call_next_traced(&next, question, tracer, bounds))
+                self.bounded(|bounds| reader.call_next_traced(&next, query, tracer, bounds))
             }
         }
     }
@@ -68,17 +68,17 @@ impl NodeBackend {
     pub(super) fn try_estimate(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
         let reader = self.chain.reader();
         let transaction = self.tried(trial);
-        let question = Question { call: &transaction, overrides: trial.overrides.as_ref() };
+        let query = CallQuery { call: &transaction, overrides: trial.overrides.as_ref() };
         let tried = match trial.at {
             Some(at) if at != BlockReference::Latest => {
                 let (height, hash) = self.reference(at)?;
-                let tried = self.bounded(|bounds| reader.estimate(height, question, bounds))?;
+                let tried = self.bounded(|bounds| reader.estimate(height, query, bounds))?;
                 check_block(&tried, hash)?;
                 tried
             }
             _ => {
                 let next = self.next(trial);
-                self.bounded(|bounds| reader.estimate_next(&next, question, bounds))?
+                self.bounded(|bounds| reader.estimate_next(&next, query, bounds))?
             }
         };
         let (gas, failed) = match tried.answer {

@@ -34,9 +34,9 @@ impl Collector for HealthFigures {
         let jobs = node.chain.jobs.seconds().map(|(job, seconds)| ([("task", job)], seconds));
         gauges(encoder, "synod_job_failing_seconds", "How long a background job has been failing", jobs)?;
 
-        let Some(side) = node.side.committee() else { return Ok(()) };
-        members(encoder, &side.view(&node.peers, &node.chain.reader().head()))?;
-        if let Ok(findings) = side.findings() {
+        let Some(rpc_backend) = node.rpc_backend.committee() else { return Ok(()) };
+        members(encoder, &rpc_backend.view(&node.peers, &node.chain.reader().head()))?;
+        if let Ok(findings) = rpc_backend.findings() {
             gauge(
                 encoder,
                 "synod_evidence",

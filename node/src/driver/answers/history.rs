@@ -1,6 +1,6 @@
 //! Implements `synod_history`, which returns an account's transactions and transfers in pages.
 
-use synod_ledger::movements::{Movement, MovementKind, MovementPlace, Movements};
+use synod_ledger::account_history::{Movement, MovementKind, MovementPlace, Movements};
 use synod_ledger::state::{StateRead, View};
 use synod_types::{Address, BlockHash, Height, U256, UnixMillis};
 

@@ -26,7 +26,7 @@ mod rules;
 mod status;
 mod traces;
 
-pub(super) use backend::{NodeBackend, OrderingSide, Prove};
+pub(super) use backend::{NodeBackend, OrderingBackend, Prove};
 pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};
 pub(super) use peer_history::PeerHistory;

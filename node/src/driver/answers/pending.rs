@@ -4,20 +4,20 @@
 //! The mempool is always read before the tip. If a block arrives between the two reads, its transactions
 //! appear twice, and the ledger skips the duplicates. In the opposite order, they would be missed.
 
+use synod_ledger::call_in_next_block::Next;
 use synod_ledger::state::StateRead;
-use synod_ledger::trial::Next;
 use synod_types::{Address, B256, VerifiedTransaction};
 use synod_vm::Host;
 
 use super::backend::NodeBackend;
-use crate::mempool::{BlockRoom, Pool};
+use crate::mempool::{BlockCapacity, Pool};
 use crate::rpc::types::Refusal;
 use crate::rpc::{PendingAccount, Trial};
 
 impl NodeBackend {
     /// Returns the transactions that this node would put in the next block, in order.
     pub(super) fn next_transactions(&self) -> Vec<VerifiedTransaction> {
-        let room = BlockRoom::within(&self.intake.pool.rules().limits);
+        let room = BlockCapacity::within(&self.intake.pool.rules().limits);
         let base_fee = self.intake.pool.base_fee();
         self.intake.pool.lock().select(room, base_fee)
     }

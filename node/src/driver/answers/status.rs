@@ -8,8 +8,8 @@ use synod_types::{Height, UnixMillis};
 
 use super::backend::NodeBackend;
 use crate::diagnosis::{self, CommitteeFacts, PeerFacts};
-use crate::driver::committee::CommitteeSide;
-use crate::driver::pow::{MiningSide, chain_ahead};
+use crate::driver::committee::CommitteeBackend;
+use crate::driver::pow::{MiningBackend, chain_ahead};
 use crate::driver::storage::space;
 use crate::driver::views;
 use crate::faults;
@@ -31,13 +31,13 @@ impl NodeBackend {
         let (protocol, facts, waits_for) = {
             let ordering = self.ordering.borrow();
             let facts = ordering.facts.iter().map(|(name, value)| ((*name).to_owned(), value.clone()));
-            let no_vote = self.side.committee().and_then(CommitteeSide::no_vote);
+            let no_vote = self.rpc_backend.committee().and_then(CommitteeBackend::no_vote);
             let facts = facts.chain(no_vote.map(|reason| ("no_vote".to_owned(), reason.name())));
             let pow = [
                 ("settled_depth", genesis.pow.settled_depth),
                 ("spacing_seconds", genesis.pow.spacing_seconds.into()),
             ];
-            let pow = pow.into_iter().filter(|_| self.side.mining().is_some());
+            let pow = pow.into_iter().filter(|_| self.rpc_backend.mining().is_some());
             let facts = facts.chain(pow.map(|(name, value)| (name.to_owned(), value.to_string())));
             let facts =
                 facts.chain(self.config.p2p.solo.then(|| (StatusView::SOLO.to_owned(), true.to_string())));
@@ -75,25 +75,25 @@ impl NodeBackend {
             head: views::executed_summary(&head),
             safe_height: self.chain.safe_height(),
             settled_height: self.chain.settled_height(),
-            settled_reversals: self.side.mining().map_or(0, MiningSide::reversals),
+            settled_reversals: self.rpc_backend.mining().map_or(0, MiningBackend::reversals),
             base_height: self.chain.reader().base(),
             state_height: Some(self.chain.reader().state_base()),
-            snapshot_height: self.side.committee().and_then(CommitteeSide::snapshot_height),
+            snapshot_height: self.rpc_backend.committee().and_then(CommitteeBackend::snapshot_height),
             base_fee: head.commitment.base_fee,
             work: self.chain.work_at(head.height()).unwrap_or_default(),
             peers: peers.connected,
             configured_peers: peers.configured,
             isolated,
             reorganisations: self
-                .side
+                .rpc_backend
                 .mining()
-                .map_or_else(Vec::new, |side| side.recent_reorganisations(&self.chain, clock)),
+                .map_or_else(Vec::new, |rpc_backend| rpc_backend.recent_reorganisations(&self.chain, clock)),
             reach: Some(crate::discovery::reach(&self.config.p2p, &self.network, &self.nat)),
             mempool,
             mining: self
-                .side
+                .rpc_backend
                 .mining()
-                .and_then(|side| side.view(self.config.mining.reward_to.unwrap_or_default())),
+                .and_then(|rpc_backend| rpc_backend.view(self.config.mining.reward_to.unwrap_or_default())),
             ready: reason.is_none(),
             reason,
             concerns,
@@ -112,7 +112,7 @@ impl NodeBackend {
             configured: u32::try_from(self.config.p2p.peers.len()).unwrap_or(u32::MAX),
             has_had_peers: self.peer_history.has_had_peers(),
             is_solo: self.config.p2p.solo,
-            is_mined: self.side.mining().is_some(),
+            is_mined: self.rpc_backend.mining().is_some(),
         }
     }
 
@@ -125,7 +125,7 @@ impl NodeBackend {
         now: UnixMillis,
     ) -> Vec<Concern> {
         let test_time = self.clock.test_time();
-        let Some(side) = self.side.committee() else {
+        let Some(rpc_backend) = self.rpc_backend.committee() else {
             let limit = self.chain.reader().genesis().pow.future_limit_seconds;
             let ahead = facts.get("clock_ahead_seconds").and_then(|text| text.parse().ok());
             // A peer's last block may be from before the test network's time was moved.
@@ -139,7 +139,7 @@ impl NodeBackend {
         let up = seconds_since(self.started_at.max(test_time.moved_to));
         let waits_for = self.ordering.borrow().waits_for.clone();
         let mut concerns = diagnosis::of_committee(&CommitteeFacts {
-            view: &side.view(&self.peers, head),
+            view: &rpc_backend.view(&self.peers, head),
             oldest_wait_seconds: oldest.map(|since| seconds_since(since).min(up)),
             head_age_seconds: seconds_since(head.time()).min(up),
             failed_leaders: diagnosis::failed_leaders(facts),
@@ -168,8 +168,8 @@ impl NodeBackend {
     pub(super) fn height_ahead(&self) -> Option<Height> {
         let best = self.ordering.borrow().best_height;
         let head = self.chain.reader().head();
-        let announced = self.side.committee().and_then(|side| {
-            let view = side.view(&self.peers, &head);
+        let announced = self.rpc_backend.committee().and_then(|rpc_backend| {
+            let view = rpc_backend.view(&self.peers, &head);
             vouched(view.members.iter().filter_map(|member| member.height).collect(), view.faults)
         });
         let age_ms = self.clock.wall().0.saturating_sub(head.time().0);

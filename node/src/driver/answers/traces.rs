@@ -1,6 +1,6 @@
 //! Traces included transactions and simulated calls.
 
-use synod_ledger::call::Watched;
+use synod_ledger::call_at_block::Watched;
 use synod_types::TransactionId;
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer, Tracer};
 use synod_vm::{Execution, Status};

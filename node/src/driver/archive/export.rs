@@ -230,8 +230,11 @@ impl Source {
         let stored = self.ends.iter().find(|end| end.next.base == base).map(|end| end.next.clone());
         let prover =
             Prover::before(&first, Some(genesis), stored.or_else(|| next_record(&self.block(base).ok()?)))?;
-        if prover
-            .knows_rules() { Ok(prover) } else { Err(refused(from, "belongs to a committee whose record is lost")) }
+        if prover.knows_rules() {
+            Ok(prover)
+        } else {
+            Err(refused(from, "belongs to a committee whose record is lost"))
+        }
     }
 
     /// Writes the settled blocks in `range` to the archive, continuing to the next certified block if

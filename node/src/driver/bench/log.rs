@@ -118,7 +118,7 @@ impl Appender {
                 let first = select! {
                     recv(tasks) -> task => task.ok(),
                     recv(stop.signal()) -> _ => None,
-                    default(self.patience()) => {
+                    default(self.time_limit()) => {
                         if let Err(error) = self.commit() {
                             return stop.fail(error.to_string());
                         }
@@ -201,7 +201,7 @@ impl Appender {
     }
 
     /// Returns how long the thread may wait for another task before it must sync the log.
-    fn patience(&self) -> Duration {
+    fn time_limit(&self) -> Duration {
         if self.written.is_empty() { LONG } else { LATEST.saturating_sub(self.since.elapsed()) }
     }
 

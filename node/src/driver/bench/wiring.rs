@@ -22,7 +22,7 @@ use super::log::{self, Appender};
 use super::outlet::BenchOutlet;
 use crate::config::Config;
 use crate::driver::clock::Clock;
-use crate::driver::committee::catch_up::serving::QUESTIONS;
+use crate::driver::committee::catch_up::serving::QUERIES;
 use crate::driver::committee::changes::outlook::Outlook;
 use crate::driver::committee::contacts::Contacts;
 use crate::driver::committee::epoch::{Current, Known, Now};
@@ -167,7 +167,7 @@ impl Wiring<'_> {
             seat: OwnSeat::default(),
             transactions: NoTransactions(self.network.clone()),
             // No thread serves blocks, so block requests are rejected.
-            questions: bounded(QUESTIONS).0,
+            queries: bounded(QUERIES).0,
         }
     }
 }

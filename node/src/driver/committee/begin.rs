@@ -62,7 +62,7 @@ pub(in crate::driver) struct EpochStarter {
 impl EpochStarter {
     /// Reopens the epoch that this node was in when it stopped, and restores the chain's certified height.
     pub(in crate::driver) fn resume(&self) -> Result<Begun, NodeError> {
-        let (committee, has_ended) = self.standing()?;
+        let (committee, has_ended) = self.current_committee()?;
         if let Some(certificate) = self.certificates.newest() {
             self.chain.certified(certificate.statement.height);
         }
@@ -86,7 +86,7 @@ impl EpochStarter {
 
     /// Determines the current epoch's committee from the data on disk. Also returns whether the tip is that
     /// epoch's last block.
-    fn standing(&self) -> Result<(Committee, bool), NodeError> {
+    fn current_committee(&self) -> Result<(Committee, bool), NodeError> {
         let none = || NodeError::Ordering(self.genesis.ordering);
         let reader = self.chain.reader();
         let head = reader.head();
@@ -186,7 +186,7 @@ impl EpochStarter {
         writer: &Writer,
     ) -> Result<Next<Agreement, VoteJournal>, NodeError> {
         self.certificates.secure(certificate).map_err(NodeError::Certificates)?;
-        let (committee, has_ended) = self.standing()?;
+        let (committee, has_ended) = self.current_committee()?;
         if self.seat.might_vote(&committee) {
             self.inquired.wait();
         }

@@ -25,7 +25,7 @@ use super::seat::keys::OwnKeys;
 use crate::driver::check_ahead::check_ahead;
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
 use crate::driver::intake::Proposer;
-use crate::mempool::{BlockRoom, Selection};
+use crate::mempool::{BlockCapacity, Selection};
 
 /// A task for the ledger's thread on a network with a committee.
 pub(in crate::driver) enum Task {
@@ -245,7 +245,7 @@ impl Executor {
         // new payloads until that time (PBFT-2).
         let time = context.clock.wall();
         let base_fee = context.ledger.base_fee_at(time.max(context.ledger.head().time()));
-        let whole = BlockRoom::within(&context.ledger.next_rules().limits);
+        let whole = BlockCapacity::within(&context.ledger.next_rules().limits);
         let room = payload_room(whole, max_bytes, max_transactions);
         let mut selected = context.intake.demand.select_beyond_offers(room, base_fee);
         if let Some(filter) = &mut self.filter {

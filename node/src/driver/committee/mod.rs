@@ -10,11 +10,11 @@
 //! - [`members`] maps peers to members, and [`contacts`] distributes the members' addresses.
 //! - [`wire`] sends and verifies messages.
 //! - [`payload`] encodes and validates payloads, and [`execution`] turns them into blocks.
-//! - [`seat`] manages this node's keys and vote journal, and [`questions`] queries peers about who may vote.
+//! - [`seat`] manages this node's keys and vote journal, and [`queries`] queries peers about who may vote.
 //! - [`proofs`] stores certificates and evidence.
 //! - [`catch_up`] fetches and serves blocks and snapshots.
 //! - [`changes`] supports changes of the members, the protocol and the rules.
-//! - [`reads`] implements linearisable reads, and [`side`] handles the other committee-related RPC requests.
+//! - [`reads`] implements linearisable reads, and [`rpc_backend`] handles the other committee-related RPC requests.
 
 pub(super) mod begin;
 pub(super) mod catch_up;
@@ -27,12 +27,12 @@ pub(super) mod fixture;
 mod members;
 pub(super) mod payload;
 pub(super) mod proofs;
-mod questions;
+mod queries;
 pub(super) mod reads;
+pub(super) mod rpc_backend;
 pub(super) mod seat;
-pub(super) mod side;
 pub(super) mod wire;
 
 pub use self::payload::footprint::footprint_of;
 pub use self::payload::{check_payload, payload_of, payload_room, proposal_of};
-pub(super) use self::side::CommitteeSide;
+pub(super) use self::rpc_backend::CommitteeBackend;

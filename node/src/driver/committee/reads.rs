@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-use super::catch_up::questions::Question;
+use super::catch_up::queries::Query;
 use super::epoch::{Current, Epochs, Known, Now};
 use crate::driver::chain::Chain;
 use crate::network::{Demerit, Network};
@@ -25,7 +25,7 @@ use crate::rpc::types::{ErrorCode, Refusal};
 /// The maximum number of queued linearisable reads.
 const WAITING: usize = 4_096;
 /// The timeout for obtaining a quorum's heights and catching up with them.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before retrying after too few members responded.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -67,7 +67,7 @@ impl Clone for Reads {
     }
 }
 
-/// Returns this node's epoch, voting status and height, in response to [`Question::Stand`].
+/// Returns this node's epoch, voting status and height, in response to [`Query::Stand`].
 pub(super) fn stand(now: &Now, epochs: &impl Known) -> Stand {
     let current = now.current();
     // The tip normally covers everything that this node has signed, but it can be below the certificates
@@ -125,7 +125,7 @@ impl Reads {
             if readers.is_empty() {
                 return;
             }
-            let verdict = self.rounds(Instant::now() + PATIENCE).await;
+            let verdict = self.rounds(Instant::now() + TIMEOUT).await;
             for reader in readers {
                 // Readers may have disconnected.
                 let _ = reader.send(verdict.clone());
@@ -211,7 +211,7 @@ impl Reads {
 
 async fn ask(network: &Network, current: &Current, member: MemberIndex) -> Option<(MemberIndex, Stand)> {
     let peer = current.members.peer(member)?;
-    let answer = network.request(peer, Bytes::from(codec::encode(&Question::Stand))).await.ok()?;
+    let answer = network.request(peer, Bytes::from(codec::encode(&Query::Stand))).await.ok()?;
     match codec::decode::<Stand, 64>(&answer) {
         Ok(stand) => Some((member, stand)),
         Err(_) => {

@@ -89,13 +89,13 @@ fn balances(decided: Decided) -> Result<CertifiedBalances, BalancesError> {
     for (address, account) in view.entries().accounts {
         // An account that delegates (EIP-7702) has code, but its key still spends its money.
         let code = account.code_hash.and_then(|hash| view.code(&hash));
-        let side = if code.is_some_and(|code| fork.delegate(&code).is_none()) {
+        let rpc_backend = if code.is_some_and(|code| fork.delegate(&code).is_none()) {
             &mut contracts
         } else {
             &mut accounts
         };
         if account.balance > U256::ZERO {
-            side.push((address, account.balance));
+            rpc_backend.push((address, account.balance));
         }
     }
     Ok(CertifiedBalances { genesis, ordering, height, block_hash, signers, uncertified, accounts, contracts })

@@ -167,16 +167,12 @@ fn check_log(
         let is_pruned = || disk(folder, name).is_ok_and(|disk| sealed.is_removed_on(&disk, segment));
         let block = at.filter(|_| name == BLOCKS).map(|at| Height(summary.low + u64::from(at)));
         if !is_pruned() {
-damaged.push(Damage {
-            file: format!("{name}/{segment:010}.{kind}"),
-            problem,
-            block,
-        });
-}
+            damaged.push(Damage { file: format!("{name}/{segment:010}.{kind}"), problem, block });
+        }
     }
     let problem = format!("{frames} of the frames in the newest segments cannot be read");
     if frames > 0 {
-damaged.push(Damage { file: format!("{name}/"), problem, block: None });
-}
+        damaged.push(Damage { file: format!("{name}/"), problem, block: None });
+    }
     damaged
 }

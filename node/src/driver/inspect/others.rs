@@ -5,8 +5,8 @@ use std::fs;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
+use synod_ledger::block_log::header_of;
 use synod_ledger::disk::RealDisk;
-use synod_ledger::history::header_of;
 use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip, open_sealed};
 use synod_ledger::log::{LogError, LogOptions, ReadOnlyLog};
 use synod_ledger::{check_accounts, check_tables};

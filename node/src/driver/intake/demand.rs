@@ -16,7 +16,7 @@ use super::shared_pool::SharedPool;
 use crate::driver::clock::Clock;
 use crate::driver::ordering::{Demand, DemandBoard};
 use crate::mempool::verify::Verdicts;
-use crate::mempool::{BlockRoom, Origin, Waits};
+use crate::mempool::{BlockCapacity, Origin, Waits};
 
 /// How often an idle node checks for a lower base fee.
 const FEE_CHECK: Duration = Duration::from_millis(200);
@@ -111,7 +111,7 @@ impl DemandReport {
     }
 
     /// Selects transactions for a block on the current tip.
-    pub(in crate::driver) fn select(&self, room: BlockRoom, base_fee: u128) -> Vec<VerifiedTransaction> {
+    pub(in crate::driver) fn select(&self, room: BlockCapacity, base_fee: u128) -> Vec<VerifiedTransaction> {
         self.last().waits = false;
         self.pool.lock().select(room, base_fee)
     }
@@ -120,7 +120,7 @@ impl DemandReport {
     /// member should propose.
     pub(in crate::driver) fn select_beyond_offers(
         &self,
-        room: BlockRoom,
+        room: BlockCapacity,
         base_fee: u128,
     ) -> Vec<VerifiedTransaction> {
         self.last().waits = false;
@@ -194,7 +194,7 @@ impl DemandReport {
 mod tests {
     use synod_consensus_core::Input;
     use synod_consensus_core::agreement::Agreement;
-    use synod_ledger::history::MemoryHistory;
+    use synod_ledger::block_log::MemoryHistory;
     use synod_ledger::{Ledger, Options};
 
     use super::*;

@@ -173,7 +173,7 @@ pub(super) trait TransactionHandler: Send + 'static {
     fn urged(&self, _from: PeerName, _member: u8, _transaction: &[u8]) {}
     /// Responds to a peer's request for the contents of the mempool. Returns `None` if the request is
     /// malformed.
-    fn asked(&self, question: &[u8]) -> Option<Bytes>;
+    fn asked(&self, query: &[u8]) -> Option<Bytes>;
 
     /// Handles pending transactions that a peer sent directly to this node.
     fn pushed(&self, from: PeerName, batch: Vec<Bytes>);
@@ -192,8 +192,8 @@ impl TransactionHandler for Intake {
         self.signatures.take_urged(from, member, transaction);
     }
 
-    fn asked(&self, question: &[u8]) -> Option<Bytes> {
-        pool_sync::answer(&self.pool.lock(), question, self.pool.clock.wall())
+    fn asked(&self, query: &[u8]) -> Option<Bytes> {
+        pool_sync::answer(&self.pool.lock(), query, self.pool.clock.wall())
     }
 
     fn pushed(&self, from: PeerName, batch: Vec<Bytes>) {

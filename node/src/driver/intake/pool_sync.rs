@@ -65,7 +65,7 @@ const LONGEST_ROUND: Duration = Duration::from_secs(480);
 
 /// A mempool synchronisation request to a peer.
 #[derive(Debug, Serialize, Deserialize)]
-enum Question {
+enum Query {
     /// Requests the IDs of the transactions whose arrival sequence number is greater than `after`. The
     /// response is a [`Listing`].
     List { after: u64 },
@@ -92,10 +92,10 @@ struct Piece {
 }
 
 /// Responds to a peer's mempool synchronisation request. Returns `None` if the request is malformed.
-pub(super) fn answer(pool: &Pool, question: &[u8], now: UnixMillis) -> Option<Bytes> {
-    match codec::decode::<Question, REQUEST_LIMIT>(question).ok()? {
-        Question::List { after } => Some(codec::encode(&list(pool, after, now)).into()),
-        Question::Give(ids) => Some(codec::encode(&give(pool, &ids)).into()),
+pub(super) fn answer(pool: &Pool, query: &[u8], now: UnixMillis) -> Option<Bytes> {
+    match codec::decode::<Query, REQUEST_LIMIT>(query).ok()? {
+        Query::List { after } => Some(codec::encode(&list(pool, after, now)).into()),
+        Query::Give(ids) => Some(codec::encode(&give(pool, &ids)).into()),
     }
 }
 
@@ -393,7 +393,7 @@ impl PoolSync {
                 break;
             }
             place = *last;
-            sent = sent + batch.len();
+            sent += batch.len();
         }
         // The peer sends no acknowledgement, so transactions that stay pending are resent at growing
         // intervals.
@@ -437,7 +437,7 @@ async fn turn(
     after: u64,
     is_eager: bool,
 ) -> Result<Turn, RequestError> {
-    let listing: Listing = ask(network, peer, &Question::List { after }).await?;
+    let listing: Listing = ask(network, peer, &Query::List { after }).await?;
     let lacking = intake.pool.lacking(&listing.entries);
     if lacking.is_empty() {
         return Ok(Turn::of_known(&listing, after));
@@ -453,7 +453,7 @@ async fn turn(
         // The first missing transaction is already being fetched from another peer.
         return Ok(Turn { place: after, fetched: 0, taken: 0, is_through: false });
     }
-    let piece: Piece = ask(network, peer, &Question::Give(claim.ids.clone())).await?;
+    let piece: Piece = ask(network, peer, &Query::Give(claim.ids.clone())).await?;
     let Some(turn) = Turn::of_piece(&listing, &lacking, claim.ids.len(), &piece) else {
         return Err(broken(network, peer));
     };
@@ -466,9 +466,9 @@ async fn turn(
 async fn ask<T: Serialize + DeserializeOwned>(
     network: &Network,
     peer: PeerName,
-    question: &Question,
+    query: &Query,
 ) -> Result<T, RequestError> {
-    let answer = network.request_about(peer, Subject::Pool, codec::encode(question).into()).await?;
+    let answer = network.request_about(peer, Subject::Pool, codec::encode(query).into()).await?;
     codec::decode::<T, ANSWER_LIMIT>(&answer).map_err(|_| broken(network, peer))
 }
 
@@ -511,21 +511,21 @@ mod tests {
         pool
     }
 
-    fn asked<T: Serialize + DeserializeOwned>(there: &Pool, question: &Question) -> T {
-        let answer = answer(there, &codec::encode(question), LATER).unwrap();
+    fn asked<T: Serialize + DeserializeOwned>(there: &Pool, query: &Query) -> T {
+        let answer = answer(there, &codec::encode(query), LATER).unwrap();
         codec::decode::<T, ANSWER_LIMIT>(&answer).unwrap()
     }
 
     /// Runs one list-and-fetch exchange like [`turn`], but without a network.
     fn fetch(here: &mut Pool, there: &Pool, after: u64) -> Turn {
-        let listing: Listing = asked(there, &Question::List { after });
+        let listing: Listing = asked(there, &Query::List { after });
         let lacking: Vec<_> =
             listing.entries.iter().filter(|(_, id)| here.find(*id).is_none()).copied().collect();
         if lacking.is_empty() {
             return Turn::of_known(&listing, after);
         }
         let ids = lacking.iter().take(ASKED).map(|(_, id)| *id).collect();
-        let piece: Piece = asked(there, &Question::Give(ids));
+        let piece: Piece = asked(there, &Query::Give(ids));
         assert!(piece.transactions.iter().map(|one| one.len()).sum::<usize>() <= PIECE_BYTES);
         for bytes in &piece.transactions {
             let one = Transaction::from_bytes(bytes).unwrap().verify(&CHAIN).unwrap();
@@ -548,8 +548,8 @@ mod tests {
                 let turn = fetch(&mut here, &there, after);
                 assert!(turn.place > after || turn.is_through, "it makes progress: {turn:?}");
                 after = turn.place;
-                turns = turns + 1;
-                fetched = fetched + turn.fetched;
+                turns += 1;
+                fetched += turn.fetched;
                 if turn.is_through {
                     break;
                 }

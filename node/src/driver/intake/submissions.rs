@@ -20,7 +20,7 @@ use super::shared_pool::{Inserted, Refused};
 use crate::driver::stop::Stop;
 use crate::mempool::journal::{JournalError, PoolLog};
 use crate::mempool::verify::Busy;
-use crate::mempool::{BlockRoom, Insertion, Waiting};
+use crate::mempool::{BlockCapacity, Insertion, Waiting};
 
 /// The capacity of the submission queue. Further submissions are rejected as `busy`.
 pub(in crate::driver) const QUEUE: usize = 8_192;
@@ -176,7 +176,7 @@ impl Submissions {
 
     fn hold(&mut self, submissions: impl IntoIterator<Item = Submission>) {
         let now = Instant::now();
-        let heavy_gas = BlockRoom::within(&self.intake.pool.rules().limits).gas.0 / HEAVY_PER_BLOCK;
+        let heavy_gas = BlockCapacity::within(&self.intake.pool.rules().limits).gas.0 / HEAVY_PER_BLOCK;
         for one in submissions {
             let lane = usize::from(one.transaction.body().gas_limit.0 > heavy_gas.max(ORDINARY_GAS));
             self.backlogs[lane].hold(one.transaction.sender(), one, now).unwrap_or_else(refuse);

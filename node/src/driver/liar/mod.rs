@@ -30,7 +30,7 @@ use synod_consensus_core::committee::{Limits, MemberIndex};
 use self::outlet::LyingOutlet;
 use self::selection::FalseSelection;
 use self::words::{Forger, Lies as _, falsify};
-use super::committee::catch_up::questions::Answer;
+use super::committee::catch_up::queries::Answer;
 use super::committee::execution::SelectionFilter;
 use super::committee::seat::vote_journal::VoteJournal;
 use super::committee::wire::outlet::CommitteeOutlet;

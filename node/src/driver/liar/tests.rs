@@ -26,7 +26,7 @@ const GOAL: usize = 25;
 /// A message's way takes a millisecond.
 const HOP_MS: u64 = 1;
 /// A run that takes longer is stuck.
-const PATIENCE: Time = Time(60_000_000);
+const TIMEOUT: Time = Time(60_000_000);
 
 #[derive(Debug)]
 struct Any;
@@ -123,11 +123,7 @@ impl Stage {
         let mut stage = Self::new(ordering, &[attack]);
         while stage.members[1..].iter().any(|member| member.blocks.len() < GOAL) {
             let heights: Vec<usize> = stage.members.iter().map(|member| member.blocks.len()).collect();
-            assert!(
-                stage.now < PATIENCE,
-                "{ordering}, {attack}: stuck at {heights:?} in view {}",
-                stage.view
-            );
+            assert!(stage.now < TIMEOUT, "{ordering}, {attack}: stuck at {heights:?} in view {}", stage.view);
             stage.advance();
         }
         let chains: BTreeSet<_> = stage.members[1..].iter().map(|member| &member.blocks[..GOAL]).collect();

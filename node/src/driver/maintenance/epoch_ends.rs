@@ -9,7 +9,7 @@ use synod_types::{Epoch, Height, codec};
 
 use super::peers::Peers;
 use super::proofs::FinalityProofs;
-use crate::driver::committee::catch_up::questions::{ANSWER_LIMIT, Offer, Question};
+use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, Offer, Query};
 use crate::driver::committee::proofs::epoch_ends::{EPOCHS, proven, stored_ends};
 use crate::driver::committee::proofs::snapshot::Proof;
 use crate::driver::committee::wire;
@@ -33,7 +33,7 @@ impl FinalityProofs {
             self.epochs.inherit(stored_ends(&self.folder, genesis));
         }
         for peer in peers.each().take_while(|_| !is_whole()) {
-            let offer = peers.request(peer, Question::Snapshot);
+            let offer = peers.request(peer, Query::Snapshot);
             let offer = offer.and_then(|bytes| codec::decode::<Offer, ANSWER_LIMIT>(&bytes).ok());
             if let Some(proof) = offer.and_then(|offer| Proof::from_bytes(&offer.proof)) {
                 self.epochs.inherit(proven(genesis, proof.ends));
@@ -63,9 +63,8 @@ impl FinalityProofs {
         let is_its_own =
             move |one: &Certificate| (one.statement.height, one.statement.block_hash) == (height, hash);
         let ask = |peer| {
-            let question = wire::question_for_end(epoch, self.chain.reader().head().height());
-            let sent =
-                peers.exchange(peer, question, move |data| wire::certificate_in(data).filter(is_its_own));
+            let query = wire::query_for_end(epoch, self.chain.reader().head().height());
+            let sent = peers.exchange(peer, query, move |data| wire::certificate_in(data).filter(is_its_own));
             sent.filter(|one| one.verify(committee).is_ok())
         };
         let certificate = self.epochs.certificate_at(height).filter(is_its_own).or_else(|| peers.each().find_map(ask)).ok_or_else(|| {

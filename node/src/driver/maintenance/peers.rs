@@ -13,14 +13,14 @@ use synod_ledger::log::sealed::Summary;
 use synod_types::{Block, BlockHash, Genesis, Header, Height, codec};
 use tokio::runtime::Handle;
 
-use crate::driver::committee::catch_up::questions::{ANSWER_LIMIT, Answer, Question, ask};
+use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, Answer, Query, ask};
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
 use crate::driver::storage::headers;
 use crate::network::{Class, Network, PeerName};
 
 /// The timeout for a peer's response to a direct message.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 const HEADERS_AT_ONCE: u64 = 2_000;
 
 /// A blocking client for requests to the connected peers, for use by a single thread.
@@ -48,8 +48,8 @@ impl Peers {
     }
 
     /// Requests chain data from a peer, on a network with a committee.
-    pub(in crate::driver) fn request(&self, peer: PeerName, question: Question) -> Option<Bytes> {
-        match ask(&self.network, &self.runtime, peer, question)? {
+    pub(in crate::driver) fn request(&self, peer: PeerName, query: Query) -> Option<Bytes> {
+        match ask(&self.network, &self.runtime, peer, query)? {
             Answer::Here(answer) => Some(answer),
             Answer::Pruned(_) | Answer::None => None,
         }
@@ -59,25 +59,25 @@ impl Peers {
     pub(in crate::driver) fn exchange<T: Send + 'static>(
         &self,
         peer: PeerName,
-        question: Vec<u8>,
+        query: Vec<u8>,
         read: impl Fn(&[u8]) -> Option<T> + Send + Sync + 'static,
     ) -> Option<T> {
         let (reply, answer) = bounded(1);
         let _awaited = self.table.await_reply(move |from, data| {
             from == peer && read(data).is_some_and(|found| reply.try_send(found).is_ok())
         });
-        self.network.send(peer, Class::Vote, question.into());
+        self.network.send(peer, Class::Vote, query.into());
         select! {
             recv(answer) -> answer => answer.ok(),
             recv(self.stop.signal()) -> _ => None,
-            default(PATIENCE) => None,
+            default(TIMEOUT) => None,
         }
     }
 
     /// Requests one or more headers that follow block `parent`, under proof of work.
     fn headers_after(&self, peer: PeerName, parent: BlockHash) -> Option<Vec<Header>> {
-        let question = Message::AskHeaders { locator: vec![parent] }.to_bytes();
-        self.exchange(peer, question, move |data| match Message::from_bytes(data) {
+        let query = Message::AskHeaders { locator: vec![parent] }.to_bytes();
+        self.exchange(peer, query, move |data| match Message::from_bytes(data) {
             Ok(Message::Headers { headers }) if headers.first()?.parent() == parent => {
                 Some(headers.iter().map(|one| *one.header()).collect())
             }
@@ -137,7 +137,7 @@ impl<'a> Refetch<'a> {
             }
             let count = (top.height.0 - known).min(HEADERS_AT_ONCE);
             let end = Height(summary.low + known + count - 1);
-            let bytes = self.peers.request(peer, Question::Headers { end, count: count as u32 })?;
+            let bytes = self.peers.request(peer, Query::Headers { end, count: count as u32 })?;
             Some(bytes.as_chunks().0.iter().map(Header::from_bytes).collect())
         })?;
         Some((summary.low..).map(Height).zip(found).collect())
@@ -163,11 +163,11 @@ impl<'a> Refetch<'a> {
     /// Requests the block at height `first` from a peer. The response may also contain later blocks.
     fn ask(&self, peer: PeerName, first: Height, hash: BlockHash) -> Option<Vec<Bytes>> {
         if !self.is_mined {
-            return codec::decode::<_, ANSWER_LIMIT>(&self.peers.request(peer, Question::Blocks { first })?)
+            return codec::decode::<_, ANSWER_LIMIT>(&self.peers.request(peer, Query::Blocks { first })?)
                 .ok();
         }
-        let question = Message::AskBody { block_hash: hash }.to_bytes();
-        self.peers.exchange(peer, question, move |data| match Message::from_bytes(data) {
+        let query = Message::AskBody { block_hash: hash }.to_bytes();
+        self.peers.exchange(peer, query, move |data| match Message::from_bytes(data) {
             Ok(Message::Body(body)) if body.hash() == hash => Some(vec![body.bytes().clone()]),
             Ok(Message::NoBody { block_hash }) if block_hash == hash => Some(Vec::new()),
             _ => None,

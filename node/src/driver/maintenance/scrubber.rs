@@ -17,7 +17,7 @@ use synod_types::{Epoch, Height};
 
 use super::peers::Peers;
 use super::proofs::FinalityProofs;
-use super::segment::{Mended, mend};
+use super::segment::{Repaired, repair};
 use super::snapshots::SnapshotMaker;
 use crate::config::Config;
 use crate::driver::chain::Chain;
@@ -81,13 +81,13 @@ fn scrub_tables(chain: &Chain, first: usize, stop: &Stop) {
         }
         Ok(())
     };
-    let goes_on = |pause| {
+    let keep_running = |pause| {
         chain.jobs.run(Job::TABLES, rebuild);
         stop.sleep(pause)
     };
-    while goes_on(PAUSE) {
+    while keep_running(PAUSE) {
         if scrub_at <= Instant::now() {
-            reader.scrub_tables(first, &|| goes_on(TABLE_PAUSE));
+            reader.scrub_tables(first, &|| keep_running(TABLE_PAUSE));
             scrub_at = Instant::now() + ROUND_PAUSE;
         }
     }
@@ -118,7 +118,7 @@ impl Scrubber {
             chain.jobs.note(Job::COMPACTION, compaction, Instant::now());
             chain.jobs.run(Job::SEALING, || self.scrub().and(self.seal()));
             self.damaged.extend(self.sealed.take_suspect());
-            chain.jobs.run(Job::SEGMENTS, || self.mend());
+            chain.jobs.run(Job::SEGMENTS, || self.repair());
             chain.jobs.run(Job::EPOCHS, || self.restore_ends());
         }
     }
@@ -161,13 +161,18 @@ impl Scrubber {
         Ok(self.committee.iter().try_for_each(|committee| committee.check(self.next, count))?)
     }
 
-    fn mend(&mut self) -> Result<(), Failed> {
+    fn repair(&mut self) -> Result<(), Failed> {
         let mut result = Ok(());
         for segment in self.damaged.clone().into_iter().take_while(|_| !self.stop.is_stopping()) {
-            match mend(&self.config, self.chain.reader().genesis(), self.chain.blocks(), segment, &self.peers)
-            {
-                Ok(Mended::InPlace) => drop(self.damaged.remove(&segment)),
-                Ok(Mended::InCopy) => self.stop.again(),
+            match repair(
+                &self.config,
+                self.chain.reader().genesis(),
+                self.chain.blocks(),
+                segment,
+                &self.peers,
+            ) {
+                Ok(Repaired::InPlace) => drop(self.damaged.remove(&segment)),
+                Ok(Repaired::InCopy) => self.stop.again(),
                 Err(error) => result = Err(error),
             }
         }

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use synod_ledger::BlockHistory;
+use synod_ledger::block_log::header_of;
 use synod_ledger::disk::RealFolders;
-use synod_ledger::history::header_of;
 use synod_ledger::log::LogError;
-use synod_ledger::log::blocks::{Fetched, Tip, begin_copy, mend_segment};
+use synod_ledger::log::blocks::{Fetched, Tip, begin_copy, repair_segment};
 use synod_types::{Genesis, Height};
 
 use super::peers::{Peers, Refetch};
@@ -18,47 +18,47 @@ use crate::config::Config;
 use crate::driver::storage::block_log::{BLOCKS, SharedBlocks};
 use crate::driver::storage::disk::{NodeDisk, rename_durably};
 use crate::driver::storage::jobs::Failed;
-use crate::driver::storage::log_copy::{MENDED, catch_up, not_sent, open, share_below};
+use crate::driver::storage::log_copy::{REPAIRED, catch_up, not_sent, open, share_below};
 use crate::driver::storage::space;
 
-pub(in crate::driver) enum Mended {
+pub(in crate::driver) enum Repaired {
     InPlace,
     /// The repair produced a copy of the block log, so the log must be reopened.
     InCopy,
 }
 
 /// Checks a sealed segment and its index table, and repairs any damage.
-pub(in crate::driver) fn mend(
+pub(in crate::driver) fn repair(
     config: &Config,
     genesis: &Genesis,
     blocks: &SharedBlocks<NodeDisk>,
     segment: u32,
     peers: &Peers,
-) -> Result<Mended, Failed> {
+) -> Result<Repaired, Failed> {
     let sealed = blocks.sealed().expect("a node's block log seals its segments");
     let Some(summary) = sealed.summary(segment).filter(|_| segment >= sealed.floor().segment) else {
-        return Ok(Mended::InPlace);
+        return Ok(Repaired::InPlace);
     };
     // If the segment itself is intact, at most its derived table needs to be replaced.
     if let Ok(table) = sealed.check(&summary) {
         table.iter().try_for_each(|table| sealed.replace_table(&summary, table))?;
-        return Ok(Mended::InPlace);
+        return Ok(Repaired::InPlace);
     }
     space::ask_for(&config.folder, summary.bytes.into())?;
     let mut refetch = Refetch::new(peers, genesis);
     let mut has_left = false;
     let mut wanted = Height(0);
-    let mended = mend_segment(&sealed, &summary, &mut |height, head| {
+    let repaired = repair_segment(&sealed, &summary, &mut |height, head| {
         let header = header_of(head).ok()?;
         has_left = blocks.header_at(height).ok()? != Some(header);
         wanted = height;
         let bytes = (!has_left).then(|| refetch.block(height, &header))??.to_bytes().into();
         Some(Fetched { block: Tip { height, hash: header.hash() }, parent: header.parent, bytes })
     });
-    let lost_headers = match mended {
+    let lost_headers = match repaired {
         Ok(true) => {
             tracing::warn!(segment, "an old segment was damaged, and was fetched again");
-            return Ok(Mended::InPlace);
+            return Ok(Repaired::InPlace);
         }
         Ok(false) if !has_left => return Err(not_sent(wanted)),
         Ok(false) | Err(LogError::WrongRepair { .. }) => BTreeMap::new(),
@@ -68,8 +68,8 @@ pub(in crate::driver) fn mend(
         Err(error) => return Err(error.into()),
     };
     // The copy continues from the previous segment, which must therefore be intact.
-    if segment > 0 && matches!(mend(config, genesis, blocks, segment - 1, peers)?, Mended::InCopy) {
-        return Ok(Mended::InCopy);
+    if segment > 0 && matches!(repair(config, genesis, blocks, segment - 1, peers)?, Repaired::InCopy) {
+        return Ok(Repaired::InCopy);
     }
     let mut fetch = |height| {
         let header =
@@ -82,12 +82,12 @@ pub(in crate::driver) fn mend(
     )?;
     let copy = begin_copy(&RealFolders(config.folder.clone()), BLOCKS)?;
     share_below(&config.folder.join(BLOCKS), &config.folder.join(&copy), segment)?;
-    let goes_on = || !peers.stop.is_stopping();
-    catch_up(open(config, genesis, &copy)?, blocks, &mut fetch, &goes_on)?;
-    rename_durably(&config.folder.join(copy), &config.folder.join(MENDED))?;
+    let keep_running = || !peers.stop.is_stopping();
+    catch_up(open(config, genesis, &copy)?, blocks, &mut fetch, &keep_running)?;
+    rename_durably(&config.folder.join(copy), &config.folder.join(REPAIRED))?;
     tracing::warn!(
         segment,
         "an old segment was damaged: the chain was copied to a new log, without reverted blocks"
     );
-    Ok(Mended::InCopy)
+    Ok(Repaired::InCopy)
 }

@@ -172,10 +172,16 @@ impl SnapshotMaker {
         let state =
             catch_unwind(AssertUnwindSafe(|| block.view.freeze())).map_err(|_| "its state cannot be read")?;
         let commitment = block.commitment.clone();
-        let goes_on = || !self.stop.is_stopping();
+        let keep_running = || !self.stop.is_stopping();
         drop(block);
-        match make_frozen(&self.snapshots, reader.genesis(), (&commitment, &state), headers, &proof, &goes_on)
-        {
+        match make_frozen(
+            &self.snapshots,
+            reader.genesis(),
+            (&commitment, &state),
+            headers,
+            &proof,
+            &keep_running,
+        ) {
             Ok(manifest) => {
                 let chunks = manifest.chunks().len();
                 let bytes = manifest.bytes();

@@ -17,7 +17,7 @@ use super::templates::{Templates, pays};
 use super::time::chain_ahead;
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
 use crate::driver::views;
-use crate::mempool::BlockRoom;
+use crate::mempool::BlockCapacity;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::TemplateView;
 
@@ -182,7 +182,7 @@ fn build(
     let parent_time = context.ledger.head().time();
     let lowest = if context.ledger.rules().pow.monotonic_time { earliest.max(parent_time) } else { earliest };
     let time = context.clock.wall().max(lowest);
-    let room = BlockRoom::of(context.ledger.genesis());
+    let room = BlockCapacity::of(context.ledger.genesis());
     let transactions = context.intake.demand.select(room, context.ledger.base_fee_at(time));
     let proposal = Proposal { time, proposer: reward_to, fee_recipient: reward_to, transactions };
     let built = context.ledger.build(proposal, base.bits);

@@ -10,16 +10,16 @@
 //! - `execution` appends and reverts blocks, and builds templates.
 //! - `miner` is the built-in miner, and `templates` tracks the work given to external miners.
 //! - `time` handles jumps of the wall clock.
-//! - `side` handles RPC requests about mining.
+//! - `rpc_backend` handles RPC requests about mining.
 
 pub(super) mod execution;
 pub(super) mod miner;
 pub(super) mod outlet;
 pub(super) mod reorganisations;
-pub(super) mod side;
+pub(super) mod rpc_backend;
 mod templates;
 pub(super) mod time;
 pub(super) mod wire;
 
-pub(super) use self::side::MiningSide;
+pub(super) use self::rpc_backend::MiningBackend;
 pub(super) use self::time::chain_ahead;

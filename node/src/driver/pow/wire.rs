@@ -26,7 +26,7 @@ use crate::network::{
 const EASIER_LIMIT: u64 = 64;
 /// The rate-limit cost of a request for a block body, expressed in response bytes. It is a quarter of the
 /// cost of other requests, because a syncing node sends one request per block.
-const BODY_QUESTION_BYTES: usize = 8 * 1024;
+const BODY_QUERY_BYTES: usize = 8 * 1024;
 
 /// The tip's compact difficulty target, shared with the code that validates gossip.
 #[derive(Debug, Clone, Default)]
@@ -125,7 +125,7 @@ impl<D: TransactionHandler> Reader<D> {
                 // Rate-limit short requests that cause large responses (P2P-5).
                 match message {
                     Message::AskTip | Message::AskHeaders { .. } => self.network.charge_question(from),
-                    Message::AskBody { .. } => self.network.charge_answer(from, BODY_QUESTION_BYTES),
+                    Message::AskBody { .. } => self.network.charge_answer(from, BODY_QUERY_BYTES),
                     _ => {}
                 }
                 if let Message::Tip { height, .. } = &message {

@@ -16,12 +16,12 @@ use tokio::task::AbortHandle;
 use super::parts::{Parts, Running, Workers, prove_through};
 use super::twin;
 use crate::config::Config;
-use crate::driver::answers::OrderingSide;
+use crate::driver::answers::OrderingBackend;
 use crate::driver::chain::Chain;
 use crate::driver::committee::begin::{Begun, EpochStarter};
 use crate::driver::committee::catch_up::fetch::Fetching;
-use crate::driver::committee::catch_up::questions::Question;
-use crate::driver::committee::catch_up::serving::{QUESTIONS, Serving};
+use crate::driver::committee::catch_up::queries::Query;
+use crate::driver::committee::catch_up::serving::{QUERIES, Serving};
 use crate::driver::committee::changes::outlook::Outlook;
 use crate::driver::committee::changes::readiness::Readiness;
 use crate::driver::committee::contacts::{ContactExchange, Contacts, Own};
@@ -32,11 +32,11 @@ use crate::driver::committee::proofs::certificates::{Certificates, open_certific
 use crate::driver::committee::proofs::epoch_ends::inherited;
 use crate::driver::committee::proofs::evidence::EvidenceFolder;
 use crate::driver::committee::reads::Reads;
+use crate::driver::committee::rpc_backend::CommitteeBackend;
 use crate::driver::committee::seat::OwnSeat;
 use crate::driver::committee::seat::inquiry::{Inquired, Inquiry};
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::{SyncTimes, VoteJournal};
-use crate::driver::committee::side::CommitteeSide;
 use crate::driver::committee::wire::evidence_sync::EvidenceSync;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
 use crate::driver::committee::wire::round_trips::RoundTripProbe;
@@ -77,18 +77,18 @@ pub(in crate::driver) fn start(
 
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (fetches, goals) = bounded(1);
-    let (questions, asked) = bounded(QUESTIONS);
+    let (queries, asked) = bounded(QUERIES);
     let kept = EvidenceFolder::of(&config.folder);
     let execution = wiring.execution(&now, stores.ledger, inputs.answers, command_queue)?;
     let outlet = wiring.outlet(&now, &kept, commands.clone(), fetches);
     let ordering = wiring.ordering(starter, begun, outlet, inbox);
     let status = ordering.status.subscribe();
-    let side = wiring.side(now, kept);
+    let rpc_backend = wiring.rpc_backend(now, kept);
 
-    let mut tasks = wiring.spawn_tasks(&side);
+    let mut tasks = wiring.spawn_tasks(&rpc_backend);
     let ordering = match config.p2p.attack {
         None => {
-            let inquiry = wiring.inquiry(&side.now).run(waiting);
+            let inquiry = wiring.inquiry(&rpc_backend.now).run(waiting);
             let stop = shared.stop.clone();
             tasks.push((
                 "the task that asks peers for this member's signatures",
@@ -107,15 +107,15 @@ pub(in crate::driver) fn start(
     let mut threads = vec![
         execution.spawn().map_err(NodeError::System)?,
         ordering.map_err(NodeError::System)?,
-        wiring.reader(&side, events, questions).spawn().map_err(NodeError::System)?,
+        wiring.reader(&rpc_backend, events, queries).spawn().map_err(NodeError::System)?,
         wiring.serving(asked).spawn().map_err(NodeError::System)?,
-        wiring.fetching(goals, commands.clone(), &side).spawn().map_err(NodeError::System)?,
+        wiring.fetching(goals, commands.clone(), &rpc_backend).spawn().map_err(NodeError::System)?,
         wiring.certificates.spawn(unwritten, shared.stop.clone()).map_err(NodeError::System)?,
     ];
     threads.extend(twin);
     threads.extend(scrubber::spawn(config, shared, Arc::clone(&wiring.snapshots), Some(wiring.past()))?);
-    let side = OrderingSide::Committee(Box::new(side));
-    Ok((Running { status, prove: prove_through(commands), side }, Workers { threads, tasks }))
+    let rpc_backend = OrderingBackend::Committee(Box::new(rpc_backend));
+    Ok((Running { status, prove: prove_through(commands), rpc_backend }, Workers { threads, tasks }))
 }
 
 /// Builds the state of each thread and task from the handles that they share.
@@ -252,7 +252,7 @@ impl<'a> Wiring<'a> {
     }
 
     /// Loads the members' contact records, and builds the committee-specific part of the RPC backend.
-    fn side(&self, now: Now, kept: EvidenceFolder) -> CommitteeSide {
+    fn rpc_backend(&self, now: Now, kept: EvidenceFolder) -> CommitteeBackend {
         let Shared { chain, network, .. } = self.shared;
         let Config { folder, p2p, .. } = self.config;
         let own = Some(Own::new(self.keys.clone(), p2p, network, &self.shared.nat));
@@ -260,7 +260,7 @@ impl<'a> Wiring<'a> {
         let learns = p2p.learn && p2p.attack.is_none();
         let contacts =
             Contacts::open(folder, self.genesis.hash(), own, learns, now.current().committee().record());
-        CommitteeSide {
+        CommitteeBackend {
             reads: Reads::new(now.clone(), self.epochs.clone(), Arc::clone(chain), network.clone()),
             readiness: Readiness::new(
                 now.clone(),
@@ -290,23 +290,23 @@ impl<'a> Wiring<'a> {
         )
     }
 
-    fn spawn_tasks(&self, side: &CommitteeSide) -> Vec<(&'static str, AbortHandle)> {
+    fn spawn_tasks(&self, rpc_backend: &CommitteeBackend) -> Vec<(&'static str, AbortHandle)> {
         let Shared { chain, network, stop, .. } = self.shared;
         let exchange = ContactExchange {
-            contacts: side.contacts.clone(),
+            contacts: rpc_backend.contacts.clone(),
             network: network.clone(),
-            now: side.now.clone(),
+            now: rpc_backend.now.clone(),
             clock: self.shared.clock,
             stop: stop.clone(),
         };
         let evidence_sync = EvidenceSync {
-            now: side.now.clone(),
+            now: rpc_backend.now.clone(),
             epochs: self.epochs.clone(),
-            kept: side.kept.clone(),
+            kept: rpc_backend.kept.clone(),
             network: network.clone(),
             stop: stop.clone(),
         };
-        let writer = Writer { network: network.clone(), now: side.now.clone() };
+        let writer = Writer { network: network.clone(), now: rpc_backend.now.clone() };
         let probe = RoundTripProbe {
             writer: writer.clone(),
             syncs: self.syncs.clone(),
@@ -331,29 +331,29 @@ impl<'a> Wiring<'a> {
 
     fn reader(
         &self,
-        side: &CommitteeSide,
+        rpc_backend: &CommitteeBackend,
         events: NetworkEvents,
-        questions: Sender<(PeerName, Question, Reply)>,
+        queries: Sender<(PeerName, Query, Reply)>,
     ) -> Reader<Intake, Epochs> {
         Reader {
             events,
             network: self.shared.network.clone(),
-            now: side.now.clone(),
+            now: rpc_backend.now.clone(),
             epochs: self.epochs.clone(),
             shown: BTreeMap::new(),
             seat: self.seat.clone(),
-            outlook: self.outlook(&side.now),
-            contacts: side.contacts.clone(),
-            kept: side.kept.clone(),
+            outlook: self.outlook(&rpc_backend.now),
+            contacts: rpc_backend.contacts.clone(),
+            kept: rpc_backend.kept.clone(),
             heights: self.shared.peers.clone(),
             transactions: self.shared.intake.clone(),
-            questions,
+            queries,
         }
     }
 
-    fn serving(&self, questions: Receiver<(PeerName, Question, Reply)>) -> Serving {
+    fn serving(&self, queries: Receiver<(PeerName, Query, Reply)>) -> Serving {
         Serving {
-            questions,
+            queries,
             chain: Arc::clone(&self.shared.chain),
             snapshots: Arc::clone(&self.snapshots),
             falsified: liar::falsified(self.config.p2p.attack),
@@ -365,14 +365,14 @@ impl<'a> Wiring<'a> {
         &self,
         goals: Receiver<Certificate>,
         commands: Sender<Command<Task>>,
-        side: &CommitteeSide,
+        rpc_backend: &CommitteeBackend,
     ) -> Fetching {
         Fetching {
             began_empty: self.began_empty,
             certificates: self.certificates.clone(),
             folder: self.config.folder.clone(),
-            kept: side.kept.clone(),
-            inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(&side.now)),
+            kept: rpc_backend.kept.clone(),
+            inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(&rpc_backend.now)),
             goals,
             chain: Arc::clone(&self.shared.chain),
             network: self.shared.network.clone(),

@@ -270,7 +270,7 @@ impl<'a> Startup<'a> {
             nat: shared.nat.clone(),
             ordering: running.status,
             prove: running.prove,
-            side: running.side,
+            rpc_backend: running.rpc_backend,
             clock: self.clock,
             started_at: self.clock.wall(),
         }
@@ -338,7 +338,7 @@ fn guard_parts(backend: &NodeBackend, ordering: Workers, intake: IntakeWorkers) 
     ordering.tasks.into_iter().for_each(|(name, task)| guard.task(name, task));
     let signatures = Arc::clone(&backend.intake.signatures);
     guard.other("the pool of threads that check signatures", move || signatures.is_whole());
-    if let Some(mining) = backend.side.mining() {
+    if let Some(mining) = backend.rpc_backend.mining() {
         mining.guard(&mut guard);
     }
     guard.task("the task that fetches pending transactions from peers", intake.pool_sync);

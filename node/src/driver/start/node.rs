@@ -13,7 +13,7 @@ use crate::web::WebServer;
 
 /// The shutdown timeout after a failure, which is needed because other components may be waiting for the
 /// failed component.
-const FAILED_PATIENCE: Duration = Duration::from_secs(20);
+const FAILED_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A running node.
 pub struct Node {
@@ -41,7 +41,7 @@ impl Node {
         let ending = self.end();
         let panicked = match &reason {
             Reason::Failed(_) | Reason::Forked(_) => {
-                tokio::time::timeout(FAILED_PATIENCE, ending).await.unwrap_or_else(|_| {
+                tokio::time::timeout(FAILED_TIMEOUT, ending).await.unwrap_or_else(|_| {
                     tracing::error!(
                         "some components did not stop after the failure: the process exits without \
                      waiting for them"
@@ -68,12 +68,12 @@ impl Node {
         let (panicked, ()) = tokio::join!(end_parts(&self.network, self.guard), self.port_mapper.stop());
         // If the disk is full, the process stays alive and waits for space. Keep the PID file, since it could
         // not be written again.
-        let goes_on = match self.stop.stopped().await {
+        let keep_running = match self.stop.stopped().await {
             Reason::Again => true,
             Reason::Failed(_) => space::is_full(self.home.folder()),
             Reason::Asked | Reason::Forked(_) => false,
         };
-        if !goes_on {
+        if !keep_running {
             self.home.remove_pid();
         }
         panicked
@@ -85,7 +85,7 @@ impl Node {
 pub(super) async fn abandon(stop: &Stop, network: &Network, guard: JoinHandle<Vec<String>>) {
     stop.ask();
     // Ignore shutdown problems, because the startup error is the one to report.
-    let _ = tokio::time::timeout(FAILED_PATIENCE, end_parts(network, guard)).await;
+    let _ = tokio::time::timeout(FAILED_TIMEOUT, end_parts(network, guard)).await;
 }
 
 /// Shuts down the network, waits for the node's threads, and returns a message for each thread that panicked.

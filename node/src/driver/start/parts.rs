@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use crate::config::Config;
-use crate::driver::answers::{OrderingSide, Prove};
+use crate::driver::answers::{OrderingBackend, Prove};
 use crate::driver::execution::Command;
 use crate::driver::shared::Shared;
 use crate::driver::storage::stores::Stores;
@@ -32,7 +32,7 @@ pub(in crate::driver) struct Running {
     pub(in crate::driver) status: watch::Receiver<Status>,
     /// Requests account proofs from the ledger's thread.
     pub(in crate::driver) prove: Prove,
-    pub(in crate::driver) side: OrderingSide,
+    pub(in crate::driver) rpc_backend: OrderingBackend,
 }
 
 /// The threads and tasks of a consensus protocol. They run until the node stops.

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::parts::{Parts, Running, Workers, prove_through};
 use crate::config::Config;
-use crate::driver::answers::OrderingSide;
+use crate::driver::answers::OrderingBackend;
 use crate::driver::clock::Clock;
 use crate::driver::error::{NodeError, RecordsError, random};
 use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread};
@@ -22,7 +22,7 @@ use crate::driver::pow::execution::Mining;
 use crate::driver::pow::miner::OwnMiner;
 use crate::driver::pow::outlet::PowOutlet;
 use crate::driver::pow::reorganisations::Reorganisations;
-use crate::driver::pow::side::MiningSide;
+use crate::driver::pow::rpc_backend::MiningBackend;
 use crate::driver::pow::time::follow_jumps;
 use crate::driver::pow::wire::{Reader, TipBits, Writer};
 use crate::driver::shared::Shared;
@@ -44,7 +44,7 @@ pub(in crate::driver) fn start(
 
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (base, base_watch) = watch::channel(None);
-    let side = MiningSide {
+    let rpc_backend = MiningBackend {
         miner: own_miner(config, &inputs.answers)?,
         answers: inputs.answers.clone(),
         commands,
@@ -59,14 +59,14 @@ pub(in crate::driver) fn start(
         context: shared.ledger_context(stores.ledger, inputs.answers),
         worker: Mining {
             base,
-            templates: Arc::clone(&side.templates),
-            reorganisations: Arc::clone(&side.reorganisations),
+            templates: Arc::clone(&rpc_backend.templates),
+            reorganisations: Arc::clone(&rpc_backend.reorganisations),
             reward_to,
         },
         commands: command_queue,
         stop: shared.stop.clone(),
     };
-    let ordering = ordering_thread(config, shared, &side, replica, journal, inbox);
+    let ordering = ordering_thread(config, shared, &rpc_backend, replica, journal, inbox);
     let reader = Reader {
         events,
         network: shared.network.clone(),
@@ -78,14 +78,17 @@ pub(in crate::driver) fn start(
     };
 
     let status = ordering.status.subscribe();
-    let prove = prove_through(side.commands.clone());
+    let prove = prove_through(rpc_backend.commands.clone());
     let mut threads = vec![
         execution.spawn().map_err(NodeError::System)?,
         ordering.spawn().map_err(NodeError::System)?,
         reader.spawn().map_err(NodeError::System)?,
     ];
     threads.extend(scrubber::spawn(config, shared, stores.snapshots, None)?);
-    Ok((Running { status, prove, side: OrderingSide::Mining(side) }, Workers { threads, tasks: Vec::new() }))
+    Ok((
+        Running { status, prove, rpc_backend: OrderingBackend::Mining(rpc_backend) },
+        Workers { threads, tasks: Vec::new() },
+    ))
 }
 
 type Journal = DiskRecords<NodeDisk, Record>;
@@ -133,7 +136,7 @@ fn recover(
 fn ordering_thread(
     config: &Config,
     shared: &Shared,
-    side: &MiningSide,
+    rpc_backend: &MiningBackend,
     replica: Replica<ProofOfWork>,
     journal: Journal,
     inbox: Inbox<ProofOfWork>,
@@ -144,10 +147,10 @@ fn ordering_thread(
         journal: Some(journal),
         outlet: PowOutlet {
             writer: Writer { network: shared.network.clone(), peers: shared.peers.clone() },
-            commands: side.commands.clone(),
-            miner: side.miner.clone(),
+            commands: rpc_backend.commands.clone(),
+            miner: rpc_backend.miner.clone(),
             tip_bits: TipBits::default(),
-            reversals: Arc::clone(&side.reversals),
+            reversals: Arc::clone(&rpc_backend.reversals),
             lost_work: LostWork::read(&config.folder).inspect(|_| {
                 tracing::info!(
                     "mining is paused for up to a minute, until the chain regains its previous height"

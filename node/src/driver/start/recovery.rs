@@ -24,7 +24,7 @@ impl Startup<'_> {
     /// Opens the block log and rebuilds the state. Under proof of work it also returns the chain's headers.
     pub(super) async fn open_ledger(&self, keys: &OwnKeys) -> Result<(Stores, Vec<Header>), NodeError> {
         let Self { config, genesis, stop, progress, .. } = self;
-        let mut mended = BTreeSet::new();
+        let mut repaired = BTreeSet::new();
         let mut may_move = !config.p2p.peers.is_empty() || genesis.members.len() > 1;
         loop {
             let log = self.opening().block_log(progress)?;
@@ -43,12 +43,12 @@ impl Startup<'_> {
             };
             // Opening failed. Try each remedy only once: repair a damaged segment, or else sync again from
             // peers.
-            let suspect = sealed.take_suspect().filter(|segment| mended.insert(*segment));
+            let suspect = sealed.take_suspect().filter(|segment| repaired.insert(*segment));
             drop(sealed);
             let lacks_state = matches!(error, NodeError::Ledger(OpenError::NoBase(_) | OpenError::Base(_)))
                 && !matches!(error, NodeError::Ledger(OpenError::Base(SnapshotError::Disk(_))));
             match suspect {
-                Some(segment) => self.mend(segment, keys).await?,
+                Some(segment) => self.repair(segment, keys).await?,
                 None if lacks_state && std::mem::take(&mut may_move) => {
                     tracing::error!("no intact snapshot matches the block log: the node syncs again");
                     let [base, tip] =
@@ -60,12 +60,12 @@ impl Startup<'_> {
         }
     }
 
-    async fn mend(&self, number: u32, keys: &OwnKeys) -> Result<(), NodeError> {
+    async fn repair(&self, number: u32, keys: &OwnKeys) -> Result<(), NodeError> {
         let config = self.config.clone();
         let genesis = self.genesis.clone();
         let blocks =
             SharedBlocks::new(LoggedHistory::new(self.opening().block_log(&self.progress)?, &genesis));
-        self.fetch(keys, move |peers| segment::mend(&config, &genesis, &blocks, number, peers).map(drop))
+        self.fetch(keys, move |peers| segment::repair(&config, &genesis, &blocks, number, peers).map(drop))
             .await
     }
 

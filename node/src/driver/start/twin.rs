@@ -30,7 +30,7 @@ const TWIN: &str = "twin";
 const COPIED: [&str; 5] = [GENESIS_FILE, VALIDATOR_KEY_FILE, "blocks", "certificates", "snapshots"];
 /// How long this node waits for its duplicate's first connection. A duplicate that connects after this node
 /// is rejected by all members.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Starts the duplicate node on a new thread, and waits until it is connected. The thread exits when this
@@ -49,7 +49,7 @@ fn spawn(node: &Config, lies: &Path, stop: &Stop) -> Result<JoinHandle<()>, Node
         // Keep the thread alive, because the node stops when one of its threads exits early.
         let _ = stop.signal().recv();
     });
-    let _ = is_connected.recv_timeout(PATIENCE);
+    let _ = is_connected.recv_timeout(TIMEOUT);
     thread.map_err(NodeError::System)
 }
 

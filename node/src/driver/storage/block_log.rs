@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use synod_ledger::BlockHistory;
+use synod_ledger::block_log::{HistoryError, LoggedHistory, Undecoded, header_of};
 use synod_ledger::disk::{Disk, DiskError, PendingSync};
-use synod_ledger::history::{HistoryError, LoggedHistory, Undecoded, header_of};
 use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks, Tip, open_sealed};
 use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::log::{Durable, LogError, LogOptions, Salt};

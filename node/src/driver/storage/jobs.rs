@@ -10,7 +10,7 @@ use crate::rpc::types::Concern;
 
 /// How long a non-urgent job may keep failing before the node's status reports it. This is also the cap on
 /// the retry backoff.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The error type of background jobs.
 pub(in crate::driver) type Failed = Box<dyn Error + Send + Sync>;
@@ -22,7 +22,7 @@ pub(in crate::driver) struct Job {
     /// A verb phrase that completes the message "this node cannot ...".
     task: &'static str,
     hint: &'static str,
-    patience: Duration,
+    time_limit: Duration,
 }
 
 const ROOM: &str = "free some space if the disk is nearly full; the node retries automatically, and its log has \
@@ -55,11 +55,11 @@ impl Job {
     ];
 
     const fn new(name: &'static str, task: &'static str, hint: &'static str) -> Self {
-        Self { name, task, hint, patience: PATIENCE }
+        Self { name, task, hint, time_limit: TIMEOUT }
     }
 
     const fn urgent(self) -> Self {
-        Self { patience: Duration::ZERO, ..self }
+        Self { time_limit: Duration::ZERO, ..self }
     }
 }
 
@@ -96,14 +96,14 @@ impl Jobs {
             tracing::warn!("this node cannot {} now: {reason}", job.task);
         }
         let since = before.map_or(now, |before| before.since);
-        let retry_at = now + ((now - since) / 2).min(PATIENCE) + (now - begun);
+        let retry_at = now + ((now - since) / 2).min(TIMEOUT) + (now - begun);
         failures.insert(job, Failure { reason, since, retry_at });
     }
 
     /// Returns a status warning for each job that has been failing for too long. `name` is the node's name.
     pub(in crate::driver) fn concerns(&self, name: &str, now: Instant) -> Vec<Concern> {
         let failures = self.failures();
-        let lasting = failures.iter().filter(|(job, failure)| now - failure.since >= job.patience);
+        let lasting = failures.iter().filter(|(job, failure)| now - failure.since >= job.time_limit);
         let concern = |(job, failure): (&Job, &Failure)| {
             Concern::new(
                 "job_failing",
@@ -134,7 +134,7 @@ mod tests {
         let jobs = Jobs::default();
         let begun = Instant::now();
         jobs.run(Job::PRUNING, || Err("the disk".into()));
-        let later = Instant::now() + PATIENCE;
+        let later = Instant::now() + TIMEOUT;
         jobs.note(Job::PRUNING, Err("no room".into()), begun);
         assert!(jobs.concerns("anna", begun).is_empty());
         assert_eq!(jobs.concerns("anna", later)[0].sentence, "anna cannot remove old blocks: no room");

@@ -18,25 +18,26 @@ use crate::config::Config;
 use crate::driver::error::NodeError;
 
 /// The directory of a repaired copy of the block log, which replaces the log at the next startup.
-pub(in crate::driver) const MENDED: &str = "blocks.mended";
+pub(in crate::driver) const REPAIRED: &str = "blocks.mended";
 /// The approximate number of bytes of blocks per commit while the log is being copied.
 const GROUP_BYTES: usize = 1 << 20;
 
 /// Replaces the block log with its repaired copy, if there is one. The log must be closed.
 pub(in crate::driver) fn adopt_copy(config: &Config, genesis: &Genesis) -> Result<(), NodeError> {
     let home = RealFolders(config.folder.clone());
-    let mended = config.folder.join(MENDED);
-    if !mended.is_dir() {
+    let repaired = config.folder.join(REPAIRED);
+    if !repaired.is_dir() {
         return Ok(());
     }
-    let complete =
-        || catch_up(open(config, genesis, MENDED)?, &open(config, genesis, BLOCKS)?, &mut |_| None, &|| true);
+    let complete = || {
+        catch_up(open(config, genesis, REPAIRED)?, &open(config, genesis, BLOCKS)?, &mut |_| None, &|| true)
+    };
     if let Err(error) = complete() {
         tracing::warn!(%error, "the repaired copy of the block log cannot be used, and will be recreated");
-        return home.remove_folder(MENDED).map_err(|error| NodeError::BlockLog(error.into()));
+        return home.remove_folder(REPAIRED).map_err(|error| NodeError::BlockLog(error.into()));
     }
     keep_earlier_aside(config)?;
-    rename_durably(&mended, &config.folder.join(begin_copy(&home, BLOCKS)?))?;
+    rename_durably(&repaired, &config.folder.join(begin_copy(&home, BLOCKS)?))?;
     replace_by_copy(&home, BLOCKS)?;
     Ok(forget_replaced(&home, BLOCKS)?)
 }
@@ -82,7 +83,7 @@ pub(in crate::driver) fn catch_up(
     mut copy: SharedBlocks<NodeDisk>,
     log: &SharedBlocks<NodeDisk>,
     fetch: &mut dyn FnMut(Height) -> Option<Block>,
-    goes_on: &dyn Fn() -> bool,
+    keep_running: &dyn Fn() -> bool,
 ) -> Result<(), Failed> {
     let base = log.base_height().unwrap_or_default();
     let mut shared = copy.height().min(log.height()).max(base);
@@ -94,9 +95,9 @@ pub(in crate::driver) fn catch_up(
         copy.rewind(shared)?;
     }
     for height in (shared.0 + 1..=log.height().0).map(Height) {
-        if !goes_on() {
-return Err("the node stops");
-}
+        if !keep_running() {
+            return Err("the node stops");
+        }
         let block = log.block_at(height).ok().flatten().or_else(|| fetch(height));
         let block = block.ok_or_else(|| not_sent(height))?;
         copy.append(&block)?;

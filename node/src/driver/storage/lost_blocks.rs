@@ -17,7 +17,7 @@ const LOST: &str = "blocks.lost";
 /// The maximum assumed difference between a block's timestamp and a member's clock, in milliseconds.
 const SKEW_MS: u64 = 60_000;
 /// How long mining is paused while the node waits for peers to resend the blocks that it has lost.
-const WORK_PATIENCE: Duration = Duration::from_secs(60);
+const WORK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Records that this node may have lost stored blocks at time `now`.
 pub(in crate::driver) fn note_loss(folder: &Path, now: UnixMillis) -> Result<(), NodeError> {
@@ -43,7 +43,7 @@ impl LostWork {
     pub(in crate::driver) fn read(folder: &Path) -> Option<Self> {
         let path = folder.join(LOST);
         let had = Height(read_text(&path).ok()??.split_once(' ')?.1.parse().ok()?);
-        Some(Self { path, had, until: Instant::now() + WORK_PATIENCE })
+        Some(Self { path, had, until: Instant::now() + WORK_TIMEOUT })
     }
 
     /// Returns true if mining may resume at `height`, and then removes the record of the loss.
@@ -88,7 +88,7 @@ mod tests {
         }
         let wait = LostWork::read(folder.path()).unwrap();
         assert!(!wait.is_over(Height(9), begun) && wait.is_over(Height(10), begun));
-        assert!(wait.is_over(Height(3), Instant::now() + WORK_PATIENCE));
+        assert!(wait.is_over(Height(3), Instant::now() + WORK_TIMEOUT));
         assert!(LostWork::read(folder.path()).is_none());
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use synod_ledger::history::LoggedHistory;
+use synod_ledger::block_log::LoggedHistory;
 use synod_ledger::log::blocks::{BlockLog, Tip};
 use synod_ledger::snapshot::{Bases, BeginError, SnapshotError, Snapshots, Untrue};
 use synod_ledger::{Alarm, Floor, IndexFound, Ledger, OpenError, Options};

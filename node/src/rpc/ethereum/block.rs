@@ -4,7 +4,7 @@ use alloy_primitives::{Address, B64, B256, Bloom, Bytes, U64, U128, U256, b256};
 use serde::Serialize;
 use synod_consensus_core::pow::Target;
 use synod_ledger::execution::contract::prev_randao;
-use synod_ledger::simulation::SimulatedBlock;
+use synod_ledger::simulated_blocks::SimulatedBlock;
 use synod_types::{Block, BlockHash, TransactionId};
 
 use super::transaction::{Style, TransactionAnswer};

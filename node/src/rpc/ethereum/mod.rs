@@ -89,7 +89,7 @@ pub(super) fn limits() -> Vec<(&'static str, String)> {
         ("lifetime of a filter that is not polled", format!("{} s", filters::KEPT.as_secs())),
         ("`eth_feeHistory`", format!("{} blocks, {} percentiles", fees::MOST_BLOCKS, fees::MOST_PERCENTILES)),
         ("`txpool_content`", format!("{} transactions, {} MiB in total", pool::MOST, mib(pool::MOST_BYTES))),
-        ("`eth_simulateV1`", format!("{} blocks", synod_ledger::simulation::MOST_BLOCKS)),
+        ("`eth_simulateV1`", format!("{} blocks", synod_ledger::simulated_blocks::MOST_BLOCKS)),
         (
             "`eth_signTypedData_v4`",
             format!("{} KiB, {} types", typed_data::MOST_BYTES >> 10, typed_data::MOST_TYPES),

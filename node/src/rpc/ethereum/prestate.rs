@@ -52,7 +52,8 @@ pub(super) fn write(execution: &Execution, accessed: &Accessed, options: Prestat
     let is_shown = |address: &Address| !options.diff_mode || changes.contains_key(address);
     let shown = || accessed.accounts.iter().filter(|(address, _)| is_shown(address));
     if !options.disable_code && shown().map(|(_, before)| before.code.len()).sum::<usize>() > CODE_BYTES {
-        let refusal = Refusal::new(ErrorCode::LimitExceeded, "the trace has more code than fits in one response");
+        let refusal =
+            Refusal::new(ErrorCode::LimitExceeded, "the trace has more code than fits in one response");
         return Err(refusal.hint("set disableCode in tracerConfig"));
     }
     if !options.diff_mode {

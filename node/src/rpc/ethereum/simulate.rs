@@ -1,10 +1,10 @@
 //! Implements `eth_simulateV1`, which simulates a sequence of blocks whose calls build on each other.
-//! [`synod_ledger::simulation`] executes the calls.
+//! [`synod_ledger::simulated_blocks`] executes the calls.
 
 use alloy_primitives::{Bytes, U64};
 use serde::{Deserialize, Serialize};
 use synod_ledger::logs::{FoundLog, LogPlace};
-use synod_ledger::simulation::{Plan, PlannedBlock, PlannedCall, SimulatedBlock};
+use synod_ledger::simulated_blocks::{Plan, PlannedBlock, PlannedCall, SimulatedBlock};
 use synod_types::{BlockHash, Height, Log, TransactionId, UnixMillis};
 use synod_vm::{Execution, Status};
 

@@ -133,11 +133,9 @@ impl<'a> Hasher<'a> {
             }
             let members = self.types.get(name)?;
             let mut names = BTreeSet::new();
-            if !members
-                .iter()
-                .all(|member| member.r#type.len() <= 128 && names.insert(&member.name)) {
-return None;
-}
+            if !members.iter().all(|member| member.r#type.len() <= 128 && names.insert(&member.name)) {
+                return None;
+            }
             next.extend(members.iter().filter_map(|member| member.r#type.split('[').next()));
             let list =
                 Vec::from_iter(members.iter().map(|member| format!("{} {}", member.r#type, member.name)));

@@ -12,7 +12,7 @@ use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::genesis::Contract;
 use synod_types::{Address, Gas, Genesis, U256};
 
-use super::patience;
+use super::time_limit;
 
 /// The node signs for it.
 pub(super) const UNLOCKED: Address = address!("f39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
@@ -101,7 +101,7 @@ impl FullChain {
     }
 
     fn try_to(&self, method: &str, params: Value) -> Result<Value, Refusal> {
-        client::answer(&http::post(&self.url, &client::request(1, method, params), patience()).unwrap())
+        client::answer(&http::post(&self.url, &client::request(1, method, params), time_limit()).unwrap())
             .unwrap()
     }
 

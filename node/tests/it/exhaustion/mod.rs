@@ -9,7 +9,7 @@ mod requests;
 use std::time::Duration;
 
 use serde_json::Value;
-use synod_api::client::{Patience, Url, WebSocket, http};
+use synod_api::client::{RequestTimeout, Url, WebSocket, http};
 use synod_node::rpc::{ethereum, limits, methods};
 
 use self::allocator::{Allocated, measure};
@@ -19,8 +19,8 @@ use crate::support::{RunningNode, folder_with, follower};
 /// A buffer that doubles may be twice as large as its content, and the node's other threads allocate, too.
 const NOISE: usize = 2 << 20;
 
-fn patience() -> Patience<'static> {
-    Patience::of(Duration::from_secs(300))
+fn time_limit() -> RequestTimeout<'static> {
+    RequestTimeout::of(Duration::from_secs(300))
 }
 
 #[test]
@@ -82,7 +82,9 @@ fn each_request(percent: usize, mut visit: impl FnMut(&str, &dyn Fn() -> Allocat
     }
     for route in synod_node::web::routes() {
         let url = Url::at(config.web.listen, &route.replace("{what}", &"1".repeat(70 * percent)));
-        visit(route, &|| measure(|| assert!(http::get(&url, patience()).unwrap().starts_with("HTTP/1.1"))).1);
+        visit(route, &|| {
+            measure(|| assert!(http::get(&url, time_limit()).unwrap().starts_with("HTTP/1.1"))).1
+        });
     }
     runtime.block_on(node.stop());
 }
@@ -90,13 +92,13 @@ fn each_request(percent: usize, mut visit: impl FnMut(&str, &dyn Fn() -> Allocat
 /// The answer. A subscription from a cursor is followed through the blocks with events.
 fn send(url: &Url, method: &str, body: &str) -> Vec<u8> {
     if !method.ends_with("subscribe") {
-        return http::post(url, body.as_bytes(), patience()).unwrap();
+        return http::post(url, body.as_bytes(), time_limit()).unwrap();
     }
-    let mut socket = WebSocket::open(url, patience()).unwrap();
+    let mut socket = WebSocket::open(url, time_limit()).unwrap();
     socket.send(body.as_bytes()).unwrap();
-    let answer = socket.message(patience()).unwrap();
+    let answer = socket.message(time_limit()).unwrap();
     if body.contains("cursor") && String::from_utf8_lossy(&answer).contains("\"result\"") {
-        (0..3).for_each(|_| drop(socket.message(patience()).unwrap()));
+        (0..3).for_each(|_| drop(socket.message(time_limit()).unwrap()));
     }
     answer
 }

@@ -130,8 +130,8 @@ impl Translator<'_> {
                     std::array::from_fn(|n| if n < row.inputs.into() { self.stack.pop() } else { None });
                 let result = self.compute(opcode, inputs);
                 if row.outputs == 1 {
-self.stack.push(result);
-}
+                    self.stack.push(result);
+                }
             }
         }
         None

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use synod_api::client::{self, HttpError, Patience, Url};
+use synod_api::client::{self, HttpError, RequestTimeout, Url};
 
 use crate::failure::{Exit, Failure, Outcome};
 
 /// The timeout for an RPC response.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A keep-alive HTTP connection to a node's RPC server.
 pub(crate) struct Connection(client::Connection);
@@ -20,7 +20,9 @@ impl Connection {
     /// # Errors
     /// Fails if the node is unreachable.
     pub(crate) fn open(url: &Url) -> Outcome<Self> {
-        client::Connection::open(url, Patience::of(PATIENCE)).map(Self).map_err(|error| silent(url, &error))
+        client::Connection::open(url, RequestTimeout::of(TIMEOUT))
+            .map(Self)
+            .map_err(|error| silent(url, &error))
     }
 
     /// Posts a request body, and returns the response body.
@@ -28,7 +30,7 @@ impl Connection {
     /// # Errors
     /// Fails if the connection breaks or the response is not valid HTTP.
     pub(crate) fn post(&mut self, body: &[u8]) -> Outcome<Vec<u8>> {
-        self.0.post(body, Patience::of(PATIENCE)).map_err(|error| silent(self.0.url(), &error))
+        self.0.post(body, RequestTimeout::of(TIMEOUT)).map_err(|error| silent(self.0.url(), &error))
     }
 
     /// Makes one JSON-RPC call and decodes its result.

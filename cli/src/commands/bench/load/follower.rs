@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use synod_api::client::{self, Patience, Url, WebSocket};
+use synod_api::client::{self, RequestTimeout, Url, WebSocket};
 
 use crate::failure::{Exit, Failure, Outcome};
 
 /// The timeout for setting up the subscription.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A settled block, as the subscription reports it.
 #[derive(Debug, Clone, Copy)]
@@ -74,10 +74,10 @@ impl Drop for Follower {
 }
 
 fn subscribe(url: &Url) -> Result<WebSocket, Box<dyn std::error::Error>> {
-    let patience = Patience::of(PATIENCE);
-    let mut socket = WebSocket::open(url, patience)?;
+    let time_limit = RequestTimeout::of(TIMEOUT);
+    let mut socket = WebSocket::open(url, time_limit)?;
     socket.send(&client::request(1, "synod_subscribe", json!(["settled"])))?;
-    client::answer::<Value>(&socket.message(patience)?)??;
+    client::answer::<Value>(&socket.message(time_limit)?)??;
     Ok(socket)
 }
 
@@ -99,7 +99,7 @@ fn follow(mut socket: WebSocket, settled: &Mutex<Vec<Settled>>, stop: &AtomicBoo
     struct Block {
         height: u64,
     }
-    while let Ok(message) = socket.message(Patience::of(Duration::MAX).unless(stop)) {
+    while let Ok(message) = socket.message(RequestTimeout::of(Duration::MAX).unless(stop)) {
         let at = Instant::now();
         let Ok(Message { params: Params { result: Event { block } } }) = serde_json::from_slice(&message)
         else {

@@ -12,7 +12,7 @@ use super::connection::Connection;
 use super::lane::{self, Item};
 use super::network::Network;
 use super::payers::{Terms, fund, nonce, pause_for_money, salt, take_turns};
-use super::step::PATIENCE;
+use super::step::TIMEOUT;
 use crate::failure::Outcome;
 
 /// The RPC method used to submit the transfers.
@@ -54,7 +54,7 @@ impl Holders {
         };
         let items: Vec<Item> = calls.map(item).collect();
         let begun = Instant::now();
-        lane::submit(&mut Connection::open(&network.nodes[0])?, SEND, &items, begun, begun + PATIENCE)?;
+        lane::submit(&mut Connection::open(&network.nodes[0])?, SEND, &items, begun, begun + TIMEOUT)?;
         for url in &network.nodes {
             let mut connection = Connection::open(url)?;
             while nonce(&mut connection, from)? < items.len() as u64 {

@@ -21,7 +21,7 @@ use crate::failure::{Failure, Outcome};
 use synod_api::client::Url;
 
 /// The timeout for the member processes to start, catch up or exit.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The running member processes of a benchmark committee. They are killed on drop.
 pub(crate) struct Members {
@@ -73,7 +73,7 @@ impl Members {
     /// consensus decisions would never receive them.
     fn assemble(&mut self) -> Outcome<()> {
         let begun = Instant::now();
-        while begun.elapsed() < PATIENCE {
+        while begun.elapsed() < TIMEOUT {
             let mut leader = None;
             let mut connected = 0;
             for (at, (child, node)) in self.children.iter_mut().zip(&self.endpoints).enumerate() {
@@ -126,7 +126,7 @@ impl Members {
             let view: OrderedView = Connection::open(url)?.call("synod_ordered", json!([]))?;
             Ok(view.height.0)
         };
-        while begun.elapsed() < PATIENCE {
+        while begun.elapsed() < TIMEOUT {
             let running = self.children.iter_mut().map(|child| matches!(child.try_wait(), Ok(None)));
             let running = self.urls.iter().zip(running.collect::<Vec<_>>()).filter(|(_, runs)| *runs);
             let heights = running.map(|(url, _)| height(url)).collect::<Outcome<Vec<u64>>>();
@@ -161,7 +161,7 @@ impl Members {
         let begun = Instant::now();
         for child in &mut self.children {
             while matches!(child.try_wait(), Ok(None)) {
-                if begun.elapsed() > PATIENCE {
+                if begun.elapsed() > TIMEOUT {
                     return Err(Failure::failed("bench", "a member did not exit in time"));
                 }
                 std::thread::sleep(Duration::from_millis(10));

@@ -22,7 +22,7 @@ const FUNDS_SYN: u128 = 10;
 /// The maximum number of pending transactions per funding account.
 const NONCES: u64 = 64;
 /// The timeout for funding the sending accounts.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The parameters needed to sign a transfer: the network's identity and the fees to offer.
 pub(crate) struct Terms {
@@ -187,7 +187,7 @@ pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Ou
                 .zip(at..)
                 .map(|(to, nonce)| item(&terms.transfer(key, nonce, *to, value).1, Duration::ZERO, 0))
                 .collect();
-            let give_up = Instant::now() + PATIENCE;
+            let give_up = Instant::now() + TIMEOUT;
             lane::submit(&mut connections[0], "synod_submit", &items, Instant::now(), give_up)?;
         }
         if open == 0 {
@@ -210,7 +210,7 @@ pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Ou
 /// # Errors
 /// Fails if funding has timed out, or if the user has pressed Ctrl-C.
 pub(super) fn pause_for_money(begun: Instant) -> Outcome<()> {
-    if begun.elapsed() > PATIENCE {
+    if begun.elapsed() > TIMEOUT {
         let message = "timed out while funding the sending accounts from dev0 to dev9";
         return Err(
             Failure::failed("bench", message).hint("use a test network on which dev0 to dev9 are funded")

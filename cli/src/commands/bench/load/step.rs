@@ -18,7 +18,7 @@ use crate::failure::{Failure, Outcome};
 
 /// The timeout for outstanding transactions. It runs from when the last one was due, and again from each
 /// block that includes any.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval between the probe requests that measure RPC latency under load.
 const BETWEEN_PROBES: Duration = Duration::from_millis(20);
 
@@ -162,7 +162,7 @@ impl Step<'_> {
         let begun = Instant::now() + Duration::from_millis(50);
         let from = begun + self.warm_up;
         let to = begun + self.warm_up + self.steady;
-        let give_up = to + PATIENCE;
+        let give_up = to + TIMEOUT;
 
         let (sent, probes, cpu, load_cpu) = std::thread::scope(|scope| {
             let sending: Vec<_> = self
@@ -258,7 +258,7 @@ impl Step<'_> {
         let mut next = first;
         let mut missing = taken;
         let mut news = Instant::now();
-        while missing > 0 && news.elapsed() < PATIENCE {
+        while missing > 0 && news.elapsed() < TIMEOUT {
             go_on()?;
             if follower.newest().is_none_or(|newest| newest.height < next) {
                 std::thread::sleep(Duration::from_millis(20));
@@ -292,7 +292,7 @@ pub(crate) fn agree(network: &Network, last: u64) -> Outcome<()> {
         let mut connection = Connection::open(url)?;
         let begun = Instant::now();
         while tip(&mut connection)? < last {
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > TIMEOUT {
                 return Err(Failure::failed(
                     "bench",
                     format!("the node at {url} did not reach height {last} in time"),

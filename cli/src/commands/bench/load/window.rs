@@ -12,7 +12,7 @@ use super::follower::Follower;
 use super::lane;
 use super::network::go_on;
 use super::payers::{Terms, item};
-use super::step::{Block, PATIENCE, tip};
+use super::step::{Block, TIMEOUT, tip};
 use crate::failure::Outcome;
 use synod_api::client::Url;
 
@@ -39,7 +39,7 @@ pub(crate) fn keep(
     let follower = Follower::start(url)?;
     let mut connection = Connection::open(url)?;
     let mut height = tip(&mut connection)?;
-    let give_up = end + PATIENCE;
+    let give_up = end + TIMEOUT;
     // Accounts without a transfer in flight, with their next nonces.
     let mut free: Vec<(usize, u64)> = (0..payers.len()).map(|payer| (payer, 0)).collect();
     let mut in_flight: HashMap<TransactionId, (usize, u64, Instant)> = HashMap::new();

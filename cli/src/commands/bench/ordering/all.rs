@@ -2,7 +2,7 @@
 //! protocol gets enough members to tolerate one fault.
 //!
 //! The load is a fixed number of payloads in flight, because a fixed rate that overloads one protocol would
-//! only measure its queue. Other systems can be measured for comparison ([`super::beside`]). Proof of work is
+//! only measure its queue. Other systems can be measured for comparison ([`super::other_systems`]). Proof of work is
 //! omitted, and the output says why.
 
 use std::fmt::Write as _;
@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use serde::Serialize;
 use synod_types::genesis::Ordering;
 
-use super::beside::{BesideResult, ratios};
+use super::other_systems::{OtherSystemResult, ratios};
 use super::{Load, OrderingBench, OrderingResult, PAYLOAD, StepResult};
 use crate::chart::{self, Words};
 use crate::commands::bench::{DiskSync, Figures, Scratch};
@@ -27,7 +27,7 @@ const WORDS: Words = Words { things: "payloads", steps: "payloads in flight" };
 struct AllResult {
     orderings: Vec<OrderingResult>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    beside: Vec<BesideResult>,
+    beside: Vec<OtherSystemResult>,
     left_out: Vec<LeftOut>,
     disk: DiskSync,
 }
@@ -54,7 +54,7 @@ impl OrderingBench {
         let beside = self.beside.measure(&self.in_flight, self.length, progress)?;
         if let Some(path) = &self.svg {
             let lines: Vec<chart::Series> =
-                series(&orderings).into_iter().chain(beside.iter().map(BesideResult::series)).collect();
+                series(&orderings).into_iter().chain(beside.iter().map(OtherSystemResult::series)).collect();
             std::fs::write(path, chart::draw(&lines, &WORDS)).map_err(|error| Failure::file(path, &error))?;
         }
         let left_out = others.into_iter().map(|ordering| LeftOut { ordering, reason: NO_MINING }).collect();
@@ -92,7 +92,7 @@ impl AllResult {
                 let _ = writeln!(text, "{:<10} {:>7} {}", one.protocol.name(), one.members, row(step));
             }
         }
-        text.extend(self.beside.iter().map(BesideResult::rows));
+        text.extend(self.beside.iter().map(OtherSystemResult::rows));
         text += &ratios(&self.orderings, &self.beside);
         for one in &self.orderings {
             if let Some(gap) = &one.leader_killed {

@@ -56,7 +56,7 @@ pub(super) fn measure(mut members: Members, quorum: usize) -> Outcome<Gap> {
                 let urls = &urls;
                 scope.spawn(move || {
                     let connection = Connection::open(&urls[leader])?;
-                    let mut line = Line { urls, at: leader, connection, goes_on: true };
+                    let mut line = Line { urls, at: leader, connection, keep_running: true };
                     one_after_another(&mut line, lane, LANES, LANES, window)
                 })
             })

@@ -89,7 +89,7 @@ struct Outline {
 /// The basis on which a proof's block is trusted.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "snake_case", tag = "because")]
-enum Ground {
+enum TrustBasis {
     /// The block header has a valid proof of work, which takes `work` hashes on average.
     Work { work: String },
     /// A quorum of the committee, which was verified from the genesis, certified the block as final.
@@ -127,7 +127,7 @@ struct Verified {
     block_hash: String,
     trusted: bool,
     #[serde(flatten)]
-    ground: Ground,
+    ground: TrustBasis,
 }
 
 /// The account state or payment that a proof establishes.
@@ -286,7 +286,7 @@ fn check(claim: Claim, trusted: Option<BlockHash>, genesis: Option<&Genesis>) ->
 }
 
 /// Establishes trust in the proof's block, through a certificate, a trusted hash or proof of work.
-fn ground(claim: &Claim, is_trusted: bool, genesis: Option<&Genesis>) -> Result<Ground, String> {
+fn ground(claim: &Claim, is_trusted: bool, genesis: Option<&Genesis>) -> Result<TrustBasis, String> {
     let committee = match genesis.and_then(|genesis| Some((genesis.hash(), EpochRecord::first(genesis)?))) {
         Some((genesis, first)) => Some(committee(claim, genesis, first)?),
         None => None,
@@ -294,7 +294,7 @@ fn ground(claim: &Claim, is_trusted: bool, genesis: Option<&Genesis>) -> Result<
     match (committee, claim.header.bits) {
         (Some((committee, weakest)), _) => certified(claim, &committee, weakest),
         // A committee's blocks have no proof of work, so their `bits` field is zero.
-        (None, 0) if is_trusted => Ok(Ground::Hash),
+        (None, 0) if is_trusted => Ok(TrustBasis::Hash),
         (None, 0) if genesis.is_some() => {
             Err("the block was produced by a committee, but the genesis does not define one".to_owned())
         }
@@ -310,7 +310,7 @@ fn ground(claim: &Claim, is_trusted: bool, genesis: Option<&Genesis>) -> Result<
         (None, _) => {
             let work =
                 if claim.height.0 == 0 { U256::ZERO } else { work_of(&claim.header, claim.header.hash())? };
-            Ok(Ground::Work { work: work.to_string() })
+            Ok(TrustBasis::Work { work: work.to_string() })
         }
     }
 }
@@ -330,12 +330,16 @@ fn committee(
     Ok((committee, weakest))
 }
 
-fn certified(claim: &Claim, committee: &Committee, weakest: Option<EpochRecord>) -> Result<Ground, String> {
+fn certified(
+    claim: &Claim,
+    committee: &Committee,
+    weakest: Option<EpochRecord>,
+) -> Result<TrustBasis, String> {
     let bytes = claim.certificate.as_ref().ok_or("it has no certificate")?;
     let certificate = Certificate::from_bytes(bytes).map_err(|error| format!("certificate: {error}"))?;
     proofs::link(&claim.header, &claim.headers, &certificate)?;
     certificate.verify(committee).map_err(|error| format!("certificate: {error}"))?;
-    Ok(Ground::Certificate {
+    Ok(TrustBasis::Certificate {
         signers: certificate.signatures.count(),
         members: committee.len(),
         quorum: committee.quorum(),
@@ -372,16 +376,16 @@ impl fmt::Display for Verified {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}", self.subject)?;
         writeln!(formatter, "  at block {} {}", self.height, self.block_hash)?;
-        if self.trusted && !matches!(self.ground, Ground::Certificate { .. }) {
+        if self.trusted && !matches!(self.ground, TrustBasis::Certificate { .. }) {
             return write!(formatter, "  which is the block given with --block");
         }
         match &self.ground {
-            Ground::Work { work } => write!(
+            TrustBasis::Work { work } => write!(
                 formatter,
                 "  which shows {work} hashes of work; to confirm that it is on your chain, pass a \
                  trusted block hash with --block"
             ),
-            Ground::Certificate { signers, members, quorum, epoch, genesis, assumes, weakest } => {
+            TrustBasis::Certificate { signers, members, quorum, epoch, genesis, assumes, weakest } => {
                 write!(
                     formatter,
                     "  which is final: {signers} of the {} of epoch {epoch} of genesis {genesis} signed it; {quorum} {} needed",
@@ -396,7 +400,7 @@ impl fmt::Display for Verified {
                     None => Ok(()),
                 }
             }
-            Ground::Hash => Ok(()),
+            TrustBasis::Hash => Ok(()),
         }
     }
 }

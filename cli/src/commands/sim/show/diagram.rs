@@ -165,7 +165,7 @@ impl Canvas {
     }
 
     fn arrows(&mut self, row: &Row<'_>) {
-        let (class, dashes, fate) = match row.event.kind {
+        let (class, dashes, outcome) = match row.event.kind {
             Kind::Lose => ("lost", " broken", " is lost"),
             Kind::Delay => ("arrow", " broken", " is delayed"),
             _ => ("arrow", "", ""),
@@ -173,7 +173,7 @@ impl Canvas {
         let from = self.x(row.from[0]);
         let ends: Vec<usize> = row.to.iter().map(|to| self.x(*to)).collect();
         let left = ends.iter().copied().fold(from, usize::min);
-        for line in wrapped(&format!("{}{fate}", row.event.text), (self.width - 2 * MARGIN) / LETTER) {
+        for line in wrapped(&format!("{}{outcome}", row.event.text), (self.width - 2 * MARGIN) / LETTER) {
             let width = line.chars().count() * LETTER;
             let x = (left + 8).min(self.width - MARGIN - width);
             self.rectangle("paper", x, width, LINE);
@@ -184,7 +184,7 @@ impl Canvas {
         self.shapes += &format!("<circle class=\"{class}\" cx=\"{from}\" cy=\"{y}\" r=\"3\"/>\n");
         for end in ends {
             // A message that does not arrive stops short of its receiver.
-            let gap = if fate.is_empty() { 1 } else { 30 };
+            let gap = if outcome.is_empty() { 1 } else { 30 };
             let (x, back) = if end > from { (end - gap, -8) } else { (end + gap, 8) };
             let head = match row.event.kind {
                 Kind::Lose => format!("M{x} {y}m-4-4l8 8m0-8l-8 8"),

@@ -22,7 +22,7 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 
 /// The timeout for a node to catch up, or to resume voting.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Runs each attack in `kinds` for the duration `length`, and prints the results.
@@ -126,8 +126,8 @@ fn restore(testnet: &Testnet, liar: &Endpoint) -> Outcome<()> {
 fn until(what: &str, holds: impl Fn() -> Outcome<bool>) -> Outcome<()> {
     let begun = Instant::now();
     while !holds()? {
-        if begun.elapsed() > PATIENCE {
-            return Err(Failure::failed("too_slow", format!("waited {PATIENCE:?} for {what}")));
+        if begun.elapsed() > TIMEOUT {
+            return Err(Failure::failed("too_slow", format!("waited {TIMEOUT:?} for {what}")));
         }
         std::thread::sleep(PAUSE);
     }

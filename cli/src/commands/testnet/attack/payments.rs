@@ -21,7 +21,7 @@ use crate::failure::{Failure, Outcome};
 /// The numbers of the dev accounts that send the payments: `dev4` to `dev7`.
 const PAYERS: std::ops::Range<u8> = 4..8;
 /// The timeout after which a payment that is not final counts as lost.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval between queries for a payment's status.
 const PAUSE: Duration = Duration::from_millis(5);
 
@@ -66,9 +66,8 @@ pub(super) fn pay(nodes: &[&Endpoint], leader: &Endpoint, length: Duration) -> O
 pub(super) fn pay_once(payer: u8, node: &Endpoint) -> Outcome<()> {
     let payer = Payer::new(PAYERS.start + payer, node, node)?;
     let (id, payment) = payer.sign(payer.nonce()?)?;
-    let late = || {
-        Failure::failed("too_slow", format!("a payment was not final at {} after {PATIENCE:?}", node.name))
-    };
+    let late =
+        || Failure::failed("too_slow", format!("a payment was not final at {} after {TIMEOUT:?}", node.name));
     payer.wait(id, &payment)?.map(drop).ok_or_else(late)
 }
 
@@ -127,7 +126,7 @@ impl Payer {
     fn wait(&self, id: TransactionId, payment: &Transaction) -> Outcome<Option<Duration>> {
         let begun = Instant::now();
         let mut is_submitted = false;
-        while begun.elapsed() < PATIENCE {
+        while begun.elapsed() < TIMEOUT {
             if !is_submitted {
                 is_submitted = match self.submit(payment) {
                     Ok(()) => true,

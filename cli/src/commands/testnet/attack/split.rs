@@ -96,7 +96,7 @@ fn save(testnet: &Testnet, context: &Context) -> Outcome<(String, u64)> {
         testnet.snapshots().map_err(failure)?.into_iter().flatten().map(|one| one.name).collect();
     let mut names = (1..=taken.len() + 1).map(|number| format!("before-split-{number}"));
     let name = names.find(|name| !taken.contains(name)).expect("there is one name more than snapshots");
-    let saved = testnet.save(&name, &scope(&beside(testnet, context)?)).map_err(failure)?;
+    let saved = testnet.save(&name, &scope(&wallet_paths(testnet, context)?)).map_err(failure)?;
     Ok((name, saved.height.unwrap_or(0)))
 }
 

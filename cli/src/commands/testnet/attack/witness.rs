@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
-use synod_api::client::{Patience, http};
+use synod_api::client::{RequestTimeout, http};
 use synod_api::types::EvidenceView;
 use synod_node::attack::Attack;
 use synod_testnet::folder::Endpoint;
@@ -149,7 +149,8 @@ fn is_member(client: &Node, index: u64, name: &str) -> bool {
 
 fn refused(node: &Endpoint) -> Option<u64> {
     let metrics =
-        http::get(&node.with_token(&format!("{}/metrics", node.web)).ok()?, Patience::of(ANSWER)).ok()?;
+        http::get(&node.with_token(&format!("{}/metrics", node.web)).ok()?, RequestTimeout::of(ANSWER))
+            .ok()?;
     metrics.lines().find_map(|line| line.strip_prefix(INVALID)?.trim().parse().ok())
 }
 

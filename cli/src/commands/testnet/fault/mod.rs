@@ -24,7 +24,7 @@ use clap::Subcommand;
 use synod_testnet::error::TestnetError;
 use synod_testnet::folder::{Endpoint, Folder, read_endpoints};
 use synod_testnet::network::Testnet;
-use synod_testnet::process::{PATIENCE, State, running_pid, state};
+use synod_testnet::process::{State, TIMEOUT, running_pid, state};
 use synod_testnet::proxy::{self, Answer, Effect, Nodes, Order};
 
 use self::kinds::{
@@ -224,7 +224,7 @@ fn resting(answer: &Answer, endpoints: &[Endpoint]) -> Vec<usize> {
 /// Waits until all of `nodes` are ready, or until the timeout.
 fn wait_for(nodes: &[&Endpoint]) {
     let begun = Instant::now();
-    while begun.elapsed() < PATIENCE && !nodes.iter().all(|node| matches!(state(node), State::Ready(_))) {
+    while begun.elapsed() < TIMEOUT && !nodes.iter().all(|node| matches!(state(node), State::Ready(_))) {
         std::thread::sleep(Duration::from_millis(20));
     }
 }

@@ -13,7 +13,7 @@ use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange};
 use synod_types::rules::{Amendment, Role, RuleError, Setting, Who};
 
 use crate::client::Settle;
-use crate::commands::validator::change::Standing;
+use crate::commands::validator::change::CurrentCommittee;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shown};
@@ -30,15 +30,15 @@ pub(in crate::commands::validator) struct Amended {
 /// Returns warnings about the rules and allowlists that would be in force after `change`, whether or not it
 /// amends them.
 pub(in crate::commands::validator) fn review(
-    standing: &Standing,
+    current: &CurrentCommittee,
     change: &CommitteeChange,
     amended: Option<&Amended>,
 ) -> Outcome<Vec<String>> {
-    let rules = match standing.rules(Some(COMMITTEE_ADDRESS)) {
+    let rules = match current.rules(Some(COMMITTEE_ADDRESS)) {
         Err(failure) if failure.code() == "old_release" => return Ok(Vec::new()),
         rules => rules?,
     };
-    let members = standing.session.node.validators().settle()?.members.into_iter();
+    let members = current.session.node.validators().settle()?.members.into_iter();
     let leaving = members.filter(|old| change.members.iter().all(|member| member.key != old.key));
     let mut review = Review {
         settings: rules.settings,
@@ -60,19 +60,19 @@ impl Amended {
     /// # Errors
     /// Fails if the ledger would reject the amendments.
     pub(in crate::commands::validator) fn by(
-        standing: &Standing,
+        current: &CurrentCommittee,
         change: &CommitteeChange,
     ) -> Outcome<Option<Self>> {
         let amendments = change.amendments();
         if amendments.is_empty() {
             return Ok(None);
         }
-        let before = standing.rules(None)?;
+        let before = current.rules(None)?;
         let nodes = before.nodes.iter().map(|node| (node.name.clone(), (node.peer_id, node.since))).collect();
         let present = Constitution {
             settings: before.settings.clone(),
             register: Register { since: before.since.clone(), nodes },
-            testnet: standing.session.network.testnet,
+            testnet: current.session.network.testnet,
             mintable: before.mintable,
             issued: before.issued,
         };
@@ -90,8 +90,8 @@ impl Amended {
     }
 
     /// Returns a human-readable description of the amendments.
-    pub(in crate::commands::validator) fn words(&self, standing: &Standing) -> String {
-        super::words::of(standing, &self.before, &self.amendments)
+    pub(in crate::commands::validator) fn words(&self, current: &CurrentCommittee) -> String {
+        super::descriptions::of(current, &self.before, &self.amendments)
     }
 
     /// Rejects the change if a remaining member's release does not support the amendments. Warns about the
@@ -135,7 +135,7 @@ impl Amended {
         let is_listed = |follower: &FollowerView| {
             self.after.register.nodes.values().any(|(id, _)| *id == follower.peer_id)
         };
-        let fate = |follower: &FollowerView| {
+        let change_status = |follower: &FollowerView| {
             let id = follower.peer_id;
             let ip = shown(&follower.ip);
             if closes && !is_listed(follower) {
@@ -147,7 +147,7 @@ impl Amended {
                 format!("the follower {id} at {ip} has an older release, and stops until it is updated")
             })
         };
-        let mut lines: Vec<String> = followers.into_iter().filter_map(fate).collect();
+        let mut lines: Vec<String> = followers.into_iter().filter_map(change_status).collect();
         let open: Vec<_> = members.iter().copied().filter(|member| !member.has_tokens).collect();
         if closes && !open.is_empty() {
             lines.push(format!(
@@ -218,7 +218,7 @@ impl Amended {
     /// able to.
     pub(in crate::commands::validator) fn demand_way_back(
         &self,
-        standing: &Standing,
+        current: &CurrentCommittee,
         payer: &Signer,
     ) -> Outcome<()> {
         let before = &self.before.settings;
@@ -235,7 +235,7 @@ impl Amended {
             return refused(problem.to_owned(), "pay --from a native account");
         }
         let needed = cost_of_change(before) + cost_of_change(after);
-        let balance = standing.session.node.account(payer.account().address).settle()?.balance;
+        let balance = current.session.node.account(payer.account().address).settle()?.balance;
         if balance < needed {
             let problem = format!(
                 "the paying account has {} SYN, and needs {} at the new fees",

@@ -1,11 +1,11 @@
 //! Implements `synod validator set`, `allow`, `deny` and `mint`, which amend the chain's rules without
 //! changing the members.
 //!
-//! - [`words`] describes amendments to the members that sign them.
+//! - [`descriptions`] describes amendments to the members that sign them.
 //! - [`consequences`] rejects amendments that would disable the committee, and warns about lost access.
 
 pub(super) mod consequences;
-pub(super) mod words;
+pub(super) mod descriptions;
 
 use clap::{Args, Subcommand};
 use synod_api::types::RulesView;
@@ -15,7 +15,7 @@ use synod_types::rules::{Amendment, NodeId, Role, Setting, Terms, Who};
 use synod_types::{Address, U256};
 
 use super::ChangeOptions;
-use super::change::{Standing, full_name};
+use super::change::{CurrentCommittee, full_name};
 use crate::commands::wallet::intent::Reference;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -167,7 +167,7 @@ impl Mint {
                 "omit --reference: a change file can take effect only once, however often it is submitted",
             ));
         }
-        self.options.carry.reference = self.reference;
+        self.options.submission.reference = self.reference;
         Request::Mint(self.amount, self.to).run(context, self.options)
     }
 }
@@ -191,14 +191,14 @@ pub(crate) fn admit_local_node(context: &Context, name: &str) -> Outcome<()> {
 
 impl Request {
     fn run(self, context: &Context, mut options: ChangeOptions) -> Outcome<()> {
-        if options.out.is_none() && options.carry.resume(context, self.request())? {
+        if options.out.is_none() && options.submission.resume(context, self.request())? {
             return Ok(());
         }
-        let standing = Standing::ask(context)?;
-        let rules = standing.rules(None)?;
-        let amendments = self.amendments(context, &standing, &rules)?;
-        let what = words::of(&standing, &rules, &amendments);
-        let mut change = standing.change(standing.record.members.clone())?;
+        let current = CurrentCommittee::ask(context)?;
+        let rules = current.rules(None)?;
+        let amendments = self.amendments(context, &current, &rules)?;
+        let what = descriptions::of(&current, &rules, &amendments);
+        let mut change = current.change(current.record.members.clone())?;
         change.ordering = Terms { ordering: change.ordering, amendments }.to_string();
         let approvals = APPROVAL_BYTES * change.members.len();
         if synod_types::committee::SignedChange::new(change.clone()).to_bytes().len() + approvals
@@ -207,7 +207,7 @@ impl Request {
             let failure = Failure::usage("too_large", "too many accounts for one change");
             return Err(failure.hint("split the accounts into several changes; 100 always fit into one"));
         }
-        options.pursue(context, standing, change, &what)
+        options.sign_and_submit(context, current, change, &what)
     }
 
     /// Returns a canonical form of the arguments, which lets a repeated command find its earlier transaction.
@@ -230,7 +230,7 @@ impl Request {
     fn amendments(
         self,
         context: &Context,
-        standing: &Standing,
+        current: &CurrentCommittee,
         rules: &RulesView,
     ) -> Outcome<Vec<Amendment>> {
         match self {
@@ -253,7 +253,7 @@ impl Request {
             Self::DenyNode(name) => {
                 let listed = |name: &String| rules.nodes.iter().any(|node| node.name == *name);
                 let found = [name.clone(), full_name(&name)].into_iter().find(listed);
-                let hint = match standing.find(&name) {
+                let hint = match current.find(&name) {
                     Ok(_) => {
                         "committee members may always connect; use `synod validator remove` to remove a \
                          member"
@@ -264,13 +264,13 @@ impl Request {
                     || Failure::usage("not_listed", format!("no listed node is called {name}")).hint(hint);
                 Ok(vec![Amendment::DenyNode(found.ok_or_else(unknown)?)])
             }
-            Self::Accounts(accounts, role) => relisted(standing, rules, &accounts, role),
+            Self::Accounts(accounts, role) => relisted(current, rules, &accounts, role),
             Self::Mint(wei, _) if wei.is_zero() => Err(nothing("the amount is 0".to_owned())),
             Self::Mint(wei, _) if wei.bit_len() > 128 => {
                 Err(Failure::usage("bad_amount", "the amount is too large"))
             }
             Self::Mint(wei, to) => {
-                Ok(vec![Amendment::Mint(standing.session.names.account(&to)?.address, wei)])
+                Ok(vec![Amendment::Mint(current.session.names.account(&to)?.address, wei)])
             }
         }
     }
@@ -304,15 +304,15 @@ fn news(mut settings: Vec<Setting>, rules: &RulesView) -> Outcome<Vec<Amendment>
 /// Returns the amendments that give `role` to the accounts, or that remove them from the allowlist if `role`
 /// is `None`.
 fn relisted(
-    standing: &Standing,
+    current: &CurrentCommittee,
     rules: &RulesView,
     accounts: &[String],
     role: Option<Role>,
 ) -> Outcome<Vec<Amendment>> {
     let mut changed: Vec<Address> = Vec::new();
     for text in accounts {
-        let address = standing.session.names.account(text)?.address;
-        let present = standing.rules(Some(address))?.accounts.first().map(|listed| listed.role);
+        let address = current.session.names.account(text)?.address;
+        let present = current.rules(Some(address))?.accounts.first().map(|listed| listed.role);
         if present.is_none() && role.is_none() {
             let hint = match rules.settings.senders {
                 Who::All => {

@@ -23,10 +23,10 @@ pub(super) fn of(book: &Book<'_>, pending: &[PoolEntry], items: &[HistoryItem]) 
 
 fn waiting(book: &Book<'_>, entry: &PoolEntry) -> Outcome<String> {
     let is_out = entry.sender == book.of.address;
-    let side = side(book, is_out, if is_out { entry.to } else { Some(entry.sender) })?;
+    let counterparty = counterparty(book, is_out, if is_out { entry.to } else { Some(entry.sender) })?;
     let number = signed(book, Some(entry.sender), entry.to, entry.value, &format_syn(entry.value));
     let reason = entry.reason.as_deref().map_or("in the mempool".into(), shown);
-    Ok(format!("{:>WHEN$}  {number} SYN  {side}  {reason}  {}", "pending", entry.id))
+    Ok(format!("{:>WHEN$}  {number} SYN  {counterparty}  {reason}  {}", "pending", entry.id))
 }
 
 fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
@@ -40,7 +40,7 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
     };
     let is_out = book.is_out(item);
     let other = book.other(item)?;
-    let side = match item.kind {
+    let counterparty = match item.kind {
         HistoryKind::Reward => "mining reward".to_owned(),
         HistoryKind::Minted => "minted by the committee".to_owned(),
         HistoryKind::Contract if other.is_none() => "inside a transaction".to_owned(),
@@ -51,9 +51,9 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
             if is_out { "burned" } else { "minted" }.to_owned()
         }
         HistoryKind::Transaction if item.to.is_none() && other.is_some() && is_out => {
-            format!("{}, a new contract", side(book, true, other)?)
+            format!("{}, a new contract", counterparty(book, true, other)?)
         }
-        _ => side(book, is_out, other)?,
+        _ => counterparty(book, is_out, other)?,
     };
     let session = book.session;
     let depth = match session.network_has_committee() && item.height <= session.status.settled_height {
@@ -61,7 +61,7 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
         false => depth_words(item.depth, false),
     };
     let parts = [
-        Some(format!("{} UTC  {amount}  {side}", date::brief(item.time))),
+        Some(format!("{} UTC  {amount}  {counterparty}", date::brief(item.time))),
         Some(book.note(item)).filter(|note| !note.is_empty()).map(|note| in_quotes(&briefly(note))),
         (is_out && !item.fee.is_zero()).then(|| format!("fee {} SYN", format_syn(item.fee))),
         book.mark(item).map(|mark| format!("({mark})")),
@@ -91,7 +91,7 @@ fn signed(
 }
 
 /// Describes the counterparty of a history entry, such as `to bob (the plumber)` or `from 0x…`.
-fn side(book: &Book<'_>, is_out: bool, other: Option<Address>) -> Outcome<String> {
+fn counterparty(book: &Book<'_>, is_out: bool, other: Option<Address>) -> Outcome<String> {
     let Some(other) = other else {
         return Ok(if is_out { "a new contract" } else { "from the network" }.to_owned());
     };

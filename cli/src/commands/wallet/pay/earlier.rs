@@ -112,8 +112,8 @@ impl Paying<'_> {
             (&finished, "not paid again: an equal payment was already pending in"),
         ] {
             if !entries.is_empty() {
-skipped.lines.push(format!("{} {what} {}", numbers(entries), runs_of(list, entries)));
-}
+                skipped.lines.push(format!("{} {what} {}", numbers(entries), runs_of(list, entries)));
+            }
         }
         let rows = |entries: &[&Entry]| entries.iter().map(|entry| entry.row).collect();
         if self.command.run.is_none() && own.len() == list.entries.len() {
@@ -187,8 +187,10 @@ fn changed_amounts(list: &List<'_>, due: &[&Entry]) -> Option<String> {
         let rows = ranges(rows);
         let runs = runs(earlier.into_iter());
         let paid = if waits { "may still pay" } else { "paid" };
-        format!("{rows}: an earlier list {paid} the same recipient another amount, in {runs}; the new amount \
-             is also paid in full")
+        format!(
+            "{rows}: an earlier list {paid} the same recipient another amount, in {runs}; the new amount \
+             is also paid in full"
+        )
     })
 }
 

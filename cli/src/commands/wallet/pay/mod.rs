@@ -1,14 +1,14 @@
 //! `synod wallet pay` makes one payment for each row of a CSV file.
 //!
 //! The command reads the file, locks the account, and compares the rows with [`earlier`] payments. It
-//! simulates the rows ([`trials`]), shows a [`summary`], and asks for confirmation once. It then decrypts the
+//! simulates the rows ([`dry_runs`]), shows a [`summary`], and asks for confirmation once. It then decrypts the
 //! key, pays, writes the [`out`] file, and reports the [`results`].
 
+mod dry_runs;
 mod earlier;
 mod out;
 mod results;
 mod summary;
-mod trials;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

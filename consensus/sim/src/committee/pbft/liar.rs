@@ -248,10 +248,10 @@ impl Liar {
                 let content = CarriedOver { view, ..change.content };
                 Message::ViewChange(ViewChange::new(&self.committee, &self.signer, content))
             }
-            Message::Standing(mut standing) => {
-                standing.executed = Slot(near(standing.executed.0));
-                standing.view = View(near(standing.view.0));
-                Message::Standing(standing)
+            Message::Standing(mut sync_status) => {
+                sync_status.executed = Slot(near(sync_status.executed.0));
+                sync_status.view = View(near(sync_status.view.0));
+                Message::Standing(sync_status)
             }
             other => other,
         }

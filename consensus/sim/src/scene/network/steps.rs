@@ -12,7 +12,7 @@ use crate::scene::story::{Kind, Log, State};
 use crate::words::{Vertex, list};
 
 /// How long a `timeout` step waits for something to happen, in seconds.
-const PATIENCE: u64 = 30;
+const WAIT_LIMIT: u64 = 30;
 
 impl<H: Host> Network<H> {
     /// Returns the indexes of the in-flight messages that a script line selects. Delayed messages are
@@ -69,7 +69,7 @@ impl<H: Host> Network<H> {
         for at in members {
             log.note(Kind::Act, *at, if is_timeout { "waits for a timeout" } else { "tries again" });
         }
-        let mut end = self.now.plus_ms(PATIENCE * 1000);
+        let mut end = self.now.plus_ms(WAIT_LIMIT * 1000);
         self.lost_repeats = if is_timeout { Lost::All } else { Lost::None };
         for _ in 0..INPUTS {
             let due = |at: &usize| Some((self.members[*at].running.as_ref()?.0.wake_at()?, *at));
@@ -85,7 +85,7 @@ impl<H: Host> Network<H> {
             }
         }
         for at in members.iter().copied().filter(|_| !self.has_news) {
-            log.note(Kind::Know, at, format!("has nothing new to send, even after {PATIENCE} seconds"));
+            log.note(Kind::Know, at, format!("has nothing new to send, even after {WAIT_LIMIT} seconds"));
             self.tell_wait(at, log);
         }
         Ok(())
@@ -207,8 +207,8 @@ impl<H: Host> Stage for Network<H> {
             (0..self.count()).partition(|at| self.members[*at].running.is_some());
         for (verb, members) in [("timeout", &up), ("repeat", &up), ("crash", &up), ("restart", &down)] {
             if !members.is_empty() {
-possible.push(format!("{verb} {}", list(members)));
-}
+                possible.push(format!("{verb} {}", list(members)));
+            }
         }
         possible.push(if self.cuts.is_empty() { "cut 0 from 1" } else { "heal" }.to_owned());
         possible.extend(up.first().into_iter().flat_map(|at| self.host.possible(*at)));
@@ -228,8 +228,8 @@ possible.push(format!("{verb} {}", list(members)));
             }
             let cut: Vec<usize> = self.cuts.iter().filter(|cut| cut.0 == at).map(|cut| cut.1).collect();
             if !cut.is_empty() {
-state.facts.push(("cut off from".to_owned(), list(cut)));
-}
+                state.facts.push(("cut off from".to_owned(), list(cut)));
+            }
             state
         };
         self.members.iter().enumerate().map(state).collect()

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use alloy_primitives::B256;
 
-use crate::config::Clocks;
+use crate::config::Timeouts;
 use crate::discovery::book::{Address, AddressBook};
 use crate::discovery::selector::{Action, Addresses, Connection, Event, Selector, TICK};
 use crate::{PeerAddress, PeerName, Scope};
 
-const CLOCKS: Clocks = Clocks::of(false);
+const CLOCKS: Timeouts = Timeouts::of(false);
 
 /// How a host is attached to the internet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -25,7 +25,7 @@ use synod_types::codec::{self, BLOCK_LIMIT};
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::runtime::Handle;
 
-use super::questions::{ANSWER_LIMIT, Answer, HEADERS, Question, ask};
+use super::queries::{ANSWER_LIMIT, Answer, HEADERS, Query, ask};
 use super::snapshot_sync::{Servers, fetch_snapshot};
 use crate::config::SyncConfig;
 use crate::driver::chain::Chain;
@@ -121,7 +121,7 @@ impl Fetching {
     fn pursue(&self, goal: &Certificate, last_from: &mut Option<Height>) {
         let height = goal.statement.height;
         let from = self.chain.reader().head().height();
-        if self.is_far_behind(from, height) && self.begins_elsewhere(from, self.sync.snapshot_beyond) {
+        if self.is_far_behind(from, height) && self.restart_from_snapshot(from, self.sync.snapshot_beyond) {
             return;
         }
         let is_retry = last_from.replace(from) == Some(from);
@@ -135,7 +135,7 @@ impl Fetching {
             ),
             Err(Ended::Pruned(kept)) => {
                 tracing::warn!(%height, %kept, "no connected peer has the blocks that this node lacks");
-                if self.begins_elsewhere(from, 1) {
+                if self.restart_from_snapshot(from, 1) {
                     return;
                 }
             }
@@ -166,7 +166,7 @@ impl Fetching {
 
     /// Downloads a snapshot at least `spared` blocks above `from`, and restarts the node from it. Returns
     /// true if the node is now restarting or stopping.
-    fn begins_elsewhere(&self, from: Height, spared: u64) -> bool {
+    fn restart_from_snapshot(&self, from: Height, spared: u64) -> bool {
         let lowest = Height(from.0.saturating_add(spared.max(1)));
         match fetch_snapshot(self, &self.snapshots, self.chain.reader().genesis(), lowest) {
             Ok(Some(manifest)) => {
@@ -224,7 +224,7 @@ impl Fetching {
             if expected.is_empty() {
                 return Ok(Vec::new());
             }
-            self.ask(Question::Blocks { first }, &mut askable, |answer| read_blocks(answer, expected))
+            self.ask(Query::Blocks { first }, &mut askable, |answer| read_blocks(answer, expected))
         };
         let mut blocks = fetch_after(0)?;
         let mut done = 0;
@@ -250,7 +250,7 @@ impl Fetching {
         let mut at = end;
         while at > floor {
             let count = (at.0 - floor.0).min(u64::from(HEADERS)) as u32;
-            let headers = self.ask(Question::Headers { end: at, count }, askable, |answer| {
+            let headers = self.ask(Query::Headers { end: at, count }, askable, |answer| {
                 read_headers(answer, count, expected)
             })?;
             for header in headers {
@@ -266,7 +266,7 @@ impl Fetching {
     /// Sends a request to one peer after another, until a peer returns a valid response.
     fn ask<T>(
         &self,
-        question: Question,
+        query: Query,
         askable: &mut Askable,
         read: impl Fn(&[u8]) -> Option<T>,
     ) -> Result<T, Ended> {
@@ -274,7 +274,7 @@ impl Fetching {
             if self.stop.is_stopping() {
                 return Err(Ended::Stopping);
             }
-            match Servers::ask(self, peer, question) {
+            match Servers::ask(self, peer, query) {
                 Some(Answer::Here(answer)) => match read(&answer) {
                     Some(read) => return Ok(read),
                     None => self.network.demote(peer, Demerit::Useless),
@@ -305,8 +305,8 @@ impl Servers for Fetching {
         peers
     }
 
-    fn ask(&self, peer: PeerName, question: Question) -> Option<Answer> {
-        ask(&self.network, &self.runtime, peer, question)
+    fn ask(&self, peer: PeerName, query: Query) -> Option<Answer> {
+        ask(&self.network, &self.runtime, peer, query)
     }
 
     fn blame(&self, peer: PeerName) {
@@ -465,10 +465,10 @@ mod tests {
 
     #[test]
     fn questions_are_bounded() {
-        let question = Question::Headers { end: Height(7), count: 3 };
-        let bytes = codec::encode(&question);
-        assert_eq!(Question::from_bytes(&bytes), Some(question));
-        assert_eq!(Question::from_bytes(&[&bytes[..], &[0]].concat()), None);
-        assert_eq!(Question::from_bytes(&[0xff; 4096]), None);
+        let query = Query::Headers { end: Height(7), count: 3 };
+        let bytes = codec::encode(&query);
+        assert_eq!(Query::from_bytes(&bytes), Some(query));
+        assert_eq!(Query::from_bytes(&[&bytes[..], &[0]].concat()), None);
+        assert_eq!(Query::from_bytes(&[0xff; 4096]), None);
     }
 }

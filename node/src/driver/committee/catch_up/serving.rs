@@ -9,7 +9,7 @@ use synod_ledger::snapshot::Snapshots;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Block, Height, codec};
 
-use super::questions::{Answer, HEADERS, Offer, Question};
+use super::queries::{Answer, HEADERS, Offer, Query};
 use crate::driver::chain::Chain;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
@@ -21,12 +21,12 @@ const BLOCKS: u32 = 512;
 /// it.
 const BLOCKS_BYTES: usize = 4 * 1024 * 1024;
 /// The capacity of the queue of peers' requests. The network layer limits each peer's share.
-pub(in crate::driver) const QUESTIONS: usize = 64;
+pub(in crate::driver) const QUERIES: usize = 64;
 
 /// The state of the thread that serves headers, blocks and snapshots to peers.
 pub(in crate::driver) struct Serving {
     /// Receives peers' requests, each with a handle for the response.
-    pub(in crate::driver) questions: Receiver<(PeerName, Question, Reply)>,
+    pub(in crate::driver) queries: Receiver<(PeerName, Query, Reply)>,
     pub(in crate::driver) chain: Arc<Chain>,
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
     /// A hook that lets a Byzantine member of a test network falsify responses. On other nodes it is the
@@ -45,8 +45,8 @@ impl Serving {
         std::thread::Builder::new().name("serving".to_owned()).spawn(move || {
             loop {
                 select! {
-                    recv(self.questions) -> asked => match asked {
-                        Ok((_, question, reply)) => reply.send((self.falsified)(self.answer(question)).to_bytes()),
+                    recv(self.queries) -> asked => match asked {
+                        Ok((_, query, reply)) => reply.send((self.falsified)(self.answer(query)).to_bytes()),
                         Err(_) => return,
                     },
                     recv(self.stop.signal()) -> _ => return,
@@ -55,32 +55,32 @@ impl Serving {
         })
     }
 
-    fn answer(&self, question: Question) -> Answer {
+    fn answer(&self, query: Query) -> Answer {
         let kept = Height(self.chain.reader().base().0.saturating_add(1));
-        let lowest = match question {
-            Question::Headers { end, count } => {
+        let lowest = match query {
+            Query::Headers { end, count } => {
                 Height(end.0.saturating_sub(u64::from(count.min(HEADERS)).saturating_sub(1)))
             }
-            Question::Blocks { first } => first,
-            Question::Snapshot | Question::Chunk { .. } | Question::Stand => kept,
+            Query::Blocks { first } => first,
+            Query::Snapshot | Query::Chunk { .. } | Query::Stand => kept,
         };
         if lowest < kept && lowest > Height(0) {
             return Answer::Pruned(kept);
         }
-        self.look_up(question).map_or(Answer::None, Answer::Here)
+        self.look_up(query).map_or(Answer::None, Answer::Here)
     }
 
-    fn look_up(&self, question: Question) -> Option<Bytes> {
+    fn look_up(&self, query: Query) -> Option<Bytes> {
         let head = self.chain.reader().head().height();
-        match question {
-            Question::Snapshot => {
+        match query {
+            Query::Snapshot => {
                 let manifest = self.snapshots.newest()?;
                 let proof = self.snapshots.proof(manifest.height()).ok()?.into();
                 let offer = Offer { manifest: manifest.to_bytes().into(), proof };
                 Some(codec::encode(&offer).into())
             }
-            Question::Chunk { height, index } => self.snapshots.chunk(height, index).ok().map(Bytes::from),
-            Question::Headers { end, count } => {
+            Query::Chunk { height, index } => self.snapshots.chunk(height, index).ok().map(Bytes::from),
+            Query::Headers { end, count } => {
                 let count = u64::from(count.min(HEADERS));
                 if end > head || end.0 < count {
                     return None;
@@ -92,7 +92,7 @@ impl Serving {
                 }
                 Some(bytes.into())
             }
-            Question::Blocks { first } => {
+            Query::Blocks { first } => {
                 let mut blocks: Vec<Bytes> = Vec::new();
                 let mut room = BLOCKS_BYTES;
                 for height in (first.0..=head.0).take(BLOCKS as usize) {
@@ -106,7 +106,7 @@ impl Serving {
                 (!blocks.is_empty()).then(|| codec::encode(&blocks).into())
             }
             // The `wire` thread handles this request itself.
-            Question::Stand => None,
+            Query::Stand => None,
         }
     }
 

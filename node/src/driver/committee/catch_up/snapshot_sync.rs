@@ -18,7 +18,7 @@ use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::{ChunkError, Intake, Manifest, SnapshotError, Snapshots};
 use synod_types::{B256, Genesis, Height, codec};
 
-use super::questions::{ANSWER_LIMIT, Answer, Offer, Question};
+use super::queries::{ANSWER_LIMIT, Answer, Offer, Query};
 use crate::driver::committee::proofs::snapshot::Proof;
 use crate::network::PeerName;
 
@@ -32,7 +32,7 @@ pub(super) trait Servers {
     /// Returns the peers to query, most promising first.
     fn peers(&self) -> Vec<PeerName>;
     /// Sends a request to a peer, and returns its response if there is one.
-    fn ask(&self, peer: PeerName, question: Question) -> Option<Answer>;
+    fn ask(&self, peer: PeerName, query: Query) -> Option<Answer>;
     /// Penalises a peer for sending invalid data.
     fn blame(&self, peer: PeerName);
     /// Sleeps briefly before the next round of requests. Returns `false` if the node is stopping.
@@ -66,7 +66,7 @@ pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
         if liars.contains(peer) {
             continue;
         }
-        let Some(Answer::Here(bytes)) = servers.ask(*peer, Question::Snapshot) else { continue };
+        let Some(Answer::Here(bytes)) = servers.ask(*peer, Query::Snapshot) else { continue };
         let Some((manifest, proof)) = read_offer(&bytes, genesis) else {
             tracing::warn!(%peer, "a peer offered a snapshot without a valid proof");
             servers.blame(*peer);
@@ -119,7 +119,7 @@ fn chunks<S: Servers, D: Disk>(
     let mut intake = Intake::new(manifest.clone());
     let mut without = BTreeSet::new();
     'chunks: while let Some((index, _)) = intake.next() {
-        let question = Question::Chunk { height: manifest.height(), index };
+        let query = Query::Chunk { height: manifest.height(), index };
         for round in 0..ROUNDS {
             if round > 0 && !servers.pause() {
                 return Ok(Ended::Stopping);
@@ -128,7 +128,7 @@ fn chunks<S: Servers, D: Disk>(
                 if liars.contains(peer) || without.contains(peer) {
                     continue;
                 }
-                let bytes = match servers.ask(*peer, question) {
+                let bytes = match servers.ask(*peer, query) {
                     Some(Answer::Here(bytes)) => bytes,
                     Some(_) => {
                         without.insert(*peer);
@@ -285,9 +285,9 @@ mod tests {
         fn serving(&self, offer: &Offer, chunks: &[Bytes]) -> Server {
             let offer = Bytes::from(codec::encode(offer));
             let chunks = chunks.to_vec();
-            Box::new(move |question| match question {
-                Question::Snapshot => Some(Answer::Here(offer.clone())),
-                Question::Chunk { height: Height(HEIGHT), index } => {
+            Box::new(move |query| match query {
+                Query::Snapshot => Some(Answer::Here(offer.clone())),
+                Query::Chunk { height: Height(HEIGHT), index } => {
                     Some(chunks.get(index as usize).cloned().map_or(Answer::None, Answer::Here))
                 }
                 _ => Some(Answer::None),
@@ -321,12 +321,12 @@ mod tests {
         }
     }
 
-    type Server = Box<dyn Fn(Question) -> Option<Answer>>;
+    type Server = Box<dyn Fn(Query) -> Option<Answer>>;
 
     struct Crowd {
         peers: BTreeMap<PeerName, Server>,
         blamed: RefCell<Vec<u8>>,
-        asked: RefCell<Vec<(u8, Question)>>,
+        asked: RefCell<Vec<(u8, Query)>>,
     }
 
     /// The outcome of a test download: whether it completed, which peers were penalised, and which requests
@@ -334,14 +334,14 @@ mod tests {
     struct Fetched {
         is_whole: bool,
         blamed: Vec<u8>,
-        asked: Vec<(u8, Question)>,
+        asked: Vec<(u8, Query)>,
     }
 
     impl Fetched {
         fn highest_chunk(&self, peer: u8) -> Option<u32> {
             let chunks = self.asked.iter().filter(|(asked, _)| *asked == peer);
-            let chunks = chunks.filter_map(|(_, question)| match question {
-                Question::Chunk { index, .. } => Some(*index),
+            let chunks = chunks.filter_map(|(_, query)| match query {
+                Query::Chunk { index, .. } => Some(*index),
                 _ => None,
             });
             chunks.max()
@@ -353,9 +353,9 @@ mod tests {
             self.peers.keys().copied().collect()
         }
 
-        fn ask(&self, peer: PeerName, question: Question) -> Option<Answer> {
-            self.asked.borrow_mut().push((peer.as_bytes()[0], question));
-            self.peers[&peer](question)
+        fn ask(&self, peer: PeerName, query: Query) -> Option<Answer> {
+            self.asked.borrow_mut().push((peer.as_bytes()[0], query));
+            self.peers[&peer](query)
         }
 
         fn blame(&self, peer: PeerName) {
@@ -442,7 +442,7 @@ mod tests {
         let shifted = [&world.chunks[1..], &world.chunks[..1]].concat();
         let fetched = world.taken(vec![world.serving(&world.offer, &shifted), world.honest()], 1);
         assert_eq!((fetched.is_whole, &fetched.blamed, fetched.highest_chunk(2)), (true, &vec![1], Some(1)));
-        assert!(!fetched.asked.contains(&(2, Question::Snapshot)), "one manifest was enough");
+        assert!(!fetched.asked.contains(&(2, Query::Snapshot)), "one manifest was enough");
         // A peer that replaces its snapshot in the middle.
         let cut = world.serving(&world.offer, &world.chunks[..1]);
         let fetched = world.taken(vec![cut, silent(), world.honest()], 1);
@@ -453,9 +453,9 @@ mod tests {
         // A peer that sometimes does not answer.
         let answers = RefCell::new(0);
         let honest = world.honest();
-        let slow: Server = Box::new(move |question| {
+        let slow: Server = Box::new(move |query| {
             *answers.borrow_mut() += 1;
-            if *answers.borrow() % 2 == 0 { None } else { honest(question) }
+            if *answers.borrow() % 2 == 0 { None } else { honest(query) }
         });
         assert!(world.taken(vec![slow], 1).is_whole);
     }
@@ -465,7 +465,7 @@ mod tests {
         let world = world();
         let fetched = world.taken(vec![world.honest()], HEIGHT + 1);
         assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]), "it would save too few blocks");
-        assert_eq!(fetched.asked, [(1, Question::Snapshot)]);
+        assert_eq!(fetched.asked, [(1, Query::Snapshot)]);
         assert!(world.taken(vec![world.honest()], HEIGHT).is_whole);
         let fetched = world.taken(vec![], 1);
         assert!(!fetched.is_whole);

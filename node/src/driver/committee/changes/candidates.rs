@@ -7,7 +7,7 @@ use synod_types::{B256, Height, PublicKey, SecretKey, codec};
 
 use super::outlook::Outlook;
 use crate::driver::committee::epoch::Known;
-use crate::driver::committee::questions::{PATIENCE, Question, ask};
+use crate::driver::committee::queries::{Query, TIMEOUT, ask};
 use crate::driver::committee::seat::{Offer, OwnSeat};
 use crate::network::{KeyProof, Network, PeerName, RequestError};
 use crate::rpc::types::CandidateView;
@@ -64,22 +64,22 @@ impl Seats {
 /// Responds to a peer's request for this node's validator keys, known signatures or supported rules. Returns
 /// `None` if the request is malformed.
 pub(in crate::driver) fn answer(
-    question: &[u8],
+    query: &[u8],
     seat: &OwnSeat,
     genesis: B256,
     name: PeerName,
     epochs: &impl Known,
     outlook: &Outlook,
 ) -> Option<Bytes> {
-    let answer = match codec::decode::<Question, 16>(question).ok()? {
-        Question::Keys => {
+    let answer = match codec::decode::<Query, 16>(query).ok()? {
+        Query::Keys => {
             let usable = seat.offers().into_iter().filter(|(_, offer)| *offer != Offer::None);
             let keys: Vec<SecretKey> = usable.map(|(key, _)| key).collect();
             codec::encode(&Candidate::own(&keys, genesis, name, epochs.tip()))
         }
-        Question::Seats => codec::encode(&Seats::own(seat, genesis, name, epochs.tip())),
-        Question::Signed => codec::encode(&epochs.newest_of_each_signer()),
-        Question::Outlook => codec::encode(&outlook.seen()),
+        Query::Seats => codec::encode(&Seats::own(seat, genesis, name, epochs.tip())),
+        Query::Signed => codec::encode(&epochs.newest_of_each_signer()),
+        Query::Outlook => codec::encode(&outlook.seen()),
     };
     Some(answer.into())
 }
@@ -87,13 +87,13 @@ pub(in crate::driver) fn answer(
 /// Requests a peer's validator keys, falling back to the request format of older releases.
 pub(super) async fn ask_seats(network: &Network, peer: PeerName) -> Result<Seats, RequestError> {
     let asking = async {
-        match ask(network, peer, Question::Seats).await {
+        match ask(network, peer, Query::Seats).await {
             Err(RequestError::Unsupported) => Ok(Seats {
-                node: ask(network, peer, Question::Keys).await?,
+                node: ask(network, peer, Query::Keys).await?,
                 offers: vec![Offer::Unknown; KeyProof::KEYS],
             }),
             answer => answer,
         }
     };
-    tokio::time::timeout(PATIENCE, asking).await.unwrap_or(Err(RequestError::TimedOut))
+    tokio::time::timeout(TIMEOUT, asking).await.unwrap_or(Err(RequestError::TimedOut))
 }

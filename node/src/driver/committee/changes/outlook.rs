@@ -6,7 +6,7 @@ use synod_types::Genesis;
 use synod_types::rules::{Amendment, NodeId, Settings};
 
 use crate::driver::committee::epoch::Now;
-use crate::driver::committee::questions::{Question, ask};
+use crate::driver::committee::queries::{Query, ask};
 use crate::network::{Network, PeerInfo, PeerName, RequestError};
 use crate::rpc::types::FollowerView;
 
@@ -67,5 +67,5 @@ impl Outlook {
 
 /// Requests a member's report of its supported chain rules and connected followers.
 pub(super) async fn ask_outlook(network: &Network, peer: PeerName) -> Result<Seen, RequestError> {
-    ask(network, peer, Question::Outlook).await.map(Seen::bounded)
+    ask(network, peer, Query::Outlook).await.map(Seen::bounded)
 }

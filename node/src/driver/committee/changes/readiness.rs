@@ -32,19 +32,19 @@ use crate::rpc::types::{
 };
 
 /// The body of a readiness request, which carries no information.
-const QUESTION: &[u8] = &[0];
+const QUERY: &[u8] = &[0];
 /// The maximum size of a readiness response, in bytes. Each proof of misbehaviour may take 64 KiB.
 const ANSWER_LIMIT: usize = 5 * 1024 * 1024;
 /// The maximum number of consensus protocols listed in a response.
 const ORDERINGS: usize = 64;
 /// The timeout for a member's response. It must fit within the 10 s for which the CLI waits.
-const PATIENCE: Duration = Duration::from_secs(4);
+const TIMEOUT: Duration = Duration::from_secs(4);
 /// The delay before retrying a request to a busy member.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// A member's response to a readiness request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(in crate::driver) struct Told {
+pub(in crate::driver) struct ReadinessResponse {
     stand: Stand,
     orderings: Vec<String>,
     /// One proof of misbehaviour for each Byzantine member that the responder knows of.
@@ -52,20 +52,20 @@ pub(in crate::driver) struct Told {
 }
 
 /// Builds this node's readiness response.
-fn tell(now: &Now, epochs: &impl Known, kept: &EvidenceFolder) -> Told {
+fn tell(now: &Now, epochs: &impl Known, kept: &EvidenceFolder) -> ReadinessResponse {
     let committees = Ordering::ALL.into_iter().filter(|ordering| ordering.has_committee());
     let orderings = committees.map(|ordering| ordering.name().to_owned()).collect();
-    Told { stand: stand(now, epochs), orderings, caught: kept.caught() }
+    ReadinessResponse { stand: stand(now, epochs), orderings, caught: kept.caught() }
 }
 
 /// Responds to a peer's readiness request. Returns `None` if the request is malformed.
 pub(in crate::driver) fn answer(
-    question: &[u8],
+    query: &[u8],
     now: &Now,
     epochs: &impl Known,
     kept: &EvidenceFolder,
 ) -> Option<Bytes> {
-    (question == QUESTION).then(|| codec::encode(&tell(now, epochs, kept)).into())
+    (query == QUERY).then(|| codec::encode(&tell(now, epochs, kept)).into())
 }
 
 /// Queries all members about their readiness for a committee change.
@@ -120,14 +120,14 @@ impl Readiness {
             });
         }
         let (candidates, mut outlooks) = tokio::join!(self.candidates(), self.outlooks(&current));
-        let told: BTreeMap<MemberIndex, Result<Told, MemberAnswer>> =
+        let told: BTreeMap<MemberIndex, Result<ReadinessResponse, MemberAnswer>> =
             answers.join_all().await.into_iter().collect();
         // Include this node's own evidence, because a follower can also detect misbehaviour.
         let own = self.kept.caught();
         let caught = told.values().flatten().flat_map(|told| &told.caught).chain(&own);
         let caught = self.proven(caught);
         let record = current.committee().record();
-        let member = |(index, told): (MemberIndex, Result<Told, MemberAnswer>)| {
+        let member = |(index, told): (MemberIndex, Result<ReadinessResponse, MemberAnswer>)| {
             let member = &record.members[usize::from(index.0)];
             // A member that connects between the two requests must not appear to support no rules.
             let told = told.and_then(|told| {
@@ -138,7 +138,7 @@ impl Readiness {
             let name = member.name.clone();
             let key = member.key;
             match told {
-                Ok(Told { stand, orderings, .. }) => ReadyMemberView {
+                Ok(ReadinessResponse { stand, orderings, .. }) => ReadyMemberView {
                     index,
                     name,
                     key,
@@ -231,23 +231,27 @@ impl Readiness {
 }
 
 /// Sends a readiness request to a peer, retrying until the timeout while the peer is busy.
-pub(in crate::driver) async fn ask(network: &Network, peer: PeerName) -> Result<Told, MemberAnswer> {
+pub(in crate::driver) async fn ask(
+    network: &Network,
+    peer: PeerName,
+) -> Result<ReadinessResponse, MemberAnswer> {
     let asking = async {
         loop {
-            let question = Bytes::from_static(QUESTION);
-            match network.request_about(peer, Subject::Readiness, question).await {
+            let query = Bytes::from_static(QUERY);
+            match network.request_about(peer, Subject::Readiness, query).await {
                 Err(RequestError::Busy) => tokio::time::sleep(PAUSE).await,
                 answer => return answer,
             }
         }
     };
-    let answer = timeout(PATIENCE, asking).await.unwrap_or(Err(RequestError::TimedOut));
+    let answer = timeout(TIMEOUT, asking).await.unwrap_or(Err(RequestError::TimedOut));
     let answer = answer.map_err(|error| match error {
         RequestError::Unsupported => MemberAnswer::OldRelease,
         _ => MemberAnswer::NotConnected,
     })?;
-    let told = codec::decode::<Told, ANSWER_LIMIT>(&answer).ok();
-    let is_bounded = |told: &Told| told.orderings.len() <= ORDERINGS && told.caught.len() <= TOLD;
+    let told = codec::decode::<ReadinessResponse, ANSWER_LIMIT>(&answer).ok();
+    let is_bounded =
+        |told: &ReadinessResponse| told.orderings.len() <= ORDERINGS && told.caught.len() <= TOLD;
     told.filter(is_bounded).ok_or_else(|| {
         network.demote(peer, Demerit::Invalid);
         MemberAnswer::NotConnected

@@ -23,7 +23,7 @@ const FILE: &str = "members.json";
 /// The maximum size of the contacts file in bytes, which is enough for all members.
 const FILE_LIMIT: usize = 512 * 1024;
 /// The maximum size of a contacts request, in bytes.
-const QUESTION_LIMIT: usize = 4 * 1024;
+const QUERY_LIMIT: usize = 4 * 1024;
 /// The maximum size of a contacts response in bytes, which is enough for all members.
 const ANSWER_LIMIT: usize = 128 * 1024;
 /// The number of committee members that a follower stays connected to.
@@ -128,7 +128,7 @@ impl Contacts {
     }
 
     /// Encodes a contacts request, which lists the record versions that this node already has.
-    pub(in crate::driver) fn question(&self) -> Vec<u8> {
+    pub(in crate::driver) fn query(&self) -> Vec<u8> {
         let has = |(member, known): (&PublicKey, &Known)| Has {
             member: *member,
             counter: known.signed.contact.counter,
@@ -139,12 +139,8 @@ impl Contacts {
 
     /// Responds to a contacts request with the records that the requester lacks. Returns `None` if the
     /// request is malformed.
-    pub(in crate::driver::committee) fn answer(
-        &self,
-        question: &[u8],
-        over_loopback: bool,
-    ) -> Option<Vec<u8>> {
-        let has = codec::decode::<Vec<Has>, QUESTION_LIMIT>(question).ok()?;
+    pub(in crate::driver::committee) fn answer(&self, query: &[u8], over_loopback: bool) -> Option<Vec<u8>> {
+        let has = codec::decode::<Vec<Has>, QUERY_LIMIT>(query).ok()?;
         let has: BTreeMap<PublicKey, (u64, bool)> =
             has.into_iter().map(|has| (has.member, (has.counter, has.is_near))).collect();
         let lacks = |known: &&Known| {

@@ -77,9 +77,8 @@ impl ContactExchange {
         for peer in due.into_iter().take(PEERS).map(|(_, peer)| peer).chain(new) {
             asked.insert(peer, None);
             let network = self.network.clone();
-            let question = Bytes::from(self.contacts.question());
-            answers
-                .spawn(async move { (peer, network.request_about(peer, Subject::Members, question).await) });
+            let query = Bytes::from(self.contacts.query());
+            answers.spawn(async move { (peer, network.request_about(peer, Subject::Members, query).await) });
         }
     }
 

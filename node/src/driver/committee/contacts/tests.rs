@@ -56,7 +56,7 @@ impl Node {
 
     /// Asks another node, over loopback or from another machine.
     fn asks(&self, other: &Self, over_loopback: bool) {
-        let answer = other.contacts.answer(&self.contacts.question(), over_loopback).unwrap();
+        let answer = other.contacts.answer(&self.contacts.query(), over_loopback).unwrap();
         self.contacts.take(&answer, over_loopback, &record()).unwrap();
     }
 
@@ -96,7 +96,7 @@ fn a_member_learns_of_the_others_through_the_one_that_it_knows() {
     assert_eq!(late.dials(), [(2, false), (3, false)]);
     assert_eq!(late.knows(3).unwrap().shown(), ["/dns4/rome.example/tcp/1"]);
     // Contacts that the asker has are not sent again.
-    let nothing = known.contacts.answer(&late.contacts.question(), false).unwrap();
+    let nothing = known.contacts.answer(&late.contacts.query(), false).unwrap();
     assert_eq!(nothing, synod_types::codec::encode(&Vec::<(SignedContact, bool)>::new()));
 }
 
@@ -158,7 +158,7 @@ fn what_was_learnt_survives_a_restart_and_a_damaged_file_costs_nothing_else() {
     let other = Node::new(2, "/ip4/192.0.2.2/tcp/1");
     let learn = || {
         let contacts = book(folder.path(), 1, "/ip4/192.0.2.1/tcp/1");
-        let answer = other.contacts.answer(&contacts.question(), false).unwrap();
+        let answer = other.contacts.answer(&contacts.query(), false).unwrap();
         contacts.take(&answer, false, &record()).unwrap();
         assert!(contacts.is_unsaved());
         contacts.save().unwrap();
@@ -185,7 +185,7 @@ fn a_follower_keeps_a_connection_to_some_members_and_one_behind_proxies_to_none(
     let members = [1, 2, 3, 4].map(|seed| Node::new(seed, "/ip4/192.0.2.1/tcp/1"));
     let hear = |contacts: &Contacts| {
         for member in &members {
-            let answer = member.contacts.answer(&contacts.question(), false).unwrap();
+            let answer = member.contacts.answer(&contacts.query(), false).unwrap();
             contacts.take(&answer, false, &record()).unwrap();
         }
         let followed = contacts.peers(peer(9), &record(), &[]);

@@ -11,7 +11,7 @@ use synod_types::genesis::Limits;
 use synod_types::transaction::{Chain, TransactionError};
 use synod_types::{Address, Payload as Decoded, Transaction, UnixMillis, VerifiedTransaction};
 
-use crate::mempool::{BlockRoom, Verdicts};
+use crate::mempool::{BlockCapacity, Verdicts};
 
 /// The bytes reserved for a payload's fixed fields: a timestamp, two addresses and the transaction count.
 const FRAME: usize = 64;
@@ -115,8 +115,8 @@ pub(super) fn read_decided(
 
 /// Returns the capacity for transactions in a payload with these limits. `whole` is the capacity of an empty
 /// block.
-pub fn payload_room(whole: BlockRoom, max_bytes: usize, max_transactions: usize) -> BlockRoom {
-    BlockRoom {
+pub fn payload_room(whole: BlockCapacity, max_bytes: usize, max_transactions: usize) -> BlockCapacity {
+    BlockCapacity {
         bytes: whole.bytes.min(max_bytes.saturating_sub(FRAME)),
         transactions: whole.transactions.min(max_transactions),
         ..whole

@@ -17,12 +17,12 @@ use tokio::time::{Instant, sleep};
 
 use super::OwnSeat;
 use crate::driver::committee::epoch::Now;
-use crate::driver::committee::questions::ask_signed;
+use crate::driver::committee::queries::ask_signed;
 use crate::driver::stop::Stop;
 use crate::network::{Network, PeerName, RequestError};
 
 /// The longest time that a starting member waits for peers' certificates before it begins to vote.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a starting member waits for the remaining members after a quorum has responded.
 const GRACE: Duration = Duration::from_millis(200);
 /// The interval at which the node checks for new peers to query during startup.
@@ -61,7 +61,7 @@ pub(in crate::driver) struct Inquiry {
 }
 
 #[derive(Default)]
-struct Questions {
+struct Queries {
     asked: BTreeSet<PeerName>,
     answered: BTreeSet<PeerName>,
     open: JoinSet<(PeerName, Result<Vec<Certificate>, RequestError>)>,
@@ -71,22 +71,22 @@ impl Inquiry {
     /// Queries peers until the node stops. Drops `waiting`, the sender of [`Inquired`], once the node may
     /// sign.
     pub(in crate::driver) async fn run(self, waiting: Sender<()>) {
-        let mut questions = Questions::default();
-        let mut until = Instant::now() + PATIENCE;
+        let mut queries = Queries::default();
+        let mut until = Instant::now() + TIMEOUT;
         while Instant::now() < until && !self.stop.is_stopping() {
-            self.ask_peers(&mut questions, TICK).await;
-            until = until.min(Instant::now() + self.patience(&questions.answered));
+            self.ask_peers(&mut queries, TICK).await;
+            until = until.min(Instant::now() + self.time_limit(&queries.answered));
         }
         if !self.stop.is_stopping() {
             self.seat.end_inquiry();
         }
-        self.note_responses(&questions.answered);
+        self.note_responses(&queries.answered);
         // The node may sign from here on. Keep querying, because a peer that connects later can still reveal
         // a restored backup.
         drop(waiting);
         while !self.stop.is_stopping() {
-            let busy = self.ask_peers(&mut questions, LATER_TICK).await;
-            self.note_responses(&questions.answered);
+            let busy = self.ask_peers(&mut queries, LATER_TICK).await;
+            self.note_responses(&queries.answered);
             let _ = tokio::time::timeout(busy * REST, self.stop.stopped()).await;
         }
         self.seat.0.late_members.release();
@@ -104,7 +104,7 @@ impl Inquiry {
 
     fn note_responses(&self, answered: &BTreeSet<PeerName>) {
         let late_members = &self.seat.0.late_members;
-        let has_quorum_responded = self.patience(answered) < PATIENCE;
+        let has_quorum_responded = self.time_limit(answered) < TIMEOUT;
         if has_quorum_responded {
             return late_members.release();
         }
@@ -147,7 +147,7 @@ impl Inquiry {
     /// Returns how much longer to wait for responses, given the peers that have responded. A quorum of the
     /// *other* members is enough, because it includes an honest signer of every certificate that this member
     /// has signed.
-    fn patience(&self, answered: &BTreeSet<PeerName>) -> Duration {
+    fn time_limit(&self, answered: &BTreeSet<PeerName>) -> Duration {
         let current = self.now.current();
         let committee = current.committee();
         let is_member = self.seat.0.keys.public().is_some_and(|key| committee.record().find(&key).is_some());
@@ -155,14 +155,14 @@ impl Inquiry {
         match members.filter(|member| current.config.me() != Some(*member)).count() {
             others if others + usize::from(is_member) >= committee.len() => Duration::ZERO,
             others if others >= committee.quorum() => GRACE,
-            _ => PATIENCE,
+            _ => TIMEOUT,
         }
     }
 
     /// Queries newly connected peers, and processes one response if it arrives within `tick`. Returns the
     /// processing time.
-    async fn ask_peers(&self, questions: &mut Questions, tick: Duration) -> Duration {
-        let Questions { asked, answered, open } = questions;
+    async fn ask_peers(&self, queries: &mut Queries, tick: Duration) -> Duration {
+        let Queries { asked, answered, open } = queries;
         let peers: BTreeSet<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         asked.retain(|peer| peers.contains(peer));
         answered.retain(|peer| peers.contains(peer));

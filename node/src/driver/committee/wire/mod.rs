@@ -24,7 +24,7 @@ use synod_consensus_core::committee::{Certificate, MemberIndex};
 use synod_consensus_core::{Input, Peer, Protocol};
 use synod_types::{Epoch, Height, codec};
 
-use super::catch_up::questions::Question;
+use super::catch_up::queries::Query;
 use super::changes::outlook::Outlook;
 use super::changes::{candidates, readiness};
 use super::contacts::Contacts;
@@ -113,7 +113,7 @@ pub(in crate::driver) struct Reader<T, K> {
     /// The handler for transaction gossip and mempool requests.
     pub(in crate::driver) transactions: T,
     /// Forwards peers' block and snapshot requests to the `serving` thread.
-    pub(in crate::driver) questions: Sender<(PeerName, Question, Reply)>,
+    pub(in crate::driver) queries: Sender<(PeerName, Query, Reply)>,
 }
 
 impl<T: TransactionHandler, K: Known> Reader<T, K> {
@@ -182,15 +182,15 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                 ..
             } => reply.refuse(),
             NetworkEvent::Request { from, subject: Subject::Sync, data, reply } => {
-                match Question::from_bytes(&data) {
-                    Some(Question::Stand) => {
+                match Query::from_bytes(&data) {
+                    Some(Query::Stand) => {
                         reply.send(Bytes::from(codec::encode(&stand(&self.now, &self.epochs))));
                     }
-                    Some(question) => {
+                    Some(query) => {
                         // If the queue is full, reject the request, so that the peer tries another node.
                         if let Err(
                             TrySendError::Full((.., reply)) | TrySendError::Disconnected((.., reply)),
-                        ) = self.questions.try_send((from, question, reply))
+                        ) = self.queries.try_send((from, query, reply))
                         {
                             reply.refuse();
                         }
@@ -523,7 +523,7 @@ pub(in crate::driver) fn waiting_message(batch: Vec<Bytes>) -> Bytes {
 
 /// Encodes a status announcement that prompts a peer in a later epoch to send the certificate that ended
 /// `epoch`.
-pub(in crate::driver) fn question_for_end(epoch: Epoch, height: Height) -> Vec<u8> {
+pub(in crate::driver) fn query_for_end(epoch: Epoch, height: Height) -> Vec<u8> {
     codec::encode(&Wire::Where { epoch, height })
 }
 

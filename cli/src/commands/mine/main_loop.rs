@@ -16,7 +16,7 @@ use synod_types::{Address, U256, UnixMillis};
 
 use super::earnings::Earnings;
 use super::follow::Event;
-use super::report::{self, Found, Going, Mined, NodeChanged, Stale};
+use super::report::{self, Found, Mined, MiningProgress, NodeChanged, Stale};
 use crate::client::{CallError, Node, interrupt, is_passing};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -33,7 +33,7 @@ const LINES: Duration = Duration::from_secs(5);
 const EXTRA_NONCES: u64 = 1 << 32;
 
 /// The state of the miner's main loop: the current block template and the statistics of the run.
-pub(super) struct Dig<'a> {
+pub(super) struct MiningLoop<'a> {
     context: &'a Context,
     nodes: &'a [Node],
     miner: &'a Miner,
@@ -60,7 +60,7 @@ pub(super) struct Dig<'a> {
     stale: u64,
 }
 
-impl<'a> Dig<'a> {
+impl<'a> MiningLoop<'a> {
     pub(super) fn new(context: &'a Context, nodes: &'a [Node], miner: &'a Miner, reward_to: Address) -> Self {
         let mut random = [0; 7];
         // A random start keeps miners that share a node from searching the same headers. Without randomness,
@@ -258,12 +258,12 @@ impl<'a> Dig<'a> {
         }
     }
 
-    fn going(&self, now: &Snapshot) -> Going {
+    fn going(&self, now: &Snapshot) -> MiningProgress {
         let rate = now.total_since(&self.ticked).per_second() as u64;
         let expected = self.template.as_ref().and_then(|(_, template)| expected_seconds(template, rate));
         // The network's rate comes from recent blocks, so it may not include this miner yet.
         let share = |network: u64| 100.0 * rate as f64 / network.max(rate).max(1) as f64;
-        Going {
+        MiningProgress {
             event: "progress",
             hash_rate: rate,
             hash_rates: now

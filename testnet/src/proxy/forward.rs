@@ -79,7 +79,7 @@ pub(super) async fn accept(listener: TcpListener, link: Link, links: watch::Rece
             if is_held {
                 starve(near, &link, links).await;
             } else {
-                carry(near, link, links).await;
+                forward_connection(near, link, links).await;
             }
         });
     }
@@ -102,7 +102,7 @@ async fn starve(mut near: TcpStream, link: &Link, mut links: watch::Receiver<Lin
 }
 
 /// Forwards an accepted connection to its target, until either end closes it or the link is cut.
-async fn carry(near: TcpStream, link: Arc<Link>, links: watch::Receiver<Links>) {
+async fn forward_connection(near: TcpStream, link: Arc<Link>, links: watch::Receiver<Links>) {
     let Ok(far) = connect(link.target).await else { return };
     // Disable Nagle's algorithm, so that small consensus messages are not delayed.
     let _ = (near.set_nodelay(true), far.set_nodelay(true));

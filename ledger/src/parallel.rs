@@ -2,7 +2,7 @@
 
 /// Runs two independent computations and returns both results. If `threaded` is true, `first` runs in
 /// parallel on a new thread.
-pub(crate) fn beside<A: Send, B>(
+pub(crate) fn run_both<A: Send, B>(
     threaded: bool,
     first: impl FnOnce() -> A + Send,
     second: impl FnOnce() -> B,

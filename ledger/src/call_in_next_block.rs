@@ -11,11 +11,11 @@ use synod_types::{Block, Commitment, Receipt, U256, UnixMillis, VerifiedTransact
 use synod_vm::tracer::{Limited, NoTracer, Tracer};
 use synod_vm::{Estimate, Execution, Host, Refusal, Status, Transaction, Vm};
 
-use crate::call::{At, Below, Bounds, CallError, OnParent};
+use crate::block_log::BlockHistory;
+use crate::call_at_block::{At, Below, Bounds, CallError, OnParent};
 use crate::execution::contract::for_machine;
 use crate::execution::{Draft, Parent, Proposal, Roots, execute, receipts_root, seal};
-use crate::history::BlockHistory;
-use crate::overrides::Question;
+use crate::overrides::CallQuery;
 use crate::reader::Reader;
 use crate::recent::Executed;
 use crate::state::View;
@@ -51,10 +51,10 @@ impl<H: BlockHistory> Reader<H> {
     pub fn call_next<'a>(
         &self,
         next: &Next,
-        question: impl Into<Question<'a>>,
+        query: impl Into<CallQuery<'a>>,
         bounds: &Bounds<'_>,
     ) -> Result<At<Execution>, CallError> {
-        self.call_next_traced(next, question, NoTracer, bounds).map(|(execution, NoTracer)| execution)
+        self.call_next_traced(next, query, NoTracer, bounds).map(|(execution, NoTracer)| execution)
     }
 
     /// Simulates a call like [`Self::call_next`], and records it with `tracer`. The pending transactions are
@@ -65,12 +65,12 @@ impl<H: BlockHistory> Reader<H> {
     pub fn call_next_traced<'a, T: Tracer>(
         &self,
         next: &Next,
-        question: impl Into<Question<'a>>,
+        query: impl Into<CallQuery<'a>>,
         tracer: T,
         bounds: &Bounds<'_>,
     ) -> Result<(At<Execution>, T), CallError> {
-        let question = question.into();
-        let answer = self.ask_next(next, bounds, |run, draft| run.call(draft, question, tracer))?;
+        let query = query.into();
+        let answer = self.ask_next(next, bounds, |run, draft| run.call(draft, query, tracer))?;
         let (execution, tracer) = answer.answer;
         Ok((At { height: answer.height, block_hash: answer.block_hash, answer: execution }, tracer))
     }
@@ -79,11 +79,11 @@ impl<H: BlockHistory> Reader<H> {
     pub fn estimate_next<'a>(
         &self,
         next: &Next,
-        question: impl Into<Question<'a>>,
+        query: impl Into<CallQuery<'a>>,
         bounds: &Bounds<'_>,
     ) -> Result<At<Estimate>, CallError> {
-        let question = question.into();
-        self.ask_next(next, bounds, |run, draft| run.estimate(draft, question))
+        let query = query.into();
+        self.ask_next(next, bounds, |run, draft| run.estimate(draft, query))
     }
 
     /// Calls `look` with the state after the transactions in `next`, and with the next block's VM
@@ -185,28 +185,28 @@ impl Run<'_> {
     fn call<T: Tracer>(
         &mut self,
         draft: &Draft<'_, View>,
-        question: Question<'_>,
+        query: CallQuery<'_>,
         tracer: T,
     ) -> Result<(Execution, T), CallError> {
         let mut tracer = Limited::new(tracer, self.bounds.memory_bytes, self.bounds.is_time_up);
-        let ran = question.on(&draft.host(), draft.environment(), |host, block| {
-            self.vm.call_traced(host, block, question.call, self.gas_left, &mut tracer)
+        let ran = query.on(&draft.host(), draft.environment(), |host, block| {
+            self.vm.call_traced(host, block, query.call, self.gas_left, &mut tracer)
         });
-        let execution = ran.map_err(|refusal| self.refused(question.call, refusal))?;
+        let execution = ran.map_err(|refusal| self.refused(query.call, refusal))?;
         let failure = Some(&execution).filter(|execution| execution.status != Status::Success);
-        self.check(question.call, tracer.was_stopped(), failure)?;
+        self.check(query.call, tracer.was_stopped(), failure)?;
         self.gas_left = self.gas_left.saturating_sub(execution.gas_used + execution.gas_refunded);
         Ok((execution, tracer.tracer))
     }
 
-    fn estimate(&mut self, draft: &Draft<'_, View>, question: Question<'_>) -> Result<Estimate, CallError> {
+    fn estimate(&mut self, draft: &Draft<'_, View>, query: CallQuery<'_>) -> Result<Estimate, CallError> {
         let mut tracer = Limited::new(NoTracer, self.bounds.memory_bytes, self.bounds.is_time_up);
-        let found = question.on(&draft.host(), draft.environment(), |host, block| {
-            self.vm.estimate_traced(host, block, question.call, self.gas_left, &mut tracer)
+        let found = query.on(&draft.host(), draft.environment(), |host, block| {
+            self.vm.estimate_traced(host, block, query.call, self.gas_left, &mut tracer)
         });
-        let estimate = found.map_err(|refusal| self.refused(question.call, refusal))?;
+        let estimate = found.map_err(|refusal| self.refused(query.call, refusal))?;
         let failure = if let Estimate::Fails(failure) = &estimate { Some(&**failure) } else { None };
-        self.check(question.call, tracer.was_stopped(), failure)?;
+        self.check(query.call, tracer.was_stopped(), failure)?;
         Ok(estimate)
     }
 

@@ -22,7 +22,7 @@ impl<D: Disk> SealedSegments<D> {
     /// # Errors
     /// Fails with [`LogError::WrongRepair`] if the payloads do not match the hash chain, with
     /// [`LogError::Unreadable`] if the table is also damaged, or on a disk error.
-    pub fn mend(
+    pub fn repair(
         &self,
         summary: &Summary,
         mut rebuild: impl FnMut(FrameNumber, &[Row]) -> Option<Vec<u8>>,
@@ -58,5 +58,15 @@ impl<D: Disk> SealedSegments<D> {
         }
         new.resize(summary.bytes as usize, 0);
         self.write_file(&new_name(segment), &segment_name(segment), &new).map(|()| true)
+    }
+
+    /// The former name of [`Self::repair`].
+    #[deprecated(note = "use `repair`")]
+    pub fn mend(
+        &self,
+        summary: &Summary,
+        rebuild: impl FnMut(FrameNumber, &[Row]) -> Option<Vec<u8>>,
+    ) -> Result<bool, LogError> {
+        self.repair(summary, rebuild)
     }
 }

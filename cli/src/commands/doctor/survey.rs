@@ -15,9 +15,9 @@ use crate::context::{Answering, Context};
 use crate::failure::Outcome;
 
 /// The timeout for a status request. A suspended process accepts connections but never responds.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// The grace period in which newly started nodes may connect before they are reported as disconnected.
-const ACQUAINTANCE: Duration = Duration::from_secs(3);
+const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(3);
 /// The polling interval while waiting for nodes to connect to each other.
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -28,7 +28,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 ///
 /// # Errors
 /// Fails if a node's address is invalid, or if the user presses Ctrl-C.
-pub(super) fn call(
+pub(super) fn query_all(
     context: &Context,
     answering: &Answering,
     names: &BTreeMap<String, String>,
@@ -40,7 +40,7 @@ pub(super) fn call(
         let (witnesses, denials) = ask(&nodes, &answering.status)?;
         let found = of_network(&witnesses, names, now());
         let are_apart = found.iter().any(|one| matches!(one.code.as_str(), "apart" | "one_way" | "split"));
-        if begun.elapsed() >= ACQUAINTANCE || !are_apart {
+        if begun.elapsed() >= CONNECT_GRACE_PERIOD || !are_apart {
             warnings.extend(denials);
             return Ok(witnesses);
         }
@@ -69,7 +69,7 @@ fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<(Vec<
     let told = std::thread::scope(|scope| {
         let ask = |node: &Located| {
             let node = Node::new(node.clone());
-            scope.spawn(move || node.status_within(PATIENCE))
+            scope.spawn(move || node.status_within(TIMEOUT))
         };
         let asked: Vec<_> = nodes.iter().map(|(_, node)| ask(node)).collect();
         asked.into_iter().map(|one| one.join()).collect::<Vec<_>>()

@@ -24,13 +24,13 @@ const ORDINARY_GAS: u64 = 60_000;
 /// The total time spent on expensive token calls after which unnamed tokens are limited to `ORDINARY_GAS`.
 const GENEROUS: Duration = Duration::from_secs(3);
 /// The total time spent on expensive token calls after which unnamed tokens are skipped.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum number of skipped tokens that the warning lists by address.
 const LISTED: usize = 5;
 
 /// One command's time budget for read-only calls to token contracts.
 #[derive(Debug, Default)]
-pub struct Questions(Mutex<Used>);
+pub struct QueryBudget(Mutex<Used>);
 
 #[derive(Debug, Default)]
 struct Used {
@@ -53,7 +53,7 @@ pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcom
         for ((call, at), place) in group.iter().zip(outputs) {
             let token = call.to.unwrap_or_default();
             let is_in_full = used.time < GENEROUS || session.names.title(token)?.is_some();
-            if !is_in_full && used.time >= PATIENCE {
+            if !is_in_full && used.time >= TIMEOUT {
                 used.left_out.insert(token);
                 continue;
             }
@@ -89,7 +89,7 @@ fn is_nearly(gas: u64, limit: u64) -> bool {
     gas >= limit - limit / 4
 }
 
-impl Questions {
+impl QueryBudget {
     /// Returns the number of tokens that were skipped or ran out of gas.
     pub fn left_out(&self) -> usize {
         self.used().left_out.len()

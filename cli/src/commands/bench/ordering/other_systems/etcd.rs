@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::{PATIENCE, Window, Written, failed, value};
+use super::{TIMEOUT, Window, Written, failed, value};
 use crate::commands::bench::load::network::go_on;
 use crate::failure::Outcome;
 
@@ -24,7 +24,7 @@ pub(super) fn drive(address: SocketAddr, shares: &[u32], window: Window) -> Outc
     runtime.block_on(async {
         let mut writers = JoinSet::new();
         for (share, lane) in shares.iter().zip(0_u32..) {
-            let sender = timeout(PATIENCE, connect(address)).await;
+            let sender = timeout(TIMEOUT, connect(address)).await;
             let sender = sender.unwrap_or_else(|_| Err("no response".to_owned())).map_err(broken)?;
             for _ in 0..*share {
                 writers.spawn(write(sender.clone(), address, put(&format!("synod-bench-{lane}")), window));
@@ -62,7 +62,7 @@ async fn write(
     while Instant::now() < window.to {
         let sent = Instant::now();
         sender = sender.ready().await.map_err(|error| error.to_string())?;
-        let answer = timeout(PATIENCE, one(&mut sender, address, body.clone())).await;
+        let answer = timeout(TIMEOUT, one(&mut sender, address, body.clone())).await;
         answer.unwrap_or_else(|_| Err("no response".to_owned()))?;
         written.answered(sent, window);
     }

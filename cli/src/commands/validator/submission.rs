@@ -15,8 +15,8 @@ use synod_types::genesis::Ordering;
 use synod_types::{Bytes, Epoch, U256};
 
 use super::amend::consequences::Amended;
-use super::change::Standing;
-use super::fate::{unless_pending, unless_without_effect};
+use super::change::CurrentCommittee;
+use super::change_status::{unless_pending, unless_without_effect};
 use super::mints::{SentMint, mints};
 use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
@@ -32,13 +32,13 @@ use crate::wallet::payments::engine::Wait;
 use crate::wallet::payments::record::PaymentKey;
 
 /// The grace period in which members may connect to a new member before a warning is printed.
-const ACQUAINTANCE: Duration = Duration::from_secs(10);
+const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(10);
 /// The maximum time to wait for all members to report their connections in the new epoch.
 const REPORTS: Duration = Duration::from_secs(5);
 
 /// The flags for the transaction that submits a committee change.
 #[derive(Debug, Args)]
-pub(super) struct CarryOptions {
+pub(super) struct SubmissionOptions {
     /// Account that pays the transaction fee [default on a test network: dev0]
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
@@ -75,7 +75,7 @@ struct Changed {
     assumes: Option<&'static str>,
 }
 
-impl CarryOptions {
+impl SubmissionOptions {
     /// Resumes a change that an earlier command with the same `request` submitted but did not report. Returns
     /// true if there was such a change.
     ///
@@ -86,11 +86,11 @@ impl CarryOptions {
         // Always wait for the receipt. Nothing else shows that this change, and not a competing one, started
         // the next epoch.
         self.send.waiting.wait = self.send.waiting.wait.max(Wait::Included);
-        let standing = Standing::ask(context)?;
+        let current = CurrentCommittee::ask(context)?;
         // A missing payer is reported later, after any problems with the change itself.
-        let Ok(signer) = self.signer(&standing) else { return Ok(false) };
+        let Ok(signer) = self.signer(&current) else { return Ok(false) };
         let from = signer.account().address;
-        let payment = self.send.payment(context, &standing.session, from)?.with_reference(&self.reference);
+        let payment = self.send.payment(context, &current.session, from)?.with_reference(&self.reference);
         let mut payer = payment.payer()?;
         let journal = payer.journal();
         let has_request = |key: &PaymentKey| {
@@ -103,7 +103,7 @@ impl CarryOptions {
         let is_outdated = |key: &PaymentKey| {
             let signed = journal.payment(*key).call.committee_change();
             signed.is_some_and(|signed| {
-                !mints(&signed) && standing.record.epoch.0 > signed.change.epoch.0.saturating_add(1)
+                !mints(&signed) && current.record.epoch.0 > signed.change.epoch.0.saturating_add(1)
             })
         };
         let outdated: Vec<_> = journal.unresolved().filter(has_request).filter(is_outdated).collect();
@@ -116,30 +116,30 @@ impl CarryOptions {
             return Ok(false);
         };
         let what = purpose.action.clone();
-        self.sent_mint(context, &standing)?
-            .reported(self.finish(&payment, &standing, sent, &signed, &what))
+        self.sent_mint(context, &current)?
+            .reported(self.finish(&payment, &current, sent, &signed, &what))
             .map(|()| true)
     }
 
-    fn sent_mint(&self, context: &Context, standing: &Standing) -> Outcome<SentMint> {
+    fn sent_mint(&self, context: &Context, current: &CurrentCommittee) -> Outcome<SentMint> {
         SentMint::of(
             context,
-            standing,
+            current,
             self.request.as_deref().unwrap_or_default(),
             self.reference.name.as_deref(),
         )
     }
 
     /// Submits a change that a quorum has approved, and waits until its epoch begins.
-    pub(super) fn carry(
+    pub(super) fn submit_change(
         &self,
         context: &Context,
-        standing: &Standing,
+        current: &CurrentCommittee,
         signed: &SignedChange,
         what: &str,
     ) -> Outcome<()> {
         let approvals = signed.approvals.len();
-        let needed = standing.quorum;
+        let needed = current.quorum;
         if approvals < needed {
             return Err(Failure::new(
                 Exit::Refused,
@@ -152,15 +152,15 @@ impl CarryOptions {
                  FILE",
             ));
         }
-        let signer = self.signer(standing)?;
-        if let Some(amended) = Amended::by(standing, &signed.change)? {
-            amended.demand_way_back(standing, &signer)?;
+        let signer = self.signer(current)?;
+        if let Some(amended) = Amended::by(current, &signed.change)? {
+            amended.demand_way_back(current, &signer)?;
         }
         let data = Bytes::from(signed.to_bytes());
         let to = Account { name: None, address: COMMITTEE_ADDRESS };
         let payment = self
             .send
-            .payment(context, &standing.session, signer.account().address)?
+            .payment(context, &current.session, signer.account().address)?
             .with_reference(&self.reference);
         let question = format!("Let the committee {what}?");
         let intent = Intent {
@@ -174,12 +174,12 @@ impl CarryOptions {
             question: &question,
             options: &self.send,
         };
-        let mint = self.sent_mint(context, standing)?;
+        let mint = self.sent_mint(context, current)?;
         if mints(signed) {
             // Anyone can submit a signed change, so an earlier attempt may have minted even though its
             // transaction was rejected. Check before minting again.
             for earlier in &self.rejected {
-                if let Some(outcome) = unless_without_effect(standing, earlier)? {
+                if let Some(outcome) = unless_without_effect(current, earlier)? {
                     // Record the mint, so that its reference still finds it after the payment journal closes
                     // the rejected transaction.
                     mint.write(earlier)?;
@@ -187,19 +187,19 @@ impl CarryOptions {
                 }
             }
             if !self.send.again {
-                mint.demand_no_effect(standing).or_else(|fate| mint.reported(Err(fate)))?;
+                mint.demand_no_effect(current).or_else(|change_status| mint.reported(Err(change_status)))?;
             }
             mint.write(signed)?;
         }
         let sent = payment
             .make(&intent, || Ok(gas_of(&data)))
             .map_err(|failure| explained(context, signed, failure));
-        mint.reported(sent.and_then(|sent| self.finish(&payment, standing, sent, signed, what)))
+        mint.reported(sent.and_then(|sent| self.finish(&payment, current, sent, signed, what)))
     }
 
     /// Returns the signer of the account that pays the transaction fee.
-    fn signer(&self, standing: &Standing) -> Outcome<Signer> {
-        let session = &standing.session;
+    fn signer(&self, current: &CurrentCommittee) -> Outcome<Signer> {
+        let session = &current.session;
         let from = match &self.from {
             Some(from) => from,
             None if session.network.testnet => "dev0",
@@ -217,7 +217,7 @@ impl CarryOptions {
     fn finish(
         &self,
         payment: &Payment<'_>,
-        standing: &Standing,
+        current: &CurrentCommittee,
         mut sent: Sent<'_>,
         signed: &SignedChange,
         what: &str,
@@ -230,17 +230,17 @@ impl CarryOptions {
             sent.mark_reported()?;
             let fee = "the transaction's fee was still paid";
             let failed = |message| Failure::new(Exit::Refused, "transaction_failed", message);
-            return Err(match unless_pending(&Standing::ask(context)?, signed)? {
-                Some(fate) => failed(format!("{fate}; {fee}"))
-                    .hint(fate.next_step().unwrap_or_default())
-                    .details(fate.to_json()["error"]["details"].take()),
+            return Err(match unless_pending(&CurrentCommittee::ask(context)?, signed)? {
+                Some(change_status) => failed(format!("{change_status}; {fee}"))
+                    .hint(change_status.next_step().unwrap_or_default())
+                    .details(change_status.to_json()["error"]["details"].take()),
                 None => failed(format!(
                     "the committee did not change: {}; {fee}",
                     Reason::of_ledger(&receipt.output)
                 )),
             });
         }
-        let begun = self.wait(context, standing, signed.change.epoch)?;
+        let begun = self.wait(context, current, signed.change.epoch)?;
         let changed = Changed {
             what: what.to_owned(),
             paid,
@@ -255,7 +255,7 @@ impl CarryOptions {
                 .and_then(FaultModel::assumption),
         };
         payment.report(&mut sent, &changed)?;
-        if !mints(signed) && brings_votes(&standing.record, &signed.change) {
+        if !mints(signed) && brings_votes(&current.record, &signed.change) {
             self.tell_apart(context)
         } else {
             Ok(())
@@ -264,21 +264,21 @@ impl CarryOptions {
 
     /// Warns about members that are still disconnected after they have had time to dial a new member.
     fn tell_apart(&self, context: &Context) -> Outcome<()> {
-        let patience = ACQUAINTANCE.min(Duration::from_secs(self.send.waiting.timeout));
+        let time_limit = CONNECT_GRACE_PERIOD.min(Duration::from_secs(self.send.waiting.timeout));
         let ask = || context.session()?.node.validators().settle();
         let progress = context.output.progress("checking the connections between members");
-        let apart = members_that_stay_apart(ask, patience, REPORTS)?;
+        let apart = members_that_stay_apart(ask, time_limit, REPORTS)?;
         drop(progress);
         apart.iter().for_each(|pair| context.output.warning(pair));
         Ok(())
     }
 
     /// Waits until the epoch after `ending` has started, and returns the new committee.
-    fn wait(&self, context: &Context, standing: &Standing, ending: Epoch) -> Outcome<CommitteeView> {
+    fn wait(&self, context: &Context, current: &CurrentCommittee, ending: Epoch) -> Outcome<CommitteeView> {
         let _progress = context.output.progress("waiting for the next epoch");
         let until = Instant::now() + Duration::from_secs(self.send.waiting.timeout);
         loop {
-            let asked = standing.session.node.checked_validators().settle();
+            let asked = current.session.node.checked_validators().settle();
             let Checked { value: view, check } = asked.map_err(Failure::with_payment_in_flight)?;
             if view.epoch > ending.0 && !matches!(check, Check::Unproven(_)) {
                 return Ok(view);
@@ -302,8 +302,8 @@ fn explained(context: &Context, signed: &SignedChange, failure: Failure) -> Fail
     if failure.exit() != Exit::Refused {
         return failure;
     }
-    let fate = Standing::ask(context).and_then(|standing| unless_pending(&standing, signed));
-    fate.ok().flatten().unwrap_or(failure)
+    let change_status = CurrentCommittee::ask(context).and_then(|current| unless_pending(&current, signed));
+    change_status.ok().flatten().unwrap_or(failure)
 }
 
 /// Returns true if the change adds a new member or a new incarnation of an existing member.

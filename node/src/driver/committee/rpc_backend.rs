@@ -24,7 +24,7 @@ use crate::rpc::types::{
 };
 
 /// The committee-specific part of the RPC backend.
-pub(in crate::driver) struct CommitteeSide {
+pub(in crate::driver) struct CommitteeBackend {
     pub(in crate::driver) now: Now,
     pub(in crate::driver) seat: OwnSeat,
     pub(in crate::driver) contacts: Contacts,
@@ -37,11 +37,11 @@ pub(in crate::driver) struct CommitteeSide {
     pub(in crate::driver) readiness: Readiness,
 }
 
-impl CommitteeSide {
+impl CommitteeBackend {
     /// Returns the certificate for exactly this height, waiting up to the given timeout. New blocks are
     /// normally certified within milliseconds.
-    pub(in crate::driver) fn of_block(&self, height: Height, patience: Duration) -> Option<Certificate> {
-        let certificate = self.certificates.wait_for(height, Instant::now() + patience)?;
+    pub(in crate::driver) fn of_block(&self, height: Height, time_limit: Duration) -> Option<Certificate> {
+        let certificate = self.certificates.wait_for(height, Instant::now() + time_limit)?;
         Some(certificate).filter(|certificate| certificate.statement.height == height)
     }
 

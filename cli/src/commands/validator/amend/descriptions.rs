@@ -6,17 +6,17 @@ use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::rules::{Amendment, Role, Setting, Who};
 
-use crate::commands::validator::change::Standing;
+use crate::commands::validator::change::CurrentCommittee;
 use crate::rules::value;
 
 /// Describes how the amendments would change the current `rules`. The text completes the prompt "Let the
 /// committee …".
 pub(in crate::commands::validator) fn of(
-    standing: &Standing,
+    current: &CurrentCommittee,
     rules: &RulesView,
     amendments: &[Amendment],
 ) -> String {
-    let account = |address: &Address| match standing.session.names.title(*address) {
+    let account = |address: &Address| match current.session.names.title(*address) {
         Ok(Some(name)) => format!("{name} ({})", format_address(address)),
         _ => format_address(address),
     };

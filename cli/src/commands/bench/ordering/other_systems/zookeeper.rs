@@ -9,7 +9,7 @@ use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Instant;
 
-use super::{PATIENCE, Window, Written, failed, value};
+use super::{TIMEOUT, Window, Written, failed, value};
 use crate::commands::bench::load::network::go_on;
 use crate::commands::bench::load::step::sleep_until;
 use crate::failure::Outcome;
@@ -55,9 +55,9 @@ impl Packet {
 
 impl Session {
     fn open(address: SocketAddr) -> io::Result<Self> {
-        let stream = TcpStream::connect_timeout(&address, PATIENCE)?;
+        let stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
         let mut session = Self { stream, number: 0 };
         // The fields: version, last zxid seen, timeout, session, password.
         session.write(Packet::default().int(0).long(0).int(SESSION_MS).long(0).buffer(&[0; 16]))?;

@@ -25,11 +25,11 @@ use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
 /// The timeout for a response from etcd or ZooKeeper.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The etcd and ZooKeeper clusters to measure for comparison.
 #[derive(Debug, Args)]
-pub(super) struct Beside {
+pub(super) struct OtherSystems {
     /// Also measure the etcd cluster with these client addresses, leader first
     #[arg(long, value_name = "IP:PORT", value_delimiter = ',', requires = "all")]
     etcd: Vec<SocketAddr>,
@@ -40,14 +40,14 @@ pub(super) struct Beside {
 
 /// The measurements of one comparison system, either etcd or ZooKeeper.
 #[derive(Serialize)]
-pub(super) struct BesideResult {
+pub(super) struct OtherSystemResult {
     name: &'static str,
     members: usize,
-    steps: Vec<BesideStep>,
+    steps: Vec<OtherSystemStep>,
 }
 
 #[derive(Serialize)]
-struct BesideStep {
+struct OtherSystemStep {
     in_flight: u32,
     committed_per_second: f64,
     /// The time from sending a write until its acknowledgement, in microseconds.
@@ -76,14 +76,14 @@ impl Written {
 /// per connection: the number of payloads to keep in flight on it.
 type Drive = fn(SocketAddr, &[u32], Window) -> Outcome<Vec<Written>>;
 
-impl Beside {
+impl OtherSystems {
     /// Measures each comparison system whose addresses the user specified.
     pub(super) fn measure(
         &self,
         in_flight: &[u32],
         steady: Duration,
         progress: &Progress,
-    ) -> Outcome<Vec<BesideResult>> {
+    ) -> Outcome<Vec<OtherSystemResult>> {
         let all: [(_, &[SocketAddr], Drive); 2] = [
             ("etcd", &self.etcd, etcd::drive as Drive),
             ("zookeeper", &self.zookeeper, zookeeper::drive as Drive),
@@ -96,13 +96,13 @@ impl Beside {
                 progress.say(format!("{name}: {number} payloads in flight"));
                 steps.push(step(*first, *number, steady, drive)?);
             }
-            results.push(BesideResult { name, members: addresses.len(), steps });
+            results.push(OtherSystemResult { name, members: addresses.len(), steps });
         }
         Ok(results)
     }
 }
 
-fn step(address: SocketAddr, in_flight: u32, steady: Duration, drive: Drive) -> Outcome<BesideStep> {
+fn step(address: SocketAddr, in_flight: u32, steady: Duration, drive: Drive) -> Outcome<OtherSystemStep> {
     let begun = Instant::now() + Duration::from_millis(100);
     let from = begun + (steady / 4).min(Duration::from_secs(2));
     let window = Window { begun, from, to: from + steady };
@@ -111,7 +111,7 @@ fn step(address: SocketAddr, in_flight: u32, steady: Duration, drive: Drive) -> 
         (0..lanes).map(|lane| in_flight / lanes + u32::from(lane < in_flight % lanes)).collect();
     let written = drive(address, &shares, window)?;
     let acknowledged: u64 = written.iter().map(|one| one.steady).sum();
-    Ok(BesideStep {
+    Ok(OtherSystemStep {
         in_flight,
         committed_per_second: acknowledged as f64 / steady.as_secs_f64(),
         final_after: Percentiles::of(written.into_iter().flat_map(|one| one.times).collect()).into(),
@@ -122,12 +122,12 @@ fn failed(name: &str, address: SocketAddr, problem: impl std::fmt::Display) -> F
     Failure::failed("bench", format!("{name} at {address}: {problem}"))
 }
 
-impl BesideResult {
+impl OtherSystemResult {
     /// Formats this system's rows of the results table.
     pub(super) fn rows(&self) -> String {
         let mut text = String::new();
         let ms = |micros: u128| micros as f64 / 1e3;
-        for BesideStep { in_flight, committed_per_second, final_after } in &self.steps {
+        for OtherSystemStep { in_flight, committed_per_second, final_after } in &self.steps {
             // Writing to a String cannot fail.
             let _ = writeln!(
                 text,
@@ -145,7 +145,7 @@ impl BesideResult {
     /// Returns this system's series for the chart.
     pub(super) fn series(&self) -> chart::Series {
         let ms = |micros: u128| micros as f64 / 1e3;
-        let point = |step: &BesideStep| chart::Point {
+        let point = |step: &OtherSystemStep| chart::Point {
             step: step.in_flight,
             per_second: step.committed_per_second,
             p50_ms: ms(step.final_after.p50),
@@ -158,7 +158,7 @@ impl BesideResult {
 
 /// Compares each protocol with the better of etcd and ZooKeeper: throughput at the highest load, and latency
 /// at the lowest load.
-pub(super) fn ratios(orderings: &[OrderingResult], beside: &[BesideResult]) -> String {
+pub(super) fn ratios(orderings: &[OrderingResult], beside: &[OtherSystemResult]) -> String {
     let mut text = String::new();
     let steps = || beside.iter().flat_map(|one| one.steps.iter().map(move |step| (one.name, step)));
     let by_rate = |at: u32| {

@@ -15,10 +15,10 @@ const ANSWER_LIMIT: usize = 512 * 1024;
 /// The maximum number of members in a committee.
 const MEMBERS: usize = 64;
 /// The timeout for a peer's response.
-pub(in crate::driver) const PATIENCE: Duration = Duration::from_secs(4);
+pub(in crate::driver) const TIMEOUT: Duration = Duration::from_secs(4);
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(in crate::driver) enum Question {
+pub(in crate::driver) enum Query {
     /// Requests the peer's usable validator keys. The response is a `Candidate`.
     Keys,
     /// Requests the newest certificate that each member has signed. The response is a list of certificates.
@@ -32,7 +32,7 @@ pub(in crate::driver) enum Question {
 
 /// Requests the newest certificate that each member has signed. The caller must verify the certificates.
 pub(super) async fn ask_signed(network: &Network, peer: PeerName) -> Result<Vec<Certificate>, RequestError> {
-    let mut certificates: Vec<Certificate> = ask(network, peer, Question::Signed).await?;
+    let mut certificates: Vec<Certificate> = ask(network, peer, Query::Signed).await?;
     certificates.truncate(MEMBERS);
     Ok(certificates)
 }
@@ -40,10 +40,10 @@ pub(super) async fn ask_signed(network: &Network, peer: PeerName) -> Result<Vec<
 pub(in crate::driver) async fn ask<T: Serialize + DeserializeOwned>(
     network: &Network,
     peer: PeerName,
-    question: Question,
+    query: Query,
 ) -> Result<T, RequestError> {
-    let subject = if matches!(question, Question::Seats) { Subject::Seats } else { Subject::Membership };
-    let asking = network.request_about(peer, subject, codec::encode(&question).into());
-    let answer = tokio::time::timeout(PATIENCE, asking).await.unwrap_or(Err(RequestError::TimedOut))?;
+    let subject = if matches!(query, Query::Seats) { Subject::Seats } else { Subject::Membership };
+    let asking = network.request_about(peer, subject, codec::encode(&query).into());
+    let answer = tokio::time::timeout(TIMEOUT, asking).await.unwrap_or(Err(RequestError::TimedOut))?;
     codec::decode::<T, ANSWER_LIMIT>(&answer).map_err(|error| RequestError::Broken(error.to_string()))
 }

@@ -12,7 +12,7 @@ use synod_vm::fork::Fork;
 use super::Paying;
 use crate::client::batch::BATCH;
 use crate::client::{CallError, Settle, refused_locally};
-use crate::commands::wallet::trial::{payment_gas, request_for, token_gas, token_warning};
+use crate::commands::wallet::dry_run::{payment_gas, request_for, token_gas, token_warning};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::table::{Faults, ranges};
 use crate::wallet::draft::no_expiry;

@@ -2,16 +2,16 @@
 //!
 //! These operations run on the state of a given block, on the reader's own thread, within the gas, memory and
 //! time limits in [`Bounds`]. A call at a block sees the state after that block, together with that block's
-//! number, time and fees. In contrast, [`crate::trial`] runs a call as if it were in the next block.
+//! number, time and fees. In contrast, [`crate::call_in_next_block`] runs a call as if it were in the next block.
 
 use synod_types::{B256, BlockHash, Bytes, Height, TransactionId, U256};
 use synod_vm::tracer::{Limited, NoTracer, Tracer};
 use synod_vm::{Estimate, Execution, Host, Refusal, Vm};
 
+use crate::block_log::BlockHistory;
 use crate::execution::contract::{BlockHost, environment};
 use crate::execution::{self, Ancestors, BLOCK_HASHES, LeftOut, Parent, Traced};
-use crate::history::BlockHistory;
-use crate::overrides::Question;
+use crate::overrides::CallQuery;
 use crate::reader::{NoState, Reader};
 use crate::recent::{Executed, Recent};
 use crate::state::{DiffBuilder, StateRead};
@@ -117,10 +117,10 @@ impl<H: BlockHistory> Reader<H> {
     pub fn call<'a>(
         &self,
         at: Height,
-        question: impl Into<Question<'a>>,
+        query: impl Into<CallQuery<'a>>,
         bounds: &Bounds<'_>,
     ) -> Result<At<Execution>, CallError> {
-        self.call_traced(at, question, NoTracer, bounds).map(|(execution, NoTracer)| execution)
+        self.call_traced(at, query, NoTracer, bounds).map(|(execution, NoTracer)| execution)
     }
 
     /// Executes a read-only call like [`Self::call`], and records it with `tracer`.
@@ -130,13 +130,13 @@ impl<H: BlockHistory> Reader<H> {
     pub fn call_traced<'a, T: Tracer>(
         &self,
         at: Height,
-        question: impl Into<Question<'a>>,
+        query: impl Into<CallQuery<'a>>,
         tracer: T,
         bounds: &Bounds<'_>,
     ) -> Result<(At<Execution>, T), CallError> {
-        let question = question.into();
-        self.ask(at, question, tracer, bounds, |host, block, tracer| {
-            Vm::new().call_traced(host, block, question.call, bounds.gas, tracer)
+        let query = query.into();
+        self.ask(at, query, tracer, bounds, |host, block, tracer| {
+            Vm::new().call_traced(host, block, query.call, bounds.gas, tracer)
         })
     }
 
@@ -144,12 +144,12 @@ impl<H: BlockHistory> Reader<H> {
     pub fn estimate<'a>(
         &self,
         at: Height,
-        question: impl Into<Question<'a>>,
+        query: impl Into<CallQuery<'a>>,
         bounds: &Bounds<'_>,
     ) -> Result<At<Estimate>, CallError> {
-        let question = question.into();
-        let found = self.ask(at, question, NoTracer, bounds, |host, block, tracer| {
-            Vm::new().estimate_traced(host, block, question.call, bounds.gas, tracer)
+        let query = query.into();
+        let found = self.ask(at, query, NoTracer, bounds, |host, block, tracer| {
+            Vm::new().estimate_traced(host, block, query.call, bounds.gas, tracer)
         });
         found.map(|(estimate, NoTracer)| estimate)
     }
@@ -157,7 +157,7 @@ impl<H: BlockHistory> Reader<H> {
     fn ask<A, T: Tracer>(
         &self,
         at: Height,
-        question: Question<'_>,
+        query: CallQuery<'_>,
         tracer: T,
         bounds: &Bounds<'_>,
         run: impl FnOnce(&dyn Host, &synod_vm::Block, &mut Limited<'_, T>) -> Result<A, Refusal>,
@@ -167,8 +167,8 @@ impl<H: BlockHistory> Reader<H> {
         let changes = DiffBuilder::new(&block.view);
         let host = BlockHost::new(&changes, &below).with(rules.permissions);
         let mut tracer = Limited::new(tracer, bounds.memory_bytes, bounds.is_time_up);
-        let answer = question
-            .on(&host, &environment_of(&rules, &block), |host, block| run(host, block, &mut tracer))?;
+        let answer =
+            query.on(&host, &environment_of(&rules, &block), |host, block| run(host, block, &mut tracer))?;
         if tracer.was_stopped() {
             return Err(CallError::Stopped);
         }

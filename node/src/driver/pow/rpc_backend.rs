@@ -34,7 +34,7 @@ const NEW_TIP: Duration = Duration::from_millis(1_500);
 const TAKING: Duration = Duration::from_secs(8);
 
 /// The mining-specific part of the RPC backend.
-pub(in crate::driver) struct MiningSide {
+pub(in crate::driver) struct MiningBackend {
     /// Sends solved blocks to the ordering thread.
     pub(in crate::driver) answers: Sender<Input<ProofOfWork>>,
     /// Sends commands to the ledger's thread.
@@ -48,7 +48,7 @@ pub(in crate::driver) struct MiningSide {
     pub(in crate::driver) reorganisations: Arc<Reorganisations>,
 }
 
-impl MiningSide {
+impl MiningBackend {
     /// Returns a template for an external miner. If `wait_for_change_of` names a template, first long-polls
     /// until that template is outdated.
     pub(in crate::driver) async fn template(

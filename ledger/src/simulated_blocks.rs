@@ -7,7 +7,7 @@ use synod_types::{B256, U256};
 use synod_vm::tracer::{Limited, TransferTracer};
 use synod_vm::{Block, Execution, Host, Refusal, Transaction, Vm};
 
-use crate::call::{Bounds, CallError};
+use crate::call_at_block::{Bounds, CallError};
 use crate::overrides::{BlockOverride, Overridden, Overrides};
 
 /// The maximum number of blocks in one simulation, including the empty blocks that fill gaps between

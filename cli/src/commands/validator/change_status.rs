@@ -11,14 +11,14 @@ use synod_types::committee::{
 };
 use synod_types::{Epoch, Height};
 
-use super::change::Standing;
+use super::change::CurrentCommittee;
 use crate::client::{Node, Settle};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::effect::change_made_by;
 
 /// The outcome of a signed committee change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Fate {
+enum ChangeStatus {
     /// The change's epoch is still current, so the change can still be submitted.
     Pending,
     /// The change took effect in the block at this height.
@@ -42,16 +42,19 @@ enum Fate {
 ///
 /// # Errors
 /// Fails if the node does not respond.
-pub(super) fn unless_pending(standing: &Standing, signed: &SignedChange) -> Outcome<Option<Failure>> {
-    Ok(failure(ask(standing, signed)?, signed.change.epoch))
+pub(super) fn unless_pending(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<Option<Failure>> {
+    Ok(failure(ask(current, signed)?, signed.change.epoch))
 }
 
 /// Returns `None` if the change has certainly had no effect: it is pending, or it is void and no other change
 /// repeated it. Otherwise returns an error value that explains the outcome.
-pub(super) fn unless_without_effect(standing: &Standing, signed: &SignedChange) -> Outcome<Option<Failure>> {
-    Ok(match ask(standing, signed)? {
-        Fate::Void { repeated: None, .. } => None,
-        fate => failure(fate, signed.change.epoch),
+pub(super) fn unless_without_effect(
+    current: &CurrentCommittee,
+    signed: &SignedChange,
+) -> Outcome<Option<Failure>> {
+    Ok(match ask(current, signed)? {
+        ChangeStatus::Void { repeated: None, .. } => None,
+        change_status => failure(change_status, signed.change.epoch),
     })
 }
 
@@ -62,22 +65,22 @@ pub(super) fn is_made(failure: &Failure) -> bool {
         && failure.to_json()["error"]["details"]["state"] == "made"
 }
 
-fn failure(fate: Fate, epoch: Epoch) -> Option<Failure> {
-    let (state, height, message, hint) = match fate {
-        Fate::Pending => return None,
-        Fate::Made(at) => (
+fn failure(change_status: ChangeStatus, epoch: Epoch) -> Option<Failure> {
+    let (state, height, message, hint) = match change_status {
+        ChangeStatus::Pending => return None,
+        ChangeStatus::Made(at) => (
             "made",
             Some(at),
             format!("this change was made already, in block {at}"),
             "nothing is left to do",
         ),
-        Fate::Void { at, repeated: Some(later) } => (
+        ChangeStatus::Void { at, repeated: Some(later) } => (
             "void",
             Some(at),
             format!("this change is void, but an equal one took effect in block {later}"),
             "nothing is left to do, unless you want to apply the change twice",
         ),
-        Fate::Void { at, repeated: None } => (
+        ChangeStatus::Void { at, repeated: None } => (
             "void",
             Some(at),
             format!(
@@ -85,7 +88,7 @@ fn failure(fate: Fate, epoch: Epoch) -> Option<Failure> {
             ),
             "if you still want the change, make it again by repeating the command that created it",
         ),
-        Fate::Pruned => (
+        ChangeStatus::Pruned => (
             "unknown",
             None,
             format!(
@@ -95,14 +98,14 @@ fn failure(fate: Fate, epoch: Epoch) -> Option<Failure> {
             "before you repeat the change, use --rpc to query a node that has all blocks, or check \
              `synod chain rules`",
         ),
-        Fate::Stale => (
+        ChangeStatus::Stale => (
             "unknown",
             None,
             "this change had no effect, but the node is behind, so an equal one may have taken effect since"
                 .to_owned(),
             "before you repeat the change, query another node with --rpc",
         ),
-        Fate::Foreign => (
+        ChangeStatus::Foreign => (
             "unknown",
             None,
             "no member of this network has signed this change, so it may be pending or in effect on \
@@ -110,7 +113,7 @@ fn failure(fate: Fate, epoch: Epoch) -> Option<Failure> {
                 .to_owned(),
             "use --rpc to query a node of the network that the change was signed for",
         ),
-        Fate::Ahead(present) => (
+        ChangeStatus::Ahead(present) => (
             "unknown",
             None,
             format!("this change ends epoch {epoch}, and the node is in epoch {present}"),
@@ -126,26 +129,30 @@ fn failure(fate: Fate, epoch: Epoch) -> Option<Failure> {
 ///
 /// The members of the change's epoch are no longer known, so each signature is checked against the current
 /// members and the members that the change lists.
-pub(super) fn is_foreign(standing: &Standing, signed: &SignedChange) -> bool {
+pub(super) fn is_foreign(current: &CurrentCommittee, signed: &SignedChange) -> bool {
     let is_for_this = |approval: &Approval| {
         let alone = SignedChange {
             change: signed.change.clone(),
             approvals: vec![Approval { member: 0, ..*approval }],
         };
-        standing.record.members.iter().chain(signed.change.members.iter().take(MEMBERS_LIMIT)).any(|member| {
-            let record = EpochRecord { members: vec![member.clone()], ..standing.record.clone() };
-            alone.check_approvals(&record, standing.genesis()).is_ok()
+        current.record.members.iter().chain(signed.change.members.iter().take(MEMBERS_LIMIT)).any(|member| {
+            let record = EpochRecord { members: vec![member.clone()], ..current.record.clone() };
+            alone.check_approvals(&record, current.genesis()).is_ok()
         })
     };
     !signed.approvals.is_empty() && !signed.approvals.iter().take(MEMBERS_LIMIT).any(is_for_this)
 }
 
-fn ask(standing: &Standing, signed: &SignedChange) -> Outcome<Fate> {
+fn ask(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<ChangeStatus> {
     let change = &signed.change;
-    let node = &standing.session.node;
-    let present = &standing.record;
+    let node = &current.session.node;
+    let present = &current.record;
     if change.epoch >= present.epoch {
-        return Ok(if change.epoch == present.epoch { Fate::Pending } else { Fate::Ahead(present.epoch) });
+        return Ok(if change.epoch == present.epoch {
+            ChangeStatus::Pending
+        } else {
+            ChangeStatus::Ahead(present.epoch)
+        });
     }
     let pruned = node.status().settle()?.base_height;
     let mut at = present.base;
@@ -159,23 +166,23 @@ fn ask(standing: &Standing, signed: &SignedChange) -> Outcome<Fate> {
         }
         let (position, Some(made)) = (block.commitment.position, made_in(node, &block)?) else { break };
         if made == *change {
-            return Ok(Fate::Made(at));
+            return Ok(ChangeStatus::Made(at));
         }
         if !change.amendments().is_empty() && made.amendments() == change.amendments() {
             repeated = Some(at);
         }
         if position.epoch <= change.epoch {
-            return Ok(if is_foreign(standing, signed) {
-                Fate::Foreign
+            return Ok(if is_foreign(current, signed) {
+                ChangeStatus::Foreign
             } else if repeated.is_none() && node.has_proven_beyond(present.epoch) {
-                Fate::Stale
+                ChangeStatus::Stale
             } else {
-                Fate::Void { at, repeated }
+                ChangeStatus::Void { at, repeated }
             });
         }
         at = Height(at.0.saturating_sub(position.slot.0.max(1)));
     }
-    Ok(Fate::Pruned)
+    Ok(ChangeStatus::Pruned)
 }
 
 /// Returns the committee change that took effect in `block`, which is the last block of an epoch.

@@ -14,7 +14,7 @@ pub(in crate::driver) const ANSWER_LIMIT: usize = 8 * 1024 * 1024;
 
 /// A request to a peer for chain data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::driver) enum Question {
+pub(in crate::driver) enum Query {
     /// Requests consecutive block headers, ending at height `end`.
     Headers {
         /// The height of the last requested header.
@@ -40,7 +40,7 @@ pub(in crate::driver) enum Question {
     Stand,
 }
 
-impl Question {
+impl Query {
     pub(in crate::driver) fn from_bytes(bytes: &[u8]) -> Option<Self> {
         codec::decode::<Self, 64>(bytes).ok()
     }
@@ -74,9 +74,9 @@ pub(in crate::driver) fn ask(
     network: &Network,
     runtime: &Handle,
     peer: PeerName,
-    question: Question,
+    query: Query,
 ) -> Option<Answer> {
-    match runtime.block_on(network.request(peer, Bytes::from(codec::encode(&question)))) {
+    match runtime.block_on(network.request(peer, Bytes::from(codec::encode(&query)))) {
         Ok(answer) => {
             let answer = Answer::from_bytes(&answer);
             if answer.is_none() {
