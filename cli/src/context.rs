@@ -266,6 +266,10 @@ impl Context {
         let (node, status) = self.first_answer()?;
         let Answering { node, mut status, .. } =
             self.prefer_pinned(Answering { node, status, own_genesis: None })?;
+        if status.may_be_on_own_branch() && (!status.testnet || status.isolation().is_some()) {
+            let warning = "this node has no peer that confirms its newest blocks, so even settled blocks may be dropped";
+            node.warn(warning.to_owned());
+        }
         let (node, unpinned) = match self.pinned() {
             _ if self.checking == Checking::Off => (node, None),
             Some(hash) if hash == status.genesis_hash => (self.start_checks(node, &mut status)?, None),

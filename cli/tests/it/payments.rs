@@ -708,3 +708,31 @@ fn the_next_wallet_command_reports_lost_blocks_and_rewards_once() {
         assert!(second.code == 0 && !second.stderr.contains("reorganisation"), "{}", second.stderr);
     }
 }
+
+#[test]
+fn a_reconnected_node_settles_nothing_before_it_has_caught_up() {
+    let node = FakeNode::of(genesis(false, 1));
+    node.begin_reconnecting();
+    let home = Home::beside(&node);
+    home.run(&["wallet", "new", "--json", "alice"]).json();
+    let send = ["wallet", "send", "--json", "--from", "alice", "--to", "alice", "1", "--reference", "rent"];
+    let paid = home.run(&send).json();
+    node.mine(100);
+    let stopped = home.run(&with(&send, &["--wait", "final", "--timeout", "1"])).error(5);
+    assert_eq!(stopped["details"]["reason"], "isolated");
+    let shown = home.run(&["chain", "tx", "--json", paid["id"].as_str().unwrap()]).json();
+    assert!(shown["warnings"].to_string().contains("no peer"), "{shown}");
+}
+
+#[test]
+fn a_settled_payment_that_a_reorganisation_dropped_can_be_cancelled() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    let send = with(&SEND, &["--reference", "rent"]);
+    home.run(&send).json();
+    node.mine(100);
+    let paid = home.run(&with(&send, &["--wait", "final"])).json();
+    node.reorganise_everything();
+    home.run(&["wallet", "cancel", "--json", paid["id"].as_str().unwrap()]).json();
+    assert_eq!(node.payments(), [(0, 0)]);
+}

@@ -58,6 +58,8 @@ struct State {
     submissions: usize,
     solved: usize,
     is_isolated: bool,
+    /// True if the node has one peer, whose heavier branch it has not fetched yet.
+    is_reconnecting: bool,
     reorganisations: Vec<synod_api::types::ReorganisationView>,
 }
 
@@ -67,6 +69,11 @@ pub struct FakeNode {
 }
 
 impl FakeNode {
+    /// From now on, the node reports a peer with which it has not caught up.
+    pub fn begin_reconnecting(&self) {
+        self.with(|state| state.is_reconnecting = true);
+    }
+
     /// Adds a reorganisation to the node's status.
     pub fn report_reorganisation(&self, dropped: synod_api::types::ReorganisationView) {
         self.with(|state| state.reorganisations.insert(0, dropped));
@@ -579,7 +586,7 @@ impl State {
             chain_id: genesis.chain_id,
             genesis_hash: genesis.hash(),
             ordering: "pow".to_owned(),
-            facts: std::collections::BTreeMap::new(),
+            facts: [("caught_up_with_peers".to_owned(), "0".to_owned())].into(),
             waits_for: String::new(),
             testnet: genesis.testnet,
             peer_id: "12D3KooW".to_owned(),
@@ -600,7 +607,7 @@ impl State {
             settled_reversals: 0,
             base_fee: GWEI,
             work: U256::from(1),
-            peers: 0,
+            peers: self.is_reconnecting.into(),
             configured_peers: self.is_isolated.into(),
             isolated: self.is_isolated,
             reorganisations: self.reorganisations.clone(),

@@ -179,6 +179,10 @@ impl Replacement {
             payment.print_receipt(&mut sent)?;
             return Err(failure);
         }
+        if status == Status::Pending && failure.exit() == Exit::Refused {
+            let warning = format!("the payment is not cancelled, and can still be executed: {}", self.id);
+            payment.session.node.warn(warning);
+        }
         let needs_decision = matches!(status, Status::Ambiguous(_) | Status::Unknown);
         let error = PaymentError::of_status(journal, original).filter(|_| needs_decision);
         Err(error.map_or(failure, |error| Rerun::Replaces.explain(error)))

@@ -51,6 +51,10 @@ impl Diagnosis {
             let reason = "the node has no peer, so the rest of the network has not confirmed the payment";
             return Self::new("isolated", reason, Remedy::CheckNetwork);
         }
+        if !status.testnet && status.may_be_on_own_branch() {
+            let reason = "the node has not caught up with any peer, so the network has not confirmed the payment";
+            return Self::new("isolated", reason, Remedy::CheckNetwork);
+        }
         let queue = || {
             let sender = transaction.sender;
             let account = node.account(sender).ok()?;

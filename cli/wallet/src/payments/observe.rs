@@ -37,7 +37,7 @@ pub(super) struct Report {
     pub(super) receipts: Vec<Checked<TransactionStatusView>>,
     /// Why a claim of the node is not proven.
     pub(super) unproven: Option<String>,
-    /// True if the node is isolated, so that none of its blocks counts as settled.
+    /// True if the node is isolated or has only just reconnected, so that none of its blocks counts as settled.
     pub(super) is_isolated: bool,
 }
 
@@ -335,7 +335,7 @@ impl Observer<'_> {
             return Ok(true);
         }
         let status = self.status()?;
-        Ok(has_committee(status) || status.testnet || status.isolation().is_none())
+        Ok(status.testnet || !status.may_be_on_own_branch())
     }
 
     fn status(&mut self) -> Result<&StatusView, CallError> {

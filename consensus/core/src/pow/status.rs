@@ -83,6 +83,7 @@ impl ProofOfWork {
             facts: vec![
                 ("work", tip.work.0.to_string()),
                 ("peers", self.peers.len().to_string()),
+                ("caught_up_with_peers", self.caught_up_with_peers().to_string()),
                 ("side_headers", side.to_string()),
                 ("orphans", orphans.to_string()),
                 ("condemned", condemned.to_string()),
@@ -91,6 +92,12 @@ impl ProofOfWork {
                 ("clock_ahead_seconds", self.clock_ahead_seconds().unwrap_or_default().to_string()),
             ],
         }
+    }
+
+    /// Returns the number of peers that have advertised a tip with no more work than the executed chain has.
+    fn caught_up_with_peers(&self) -> usize {
+        let work = self.tree.tip().work;
+        self.peers.values().filter(|peer| peer.claim.is_some_and(|claim| claim.work <= work)).count()
     }
 
     fn best_header_height(&self) -> u64 {

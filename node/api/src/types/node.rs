@@ -149,6 +149,13 @@ impl StatusView {
         })
     }
 
+    /// Returns true if a proof-of-work node's settled blocks may be on a branch that only this node has. That is the
+    /// case while the node is isolated, and after a reconnection until it has caught up with at least one peer.
+    pub fn may_be_on_own_branch(&self) -> bool {
+        let has_caught_up = self.facts.get("caught_up_with_peers").is_none_or(|count| count != "0");
+        self.ordering == Ordering::Pow.name() && (self.isolation().is_some() || self.peers > 0 && !has_caught_up)
+    }
+
     /// Returns how far a test network's time was moved forward, in milliseconds.
     pub fn ahead_ms(&self) -> u64 {
         self.test_time.map_or(0, |time| time.ahead_ms)

@@ -103,7 +103,12 @@ impl Engine {
             journal.edit(nonce, |slot| {
                 for key in slot.keys() {
                     let status = slot.status(key.index);
-                    if status.allows_retry() {
+                    // A cancellation joins its slot before the first observation, while the dropped block still
+                    // seems to hold the nonce. The user has just asked for this transaction, so it stays on offer.
+                    let is_just_given = !self.has_observed
+                        && slot.payments[key.index].origin.is_none()
+                        && self.active.get(&key).is_some_and(|index| self.jobs[*index].is_signed());
+                    if status.allows_retry() && !is_just_given {
                         // The request may have another nonce by now, so this transaction is never submitted again.
                         slot.payments[key.index].ending = Some(Ending::Withdrawn);
                     } else if status.inclusion().is_some() && !node_is_behind {
