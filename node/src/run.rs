@@ -219,11 +219,19 @@ fn runtime() -> std::io::Result<Runtime> {
 struct Signals {
     terminate: Signal,
     interrupt: Signal,
+    /// The signal of a closed terminal, or `None` if the process may be running under `nohup`.
+    hangup: Option<Signal>,
 }
 
 impl Signals {
     fn new() -> std::io::Result<Self> {
-        Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
+        let hangup =
+            if is_hangup_ignored() == Some(false) { Some(signal(SignalKind::hangup())?) } else { None };
+        Ok(Self {
+            hangup,
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+        })
     }
 
     /// Waits for the next signal, and returns its conventional exit code (128 plus the signal number).
@@ -231,6 +239,20 @@ impl Signals {
         tokio::select! {
             _ = self.terminate.recv() => 128 + SignalKind::terminate().as_raw_value(),
             _ = self.interrupt.recv() => 128 + SignalKind::interrupt().as_raw_value(),
+            Some(()) = async { self.hangup.as_mut()?.recv().await } => {
+                // Both the shell and the kernel send this signal, and a second one must not abort the shutdown.
+                self.hangup = None;
+                128 + SignalKind::hangup().as_raw_value()
+            }
         }
     }
+}
+
+/// Returns whether this process ignores SIGHUP, as it does under `nohup`, or `None` if the system does not say.
+#[doc(hidden)]
+pub fn is_hangup_ignored() -> Option<bool> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
+    // SIGHUP is signal 1, which has the lowest bit.
+    Some(u64::from_str_radix(mask.trim(), 16).ok()? & 1 == 1)
 }

@@ -31,7 +31,7 @@ pub(crate) fn arm() {
 fn listen() {
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else { return };
     runtime.block_on(async {
-        let hears_hang_up = !ignores(SignalKind::hangup());
+        let hears_hang_up = synod_node::run::is_hangup_ignored() != Some(true);
         let signals = (signal(SignalKind::interrupt()), signal(SignalKind::terminate()));
         let (Ok(mut interrupt), Ok(mut terminate)) = signals else { return };
         let mut hang_up = hears_hang_up.then(|| signal(SignalKind::hangup()).ok()).flatten();
@@ -46,13 +46,4 @@ fn listen() {
             }
         }
     });
-}
-
-/// Returns true if this process inherited the signal as ignored, as happens to SIGHUP under `nohup`.
-fn ignores(kind: SignalKind) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or_default();
-    let bit = u32::try_from(kind.as_raw_value() - 1).unwrap_or(63);
-    ignored.checked_shr(bit).unwrap_or_default() & 1 == 1
 }

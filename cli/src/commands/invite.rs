@@ -76,11 +76,11 @@ impl Invite {
         // connections.
         let random = RandomState::new();
         others.sort_by_cached_key(|peer| random.hash_one(peer.name));
-        others.truncate(2);
+        let mut member_addresses = Vec::new();
         let (name, running) = self.find_node(context, &config, &genesis)?;
         let mut nat = port_mapping::observe(&config.p2p.listen);
         if let Some(Running { node, status }) = running {
-            others.splice(0..0, members(&node));
+            member_addresses = members(&node);
             if !genesis.ordering.has_committee() && status.base_height.0 > 0 {
                 context.output.warning(
                     "this node has pruned blocks; new nodes must also reach a node that keeps \
@@ -103,7 +103,17 @@ impl Invite {
                 .output
                 .warning("the node does not answer; it must be running when the invitation is used");
         }
-        let own = self.own_addresses(&config)?;
+        let mut own = self.own_addresses(&config)?;
+        if self.address.is_empty() && matches!(nat, Some(NatView::Mapped { .. })) {
+            // The mapped address serves neither IPv6-only guests nor, with many routers, those in the same home.
+            own.extend(machine_addresses(&config));
+            own.truncate(OWN_ADDRESSES + 1);
+        } else if self.address.is_empty() && !config.p2p.announce.is_empty() {
+            context.output.note(
+                "This node's address comes from p2p.announce. If the address has changed, correct that \
+                 setting and restart the node, or give --address.",
+            );
+        }
         let Some(scope) = own.iter().filter_map(Endpoint::scope).max() else {
             return Err(Failure::failed("no_address", "this node has no address that others can use")
                 .hint("set p2p.listen in its node.toml, or give --address HOST:PORT"));
@@ -111,9 +121,11 @@ impl Invite {
         warn_of_missing_families(context, &own, &config.p2p.listen);
         let mut peers: Vec<_> = own.into_iter().map(|endpoint| PeerAddress { name, endpoint }).collect();
         // Fill the remaining entries with peers that are reachable at least as widely as this node.
-        for other in
-            others.into_iter().filter(|other| config.p2p.learn && other.endpoint.scope() >= Some(scope))
-        {
+        let is_usable = |other: &PeerAddress| config.p2p.learn && other.endpoint.scope() >= Some(scope);
+        others.retain(is_usable);
+        others.dedup_by_key(|other| other.name);
+        others.truncate(2);
+        for other in member_addresses.into_iter().filter(is_usable).chain(others) {
             if peers.len() < Invitation::PEERS && peers.iter().all(|peer| peer.name != other.name) {
                 peers.push(other);
             }
@@ -219,8 +231,7 @@ impl Invite {
         }
         let own: Vec<Endpoint> = config.p2p.announce.iter().filter_map(|text| text.parse().ok()).collect();
         if own.is_empty() {
-            let local = config.p2p.listen.iter().copied().flat_map(interface_addresses).collect();
-            return Ok(pick_addresses(local).into_iter().map(Endpoint::from).collect());
+            return Ok(machine_addresses(config));
         }
         let widest = own.iter().filter_map(Endpoint::scope).max();
         Ok(own.into_iter().filter(|one| one.scope() == widest).take(OWN_ADDRESSES).collect())
@@ -237,6 +248,12 @@ fn reach_once_mapped(node: &Node, status: StatusView) -> Option<ReachView> {
         reach = node.status().ok()?.reach?;
     }
     Some(reach)
+}
+
+/// Returns the best addresses of this machine's interfaces on which the node listens.
+fn machine_addresses(config: &Config) -> Vec<Endpoint> {
+    let local = config.p2p.listen.iter().copied().flat_map(interface_addresses).collect();
+    pick_addresses(local).into_iter().map(Endpoint::from).collect()
 }
 
 /// Picks the local addresses with the widest scope. Many invited nodes have no IPv6, so private IPv4

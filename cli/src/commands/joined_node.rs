@@ -64,8 +64,9 @@ pub(crate) fn with_restart_hint(failure: Failure) -> Failure {
     }
     let Some(config) = joined_config() else { return failure };
     failure.hint(format!(
-        "your node of this network is not running; repeat your `synod join INVITATION`, or run `synod node --config {}`",
-        shell_word(config.display())
+        "your node of this network is not running; run `synod join INVITATION {}`, or run `synod node --config {}`",
+        shell_word(config.parent().unwrap_or(&config).display()),
+shell_word(config.display())
     ))
 }
 

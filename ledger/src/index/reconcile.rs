@@ -7,8 +7,8 @@ use synod_types::{Block, BlockHash, Genesis, Height, mutant};
 
 use super::Index;
 use super::keys::Batch;
-use crate::state::HistoricalValues;
 use crate::account_history::Movement;
+use crate::state::HistoricalValues;
 use crate::state::item::{Item, sorted};
 use crate::state::stored::Update;
 use crate::state::{Entries, System};

@@ -18,7 +18,7 @@ use super::kind::{OUT, Topic};
 use super::throttle::{Gossip, TopicFilter};
 use alloy_primitives::B256;
 use libp2p::gossipsub::{
-     Config, ConfigBuilder, MaxCountSubscriptionFilter, Message, MessageAuthenticity, MessageId,
+    Config, ConfigBuilder, MaxCountSubscriptionFilter, Message, MessageAuthenticity, MessageId,
     MetricsConfig, PeerScoreParams, PeerScoreThresholds, TopicScoreParams, ValidationMode,
     WhitelistSubscriptionFilter,
 };

@@ -17,6 +17,8 @@ use tokio::time::timeout;
 
 /// The maximum number of socket addresses dialled for one peer.
 const SOCKETS: usize = 8;
+/// The maximum number of socket addresses dialled for a configured peer, which gains some with every newer invitation.
+const CONFIGURED_SOCKETS: usize = 64;
 
 /// The future result of a DNS lookup.
 type Answer = Pin<Box<dyn Future<Output = io::Result<Vec<SocketAddr>>> + Send>>;
@@ -116,7 +118,8 @@ pub(super) fn known(places: &[Endpoint], source: Source) -> Option<Vec<SocketAdd
 
 fn permitted(mut sockets: Vec<SocketAddr>, source: Source) -> Vec<SocketAddr> {
     sockets.retain(|socket| source.allows(*socket));
-    sockets.truncate(SOCKETS);
+    let limit = if matches!(source, Source::Configuration) { CONFIGURED_SOCKETS } else { SOCKETS };
+    sockets.truncate(limit);
     sockets
 }
 
@@ -154,9 +157,12 @@ mod tests {
         assert_eq!(dialled(NEIGHBOUR).len(), 5, "loopback addresses count on the same machine");
         assert_eq!(
             dialled(Source::Configuration).len(),
-            SOCKETS,
+            all.len(),
             "configured addresses are dialled as they are"
         );
+        let many = places(&["203.0.113.5:1"; 100]);
+        assert_eq!(known(&many, MEMBER).unwrap().len(), SOCKETS);
+        assert_eq!(known(&many, Source::Configuration).unwrap().len(), CONFIGURED_SOCKETS);
     }
 
     #[tokio::test]

@@ -5,7 +5,7 @@
 //! immediately gets a "busy" response. A request may be up to 64 KiB (P2P-5). The response's size is charged
 //! to the rate limiter afterwards, so a peer gets large responses less often.
 
-use super::config::{ REQUEST_LIMIT, RESPONSE_LIMIT};
+use super::config::{REQUEST_LIMIT, RESPONSE_LIMIT};
 use super::error::RequestError;
 use super::event::{EventSender, NetworkEvent, Reply};
 use super::frame::{self, FrameError, Status};

@@ -100,6 +100,8 @@ impl Join {
         let name = node::peer_name(&config, &password)?;
         let others = self.invitation.peers.iter().filter(|peer| peer.name != name);
         let invited_peers: Vec<_> = others.map(ToString::to_string).collect();
+        // The invitation's addresses are dialled first, even if an older invitation has already named them.
+        config.p2p.peers.retain(|peer| !invited_peers.contains(peer));
         config.p2p.add_peers(&invited_peers);
         if let Err(error) = save_peers(&folder.join(CONFIG_FILE), &invited_peers) {
             context

@@ -95,7 +95,11 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
             )
         }
         Remedy::Fund { sender, amount } => {
-            format!("pay at least {} SYN to {} (to withdraw the payment instead, use `synod wallet cancel`)", format_syn(amount), format_address(&sender))
+            format!(
+                "pay at least {} SYN to {} (to withdraw the payment instead, use `synod wallet cancel`)",
+                format_syn(amount),
+                format_address(&sender)
+            )
         }
         Remedy::AllowAccount { sender, deploys } => {
             let command = if deploys {

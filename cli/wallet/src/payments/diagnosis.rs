@@ -52,7 +52,8 @@ impl Diagnosis {
             return Self::new("isolated", reason, Remedy::CheckNetwork);
         }
         if !status.testnet && status.may_be_on_own_branch() {
-            let reason = "the node has not caught up with any peer, so the network has not confirmed the payment";
+            let reason =
+                "the node has not caught up with any peer, so the network has not confirmed the payment";
             return Self::new("isolated", reason, Remedy::CheckNetwork);
         }
         let queue = || {

@@ -35,9 +35,10 @@ pub fn of_isolation(facts: &PeerFacts) -> Option<Concern> {
         "it cannot exchange blocks or transactions with other nodes"
     };
     let hint = "check the node's network connection, and that its peers are running. If their addresses have changed, \
-                get a new invitation or correct p2p.peers. A running peer rejects a copied data directory whose key is \
-                already connected, and more nodes behind one router than its p2p.max_per_subnet. If the node is meant to \
-                run alone, set p2p.solo = true in node.toml";
+                correct p2p.peers, or get a new invitation and run `synod join INVITATION DIRECTORY` with this \
+                node's data directory. A running peer rejects a copied data directory whose key is already \
+                connected, and more nodes behind one router than its p2p.max_per_subnet. If the node is meant \
+                to run alone, enable p2p.solo (`solo = true` under [p2p] in node.toml) and restart it";
     Some(Concern::new(
         ISOLATED,
         false,

@@ -153,7 +153,8 @@ impl StatusView {
     /// case while the node is isolated, and after a reconnection until it has caught up with at least one peer.
     pub fn may_be_on_own_branch(&self) -> bool {
         let has_caught_up = self.facts.get("caught_up_with_peers").is_none_or(|count| count != "0");
-        self.ordering == Ordering::Pow.name() && (self.isolation().is_some() || self.peers > 0 && !has_caught_up)
+        self.ordering == Ordering::Pow.name()
+            && (self.isolation().is_some() || self.peers > 0 && !has_caught_up)
     }
 
     /// Returns how far a test network's time was moved forward, in milliseconds.
