@@ -1,6 +1,7 @@
 //! Serialises an optional account address in a configuration file as text.
 
-use super::{Address, format_address, parse_address};
+use synod_types::Address;
+use synod_types::address::{format_address, parse_address};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serializer};
 

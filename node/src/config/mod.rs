@@ -26,7 +26,6 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use synod_types::Address;
-use synod_types::address::{format_address, parse_address};
 
 pub(crate) use self::check::web_port_advice;
 pub use self::committee::CommitteeConfig;

@@ -48,10 +48,10 @@ pub(super) fn read(text: &str) -> Outcome<Accounts> {
         }
         let (balance, contract) = account(value).map_err(|failure| failure.at(&address.to_string()))?;
         if !balance.is_zero() {
-            accounts.balances.push((address, balance));
+            accounts.balances.insert(address, balance);
         }
         if contract != Contract::default() {
-            accounts.contracts.push((address, contract));
+            accounts.contracts.insert(address, contract);
         }
     }
     if seen.is_empty() { Err(refused("the file lists no accounts")) } else { Ok(accounts) }

@@ -271,6 +271,23 @@ fn pow_3_where_the_genesis_says_so_times_never_go_back() {
 }
 
 #[test]
+fn a_peer_counts_as_caught_up_with_only_once_its_heavier_branch_is_executed() {
+    let config = config(Limits::default());
+    let blocks = easy(&config, &[], 3, 1);
+    let mut ahead = Story::new(config.clone());
+    blocks.iter().for_each(|body| ahead.hear(1, Message::NewBlock(body.clone())));
+    let has_caught_up = |story: &Story| story.replica.status().facts.contains(&("caught_up_with_peers", "1".to_owned()));
+
+    let mut story = Story::new(config);
+    story.hear(1, Message::AskTip);
+    assert!(!has_caught_up(&story));
+    story.hear(1, ahead.replica.protocol().own_tip());
+    assert!(!has_caught_up(&story));
+    blocks.iter().for_each(|body| story.hear(1, Message::NewBlock(body.clone())));
+    assert!(has_caught_up(&story));
+}
+
+#[test]
 fn pow_2_of_equal_branches_the_first_stays() {
     let config = config(Limits::default());
     let first = easy(&config, &[], 3, 1);

@@ -1,10 +1,10 @@
 //! Handles RPC requests about contracts: calls, gas estimates, simulations, logs, code and storage.
 
 use std::borrow::Cow;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use synod_ledger::call_at_block::{At, Bounds, CallError};
-use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_BLOCKS, PAGE_LOGS, each_matching};
+use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError,  PAGE_LOGS, each_matching};
 use synod_ledger::overrides::CallQuery;
 use synod_ledger::simulated_blocks::{Base, Plan, SimulatedBlock, simulate};
 use synod_ledger::state::StateRead;

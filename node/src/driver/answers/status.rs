@@ -10,7 +10,6 @@ use super::backend::NodeBackend;
 use crate::diagnosis::{self, CommitteeFacts, PeerFacts};
 use crate::driver::committee::CommitteeBackend;
 use crate::driver::pow::{MiningBackend, chain_ahead};
-use crate::driver::storage::space;
 use crate::driver::views;
 use crate::faults;
 use crate::free_space::free_bytes;

@@ -74,7 +74,7 @@ fn accounts(view: &View) -> Option<(BTreeMap<Address, U256>, BTreeMap<Address, C
     let mut contracts = BTreeMap::<_, Contract>::new();
     for (address, account) in entries.accounts {
         if !account.balance.is_zero() {
-            balances.push((address, account.balance));
+            balances.insert(address, account.balance);
         }
         if account.nonce > 0 {
             contracts.entry(address).or_default().nonce = account.nonce;

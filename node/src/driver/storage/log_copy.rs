@@ -96,7 +96,7 @@ pub(in crate::driver) fn catch_up(
     }
     for height in (shared.0 + 1..=log.height().0).map(Height) {
         if !keep_running() {
-            return Err("the node stops");
+            return Err("the node stops".into());
         }
         let block = log.block_at(height).ok().flatten().or_else(|| fetch(height));
         let block = block.ok_or_else(|| not_sent(height))?;

@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use super::jobs::Failed;
-use crate::faults;
 use crate::free_space::free_bytes;
 
 /// The minimum free space in bytes that a node needs to keep running, which is two segments of its block log.
