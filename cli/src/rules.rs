@@ -23,7 +23,8 @@ pub(crate) const RULES: &str = "\
   block_transactions=10000           a block's transactions
   transaction_gas=16777216|none      one transaction's gas
   fork=osaka                         the fork of the virtual machine; it only goes forwards
-  ethereum_transactions=true|false   whether Ethereum transactions are accepted";
+  ethereum_transactions=true|false   whether transactions of Ethereum's tools are taken
+  code_bytes=64KiB                   the maximum size of a contract, from 24KiB to 64KiB; it can only be raised";
 
 /// Parses a chain rule given as `KEY=VALUE`. The value is validated independently of the other rules.
 pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
@@ -53,8 +54,9 @@ pub(crate) fn setting(key: &str, value: &str) -> Result<Setting, String> {
         "block_gas" => Setting::BlockGas(number(value)?),
         "block_bytes" => Setting::BlockBytes(small(value.parse::<Size>()?.0)),
         "block_transactions" => Setting::BlockTransactions(small(number(value)?)),
-        "transaction_gas" if value == "none" => Setting::TransactionGas(None),
-        "transaction_gas" => Setting::TransactionGas(Some(number(value)?)),
+        "transaction_gas" => Setting::parse(key, &value.replace('_', ""))
+            .ok_or("write a whole number in digits, such as 16777216, or none")?,
+        "code_bytes" => Setting::CodeBytes(parse_code_bytes(value)?),
         "fork" => Setting::Fork(ForkName::from_name(value).ok_or("the forks are cancun and osaka")?),
         "mintable" => return Err("only the genesis decides whether money can be minted".to_owned()),
         "ordering" => return Err("`synod validator order` changes the ordering".to_owned()),
@@ -64,6 +66,14 @@ pub(crate) fn setting(key: &str, value: &str) -> Result<Setting, String> {
         }
     };
     setting.check().map(|()| setting).map_err(|error| error.to_string())
+}
+
+/// Parses and checks a value of the rule `code_bytes`, such as `64KiB` or `65536`.
+pub(crate) fn parse_code_bytes(text: &str) -> Result<u32, String> {
+    let bytes = number(text).or_else(|_| text.parse::<Size>().map(|size| size.0))?;
+    let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+    Setting::CodeBytes(bytes).check().map_err(|error| error.to_string())?;
+    Ok(bytes)
 }
 
 fn yes_or_no(value: &str) -> Result<bool, String> {
@@ -88,7 +98,9 @@ fn number(value: &str) -> Result<u64, String> {
 pub(crate) fn value(setting: Setting) -> String {
     match setting {
         Setting::BaseFeeFloor(wei) => format!("{}gwei", format_gwei(U256::from(wei))),
-        Setting::BlockBytes(bytes) => Size(bytes.into()).to_string().replace(' ', ""),
+        Setting::BlockBytes(bytes) | Setting::CodeBytes(bytes) => {
+            Size(bytes.into()).to_string().replace(' ', "")
+        }
         other => other.value(),
     }
 }
@@ -120,8 +132,11 @@ mod tests {
     fn each_rule_of_the_help_is_read_as_it_is_shown() {
         let examples = RULES.lines().filter_map(|line| line.trim().split([' ', '|']).next());
         let settings: Vec<Setting> = examples.map(|example| parse_setting(example).unwrap()).collect();
-        let all = synod_types::rules::Settings::of(&synod_ledger::testing::genesis()).each();
-        assert_eq!(settings.iter().map(|one| one.key()).collect::<Vec<_>>(), all.map(Setting::key));
+        let all = synod_types::rules::Settings::of(&synod_ledger::testing::genesis()).all();
+        assert_eq!(
+            settings.iter().map(|one| one.key()).collect::<Vec<_>>(),
+            Vec::from_iter(all.into_iter().map(Setting::key))
+        );
         for one in settings {
             assert_eq!(setting(one.key(), &value(one)), Ok(one));
         }
@@ -131,6 +146,9 @@ mod tests {
     fn values_as_people_write_them() {
         for (text, meant) in [
             ("Block-Gas=30_000_000", Setting::BlockGas(30_000_000)),
+            ("code_bytes=48KiB", Setting::CodeBytes(49_152)),
+            ("code_bytes=30000", Setting::CodeBytes(30_000)),
+            ("transaction_gas=None", Setting::TransactionGas(None)),
             ("closed=Yes", Setting::Closed(true)),
             ("fee_period_ms=5s", Setting::FeePeriodMs(5_000)),
             ("base_fee_floor=7wei", Setting::BaseFeeFloor(7)),
@@ -142,6 +160,8 @@ mod tests {
             ("base_fee_floor=0wei", "free=true"),
             ("block_gas=30.000.000", "whole number"),
             ("block_bytes=8GiB", "must be from"),
+            ("code_bytes=65537", "must be from"),
+            ("code_bytes=23KiB", "must be from"),
             ("gas=5", "the rules are closed, senders"),
         ] {
             assert!(parse_setting(text).unwrap_err().contains(cause), "{text}");

@@ -70,6 +70,9 @@ pub struct Options {
     /// releases also support.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<ForkName>,
+    /// The chain rule `code_bytes`: the maximum size of a contract's code. `None` means 24 KiB.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code_bytes: Option<u32>,
     /// True if the nodes present native transactions to Ethereum tools as type 2 (`rpc.native_as_type_2`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub native_as_type_2: bool,
@@ -206,6 +209,9 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
     let fork = options.fork.unwrap_or(ForkName::NEWEST);
     let has_new_rules = fork != ForkName::Cancun;
     let mut limits = Limits::default();
+    if let Some(bytes) = options.code_bytes {
+        limits.set_code_limit_bytes(bytes);
+    }
     let mut fees = Fees::default();
     if options.roomy {
         fees.target_gas_per_second = 1_000_000_000;
@@ -382,6 +388,7 @@ pub(crate) mod tests {
             heartbeat: Span::default(),
             chain_id: None,
             fork: None,
+            code_bytes: None,
             native_as_type_2: false,
             consortium: Default::default(),
         }

@@ -86,6 +86,16 @@ impl Fork {
         }
     }
 
+    /// Returns the maximum size of deployed code under the chain rule `code_bytes`, or the fork's limit without it.
+    pub(crate) fn code_limit(&self, code_bytes: Option<u32>) -> usize {
+        code_bytes.map_or(self.code_limit_bytes, |bytes| bytes as usize)
+    }
+
+    /// Returns the maximum size of init code, which is twice that of deployed code (EIP-3860).
+    pub(crate) fn init_code_limit(&self, code_bytes: Option<u32>) -> usize {
+        code_bytes.map_or(self.init_code_limit_bytes, |bytes| (bytes as usize).saturating_mul(2))
+    }
+
     /// Returns the precompile at `address`, if there is one.
     #[inline]
     pub fn precompile(&self, address: &Address) -> Option<Precompile> {

@@ -32,10 +32,14 @@ pub enum Halt {
     #[error("return data out of bounds: RETURNDATACOPY reads past its end")]
     ReturnDataOutOfBounds,
     /// The init code is longer than EIP-3860 allows.
-    #[error("max initcode size exceeded: the init code is longer than 49,152 bytes; split the contract")]
+    #[error(
+        "max initcode size exceeded: the init code is longer than twice the chain rule code_bytes; split the contract"
+    )]
     InitCodeTooLong,
-    /// The deployed code is longer than EIP-170 allows.
-    #[error("max code size exceeded: the code is longer than 24,576 bytes; split the contract")]
+    /// The deployed code is longer than the chain rule `code_bytes` allows (EIP-170).
+    #[error(
+        "max code size exceeded: the code is longer than the chain rule code_bytes allows; split the contract"
+    )]
     CodeTooLong,
     /// The deployed code begins with 0xEF (EIP-3541).
     #[error("invalid code: must not begin with 0xef")]

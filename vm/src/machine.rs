@@ -326,7 +326,8 @@ impl<T: Tracer> Machine<'_, '_, T> {
         return_data.clear();
         match exit {
             Exit::Return { offset, len } if frame.kind.is_creation() => {
-                match deploy(&mut self.journal, frame, memory.slice(offset, len)) {
+                let limit_bytes = self.journal.fork().code_limit(self.environment.block.code_bytes);
+                match deploy(&mut self.journal, frame, memory.slice(offset, len), limit_bytes) {
                     Ok(gas_left) => {
                         self.tracer.deployed(memory.slice(offset, len));
                         if synod_types::mutant!("evm-return-data-not-cleared") {
@@ -385,11 +386,11 @@ impl<T: Tracer> Machine<'_, '_, T> {
 
 /// Stores the code that init code returned, and returns the gas left after the deposit cost (EVM-9). Fails if
 /// the code is too long, starts with 0xEF, or cannot be paid for.
-fn deploy(journal: &mut Journal<'_>, frame: &Frame, code: &[u8]) -> Result<u64, Halt> {
+fn deploy(journal: &mut Journal<'_>, frame: &Frame, code: &[u8], limit_bytes: usize) -> Result<u64, Halt> {
     if code.first() == Some(&0xef) && !synod_types::mutant!("evm-ef-code-allowed") {
         return Err(Halt::CodeBeginsWithEf);
     }
-    if code.len() > journal.fork().code_limit_bytes {
+    if code.len() > limit_bytes {
         return Err(Halt::CodeTooLong);
     }
     let gas_left = gas::charge(frame.gas, code.len() as u64 * gas::CODE_DEPOSIT)?;

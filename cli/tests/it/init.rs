@@ -243,7 +243,7 @@ fn a_new_network_takes_over_tokens_a_proxy_nonces_rules_and_lists() {
         let mut rules: synod_api::types::RulesView = serde_json::from_value(rules).unwrap();
         let lists = (rules.nodes.remove(0).peer_id, rules.accounts.remove(0).address);
         (
-            rules.settings.each(),
+            rules.settings.all(),
             lists,
             rules.supply,
             account["nonce"].as_u64().unwrap(),

@@ -47,7 +47,7 @@ impl Constitution {
             self.settings.amended(amendments.iter().filter_map(Amendment::setting), self.testnet)?;
         let mut next = Self { settings, ..self.clone() };
         let changed =
-            next.settings.each().into_iter().zip(self.settings.each()).filter(|(new, old)| new != old);
+            next.settings.all().into_iter().zip(self.settings.all()).filter(|(new, old)| new != old);
         next.register.since.extend(changed.map(|(setting, _)| (setting.key().to_owned(), since)));
         let nodes = &mut next.register.nodes;
         for amendment in amendments {

@@ -35,8 +35,7 @@ use super::contract::{self, BlockHost};
 use super::{Parent, Payment, Rules, permission};
 use crate::state::{DiffBuilder, StateRead};
 
-/// The maximum size of a contract's init code, in bytes (EIP-3860). The limit is the same in all supported
-/// forks.
+/// The maximum size of init code on a network without the rule `code_bytes`, in bytes (EIP-3860).
 pub const INIT_CODE_LIMIT: usize = CANCUN.init_code_limit_bytes;
 
 /// Returns the gas that a transaction costs before any code runs. A plain transfer uses exactly this amount,
@@ -192,6 +191,7 @@ impl<'a> BlockBuilder<'a> {
             has_committee: self.rules.committee.is_some(),
             takes_ethereum: self.rules.ethereum_transactions,
             transaction_gas: self.rules.limits.transaction_gas,
+            code_bytes: self.rules.limits.code_bytes,
             gas_left: Gas(self.gas_left),
             bytes_left: self.bytes_left,
             intrinsic_gas,

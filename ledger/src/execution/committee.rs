@@ -130,7 +130,7 @@ pub(super) fn write<S: StateRead + ?Sized>(
 ) -> Vec<Payment> {
     let Next { record, amendments, constitution } = next;
     let was_amended = |setting: &Setting| constitution.register.since.contains_key(setting.key());
-    let amended = constitution.settings.each().into_iter().filter(was_amended);
+    let amended = constitution.settings.all().into_iter().filter(was_amended);
     let terms =
         Terms { ordering: record.ordering.clone(), amendments: amended.map(Amendment::Set).collect() };
     let stored = EpochRecord { ordering: terms.to_string(), ..record.clone() };

@@ -76,6 +76,7 @@ pub fn environment(
         fork: rules.forks.at(height),
         transaction_gas_cap: rules.limits.transaction_gas.map(|gas| gas.0),
         free: rules.free,
+        code_bytes: rules.limits.code_bytes,
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use synod_types::{B256, Commitment, Genesis, Header, codec};
 
-use super::chunk::{CHUNK_BYTES, Chunk};
+use super::chunk::{CHUNK_BYTES, CHUNK_LIMIT, Chunk};
 use super::folder::{SnapshotError, Snapshots};
 use super::intake::names;
 use super::manifest::Manifest;
@@ -90,6 +90,12 @@ pub fn make_frozen<D: Disk>(
     let mut hashes = code.iter().peekable();
     while let Some(hash) = hashes.next() {
         let bytes = state.code(hash)?.ok_or(MakeError::Code(height))?;
+        // Peers reject a chunk above the limit. The encoding has a tag, a count, and a length before each entry.
+        let framing_bytes = size_of::<u32>() + size_of::<u64>() * (codes.len() + 2);
+        if length + bytes.len() + framing_bytes > CHUNK_LIMIT {
+            draft.add(&Chunk::Code(std::mem::take(&mut codes)).to_bytes())?;
+            length = 0;
+        }
         length += bytes.len();
         codes.push(bytes);
         if length >= CHUNK_BYTES || hashes.peek().is_none() {

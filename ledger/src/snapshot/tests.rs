@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
-use synod_types::{B256, Block, Bytes, Genesis, Header, Height, U256, UnixMillis, codec};
+use synod_types::genesis::Contract;
+use synod_types::{Address, B256, Block, Bytes, Genesis, Header, Height, U256, UnixMillis, codec};
 
-use super::chunk::{Chunk, Item};
+use super::chunk::{CHUNK_BYTES, Chunk, Item};
 use super::*;
 use crate::block_log::LoggedHistory;
 use crate::disk::{Choices, Disk, DiskFile, Faults, PowerCut, SimDisk};
@@ -578,4 +579,26 @@ fn the_two_newest_stay_and_the_one_that_the_log_begins_at() {
     let gone = snapshots.chunk(Height(4), 0);
     assert!(matches!(gone, Err(SnapshotError::None(Height(4)))), "no longer that one");
     assert!(matches!(snapshots.chunk(Height(16), 9_999), Err(SnapshotError::Chunk { .. })));
+}
+
+#[test]
+fn the_largest_contract_does_not_overflow_a_nearly_full_chunk() {
+    let code_lengths = [CHUNK_BYTES - 1, 65_536].repeat(8);
+    let mut genesis = genesis();
+    genesis.limits.code_bytes = Some(65_536);
+    for (number, length) in (1..=u8::MAX).zip(code_lengths) {
+        let contract = Contract { code: vec![number; length].into(), ..Contract::default() };
+        genesis.contracts.insert(Address::repeat_byte(number), contract);
+    }
+    let chain = Ledger::open(genesis.clone(), MemoryHistory::default(), Options::new([1; 32])).unwrap().0;
+    let mut story = Story { chain, blocks: Vec::new(), nonce: 0 };
+    story.go_on(1);
+    let block = story.chain.reader().recent_block_at(Height(1)).unwrap();
+    let (snapshots, _) = Snapshots::open(SimDisk::new(0), &genesis).unwrap();
+    let manifest = make(&snapshots, &genesis, &block, story.headers_up_to(1), PROOF).unwrap();
+    let mut intake = Intake::new(manifest.clone());
+    for index in 0..manifest.chunks().len() as u32 {
+        intake.take(&snapshots.chunk(Height(1), index).unwrap()).unwrap();
+    }
+    intake.finish().unwrap();
 }

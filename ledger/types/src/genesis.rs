@@ -30,6 +30,10 @@ pub use left_out::{LeftOut, Reload};
 const GENESIS_TAG: &[u8] = b"synod/genesis/v1";
 /// The exclusive upper bound for chain ids, which keeps them exactly representable as JSON numbers.
 pub const CHAIN_ID_LIMIT: u64 = 1 << 52;
+/// The maximum size of a contract's code on a network without the rule `code_bytes`, as on Ethereum (EIP-170).
+pub const DEFAULT_CODE_BYTES: u32 = 24 * 1024;
+/// The highest allowed value of the rule `code_bytes`.
+pub const MAX_CODE_BYTES: u32 = 64 * 1024;
 
 /// The genesis document, which defines a network's identity, rules and initial state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -192,6 +196,22 @@ pub struct Limits {
     /// block's gas.
     #[serde(default, skip_serializing_if = "Option::is_none", serialize_with = "named::transaction_gas")]
     pub transaction_gas: Option<Gas>,
+    /// The maximum size of a contract's code, in bytes. Init code may be twice as long. `None` means
+    /// [`DEFAULT_CODE_BYTES`].
+    #[serde(default, skip_serializing_if = "Option::is_none", serialize_with = "named::code_bytes")]
+    pub code_bytes: Option<u32>,
+}
+
+impl Limits {
+    /// Returns the maximum size of a contract's code, in bytes.
+    pub fn code_limit_bytes(&self) -> u32 {
+        self.code_bytes.unwrap_or(DEFAULT_CODE_BYTES)
+    }
+
+    /// Sets [`Self::code_bytes`]. The default is stored as `None`, so that older releases can still read the genesis.
+    pub fn set_code_limit_bytes(&mut self, bytes: u32) {
+        self.code_bytes = if bytes == DEFAULT_CODE_BYTES { None } else { Some(bytes) };
+    }
 }
 
 /// The parameters of proof of work.
@@ -274,6 +294,7 @@ impl Default for Limits {
             block_bytes: 4 * 1024 * 1024,
             block_transactions: 10_000,
             transaction_gas: None,
+            code_bytes: None,
         }
     }
 }
@@ -405,7 +426,7 @@ mod tests {
     #[test]
     fn each_rule_for_contracts_makes_another_network_and_is_left_out_when_absent() {
         let old = Genesis { ethereum_transactions: true, ..sample() };
-        for field in ["fork", "unprotected", "contracts", "transaction_gas"] {
+        for field in ["fork", "unprotected", "contracts", "transaction_gas", "code_bytes"] {
             assert!(!old.to_json().contains(field), "older nodes read it");
         }
         let named = old.to_json().replacen('{', r#"{"fork": "cancun","#, 1);
@@ -435,6 +456,28 @@ mod tests {
             all.hash().to_string(),
             "0x5101820292e722c23a27839ac82f29e70795127d5c338ec6a362b4442d0d8c1a"
         );
+    }
+
+    #[test]
+    fn only_a_raised_code_limit_changes_the_genesis_hash() {
+        let mut genesis = sample();
+        genesis.limits.set_code_limit_bytes(24_576);
+        assert_eq!(genesis.hash(), sample().hash());
+        genesis.limits.set_code_limit_bytes(24_577);
+        assert_ne!(genesis.hash(), sample().hash());
+        assert_eq!(Genesis::from_json(&genesis.to_json()), Ok(genesis));
+    }
+
+    #[test]
+    fn contracts_in_a_genesis_follow_its_code_limit() {
+        let mut genesis = sample();
+        let contract = Contract { code: vec![0; 40_000].into(), ..Contract::default() };
+        genesis.contracts.insert(Address::repeat_byte(0x11), contract);
+        genesis.limits.code_bytes = Some(40_000);
+        assert_eq!(genesis.check(), Ok(()));
+        genesis.limits.code_bytes = Some(39_999);
+        let error = genesis.check().expect_err("one byte too long").to_string();
+        assert!(error.contains("code_bytes") && error.contains("39999"), "{error}");
     }
 
     #[test]
@@ -495,7 +538,9 @@ mod tests {
     #[test]
     fn impossible_values_are_refused_by_name() {
         type Spoil = fn(&mut Genesis);
-        let cases: [(Spoil, &str); 8] = [
+        let cases: [(Spoil, &str); 10] = [
+            (|genesis| genesis.limits.code_bytes = Some(24_575), "limits.code_bytes"),
+            (|genesis| genesis.limits.code_bytes = Some(65_537), "limits.code_bytes"),
             (|genesis| genesis.limits.transaction_gas = Some(Gas(100_000_001)), "limits.transaction_gas"),
             (|genesis| genesis.unprotected_transactions = true, "unprotected_transactions"),
             (|genesis| genesis.chain_id = 0, "chain_id"),

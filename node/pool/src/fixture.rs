@@ -110,6 +110,7 @@ pub fn rules() -> ChainRules {
         block_bytes: 4 << 20,
         fee_floor: FLOOR,
         transaction_gas: None,
+        code_bytes: None,
         forks: Default::default(),
         free: false,
         has_committee: true,

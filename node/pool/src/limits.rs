@@ -33,6 +33,8 @@ pub struct ChainRules {
     pub block_gas: Gas,
     /// The highest gas limit of one transaction, if the genesis has such a cap (EIP-7825).
     pub transaction_gas: Option<Gas>,
+    /// The chain rule `code_bytes`: the maximum size of deployed code. `None` means the fork's limit.
+    pub code_bytes: Option<u32>,
     /// The activation heights of the virtual machine's forks.
     pub forks: Forks,
     /// The maximum total size of a block's transactions, in bytes.
@@ -64,6 +66,7 @@ impl ChainRules {
         Self {
             block_gas: settings.limits.block_gas,
             transaction_gas: settings.limits.transaction_gas,
+            code_bytes: settings.limits.code_bytes,
             forks: Forks::beginning_with(settings.fork),
             block_bytes: settings.limits.block_bytes as usize,
             fee_floor: settings.least_base_fee(),

@@ -77,6 +77,11 @@ fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value
         Rejection::GasAboveCap { cap, .. } => {
             (ErrorCode::TooLarge, "lower the gas limit, or split the work", json!({ "transaction_gas": cap }))
         }
+        Rejection::InitCodeTooLong { limit, .. } => (
+            ErrorCode::TooLarge,
+            "split the contract, or raise the chain rule code_bytes",
+            json!({ "limit": limit }),
+        ),
         Rejection::TooLarge { limit, .. } => {
             (ErrorCode::TooLarge, "split it into smaller transactions", json!({ "limit": limit }))
         }

@@ -106,12 +106,20 @@ pub enum Rejection {
         /// The maximum gas limit for one transaction.
         cap: Gas,
     },
-    /// The transaction, or a new contract's code, is too long.
+    /// The transaction is too long.
     #[error("the transaction or its code is too long ({bytes} bytes): at most {limit} are allowed")]
     TooLarge {
         /// The actual length in bytes.
         bytes: usize,
         /// The maximum length in bytes.
+        limit: usize,
+    },
+    /// The init code of a new contract is too long.
+    #[error("init code of {bytes} bytes is above the limit of {limit}, twice the chain rule code_bytes")]
+    InitCodeTooLong {
+        /// The length of the init code, in bytes.
+        bytes: usize,
+        /// The maximum length, in bytes.
         limit: usize,
     },
     /// The sender is not on the allowlist of accounts that may send transactions.

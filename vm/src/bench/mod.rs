@@ -7,6 +7,7 @@
 #![allow(clippy::unwrap_used, reason = "the programs are constant, so a panic here is a bug in this folder")]
 
 pub mod assembler;
+mod cold_code;
 mod contracts;
 mod loops;
 mod measure;
@@ -21,6 +22,7 @@ use crate::world::World;
 use alloy_primitives::{Address, Bytes, U256};
 use serde_json::Value;
 
+pub use cold_code::cold_code;
 pub use contracts::{TOKEN, token_data, transfer_data};
 pub use measure::{Measured, geometric_mean, measure};
 pub use precompiles::{SlowCalls, precompiles};

@@ -70,6 +70,8 @@ pub fn evm(world: &World, block: &Block) -> Evm {
     };
     let mut cfg = CfgEnv::new_with_spec(spec).with_chain_id(block.chain_id);
     cfg.tx_gas_limit_cap = Some(block.transaction_gas_cap.unwrap_or(u64::MAX));
+    // revm derives its limit for init code from this one.
+    cfg.limit_contract_code_size = block.code_bytes.map(|bytes| bytes as usize);
     Context::mainnet().with_db(database(world, block)).with_cfg(cfg).with_block(environment).build_mainnet()
 }
 

@@ -38,7 +38,9 @@ pub enum LeftOut {
         height: Height,
     },
     /// The transaction's init code exceeds the size limit (EIP-3860).
-    #[error("its init code of {length} bytes is above the limit of {limit}: split the contract")]
+    #[error(
+        "its init code of {length} bytes is above the limit of {limit}, twice the chain rule code_bytes: split the contract"
+    )]
     InitCodeTooLong {
         /// The size of the init code, in bytes.
         length: usize,

@@ -36,6 +36,8 @@ pub struct BlockTerms {
     pub takes_ethereum: bool,
     /// The maximum gas limit of one transaction, if the network has such a cap (EIP-7825).
     pub transaction_gas: Option<Gas>,
+    /// The chain rule `code_bytes`: the maximum size of deployed code. `None` means the fork's limit.
+    pub code_bytes: Option<u32>,
     /// The gas that the block has left.
     pub gas_left: Gas,
     /// The block's remaining space, in bytes.
@@ -108,7 +110,7 @@ fn check_fields(body: &Body<'_>, block: &BlockTerms) -> Result<Gas, LeftOut> {
     if let Some(valid_until) = body.valid_until.filter(|&last| last < block.height) {
         return Err(LeftOut::Expired { valid_until, height: block.height });
     }
-    let limit = block.fork.init_code_limit_bytes;
+    let limit = block.fork.init_code_limit(block.code_bytes);
     if body.to.is_none() && body.data.len() > limit {
         return Err(LeftOut::InitCodeTooLong { length: body.data.len(), limit });
     }

@@ -81,7 +81,8 @@ fn init_code<T>(
     len: &U256,
 ) -> Result<(u64, Input), Halt> {
     let (gas, offset, len) = range(scope.memory, gas, offset, len)?;
-    if len > scope.journal.fork().init_code_limit_bytes && !synod_types::mutant!("evm-init-code-limit-off") {
+    let limit = scope.journal.fork().init_code_limit(scope.environment.block.code_bytes);
+    if len > limit && !synod_types::mutant!("evm-init-code-limit-off") {
         return Err(Halt::InitCodeTooLong);
     }
     let gas = gas::charge(gas, gas::per_word(len, gas::INIT_CODE_WORD))?;

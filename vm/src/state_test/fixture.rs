@@ -209,6 +209,7 @@ impl Test {
             fork,
             transaction_gas_cap: rules.ethereum_gas_cap,
             free: false,
+            code_bytes: None,
         }
     }
 

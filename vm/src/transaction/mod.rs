@@ -84,6 +84,8 @@ pub struct Block {
     pub transaction_gas_cap: Option<u64>,
     /// True if gas is free, regardless of the fee that a transaction offers. The base fee must then be 0.
     pub free: bool,
+    /// The chain rule `code_bytes`: the maximum size of deployed code. `None` means the fork's limit.
+    pub code_bytes: Option<u32>,
 }
 
 impl Block {

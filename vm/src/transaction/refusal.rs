@@ -84,7 +84,9 @@ pub enum Refusal {
         needed: U256,
     },
     /// The init code is longer than EIP-3860 allows.
-    #[error("init code of {length} bytes is above the limit of {limit}: split the contract")]
+    #[error(
+        "init code of {length} bytes is above the limit of {limit}, twice the chain rule code_bytes: split the contract"
+    )]
     InitCodeTooLong {
         /// The size of the init code, in bytes.
         length: usize,

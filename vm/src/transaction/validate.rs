@@ -1,7 +1,6 @@
 //! Checks whether a transaction can be executed, in a fixed order, with the cheap checks first.
 
 use super::{Block, Refusal, Transaction, blob, intrinsic_gas};
-use crate::fork::Fork;
 use crate::host::Account;
 use alloy_primitives::U256;
 
@@ -24,7 +23,7 @@ pub(super) fn validate(
     is_contract: bool,
     rules: Rules,
 ) -> Result<U256, Refusal> {
-    check_form(transaction, block.rules())?;
+    check_form(transaction, block)?;
     if rules == Rules::Consensus {
         check_sender(transaction, sender, is_contract)?;
         check_gas_limit(transaction.gas_limit, block)?;
@@ -37,9 +36,10 @@ pub(super) fn validate(
 
 /// Performs the checks that depend only on the transaction and the fork: init code size, authorizations and
 /// intrinsic gas.
-fn check_form(transaction: &Transaction, fork: &Fork) -> Result<(), Refusal> {
+fn check_form(transaction: &Transaction, block: &Block) -> Result<(), Refusal> {
+    let fork = block.rules();
     let length = transaction.data.len();
-    let limit = fork.init_code_limit_bytes;
+    let limit = fork.init_code_limit(block.code_bytes);
     let limit_is_off = synod_types::mutant!("evm-init-code-limit-off");
     if transaction.to.is_none() && length > limit && !limit_is_off {
         return Err(Refusal::InitCodeTooLong { length, limit });

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
-use synod_vm::bench::{Program, geometric_mean, measure, official, precompiles, programs};
+use synod_vm::bench::{Program, cold_code, geometric_mean, measure, official, precompiles, programs};
 
 use super::Figures;
 use crate::failure::{Failure, Outcome};
@@ -28,7 +28,7 @@ pub(crate) struct VmBench {
     /// evm-benchmarks in $SYNOD_VECTORS, if that is set]
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
-    /// Run only programs whose names contain one of these words
+    /// Run only programs whose names contain one of these words; the worst case `cold-code` runs only if it is named
     names: Vec<String>,
     /// Duration of each of the nine measurement rounds, in milliseconds
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=60_000))]
@@ -70,6 +70,10 @@ impl VmBench {
     /// Fails if the directory of programs cannot be read, or if no program matches the given names.
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
         let mut all = programs();
+        // These programs are a worst case, so they would distort the mean of a run of all programs.
+        if self.names.iter().any(|name| name.starts_with("cold")) {
+            all.extend(cold_code());
+        }
         let vectors =
             std::env::var_os("SYNOD_VECTORS").map(|folder| Path::new(&folder).join("evm-benchmarks"));
         if let Some(folder) = self.programs.or(vectors) {

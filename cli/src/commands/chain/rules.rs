@@ -68,7 +68,7 @@ impl fmt::Display for Shown {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let view = &self.view;
         writeln!(formatter, "rules of block {}", view.height.0.saturating_add(1))?;
-        for setting in view.settings.each() {
+        for setting in view.settings.all() {
             let height = view.since.get(setting.key()).copied().unwrap_or_default();
             writeln!(formatter, "  {:<22} {:<11} {}", setting.key(), value(setting), since(height))?;
         }

@@ -7,10 +7,12 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use synod_types::genesis::{CREATE2_DEPLOYER, Contract};
-use synod_types::{Address, ForkName, Gas, Genesis};
+use synod_types::rules::{Setting, Settings};
+use synod_types::{Address, ForkName, Genesis};
 
 use crate::choice::forks;
 use crate::failure::{Failure, Outcome};
+use crate::rules::setting;
 
 /// The `synod init` flags that configure the EVM.
 #[derive(Debug, Default, PartialEq, Args)]
@@ -21,8 +23,11 @@ pub(super) struct MachineOptions {
     #[arg(long, value_parser = forks())]
     fork: Option<ForkName>,
     /// Maximum gas limit of a transaction; Ethereum uses 16777216 [default: the block gas limit]
-    #[arg(long, value_name = "GAS", value_parser = clap::value_parser!(u64).range(1_000_000..=100_000_000))]
-    transaction_gas: Option<u64>,
+    #[arg(long, value_name = "GAS", value_parser = |text: &str| setting("transaction_gas", text))]
+    transaction_gas: Option<Setting>,
+    /// The maximum size of a contract's code, up to 64KiB [default: 24KiB]
+    #[arg(long, value_name = "SIZE", value_parser = |text: &str| setting("code_bytes", text))]
+    code_bytes: Option<Setting>,
     /// Accept transactions without a chain id, as needed to deploy Multicall3
     ///
     /// Anyone can then replay such transactions from other chains on this network.
@@ -42,7 +47,11 @@ impl MachineOptions {
             return self.refuse_newer_rules(&genesis.contracts);
         }
         genesis.contracts.entry(CREATE2_DEPLOYER).or_insert_with(Contract::create2_deployer);
-        genesis.limits.transaction_gas = self.transaction_gas.map(Gas);
+        let mut settings = Settings::of(genesis);
+        for setting in [self.transaction_gas, self.code_bytes].into_iter().flatten() {
+            settings.set(setting);
+        }
+        genesis.limits = settings.limits;
         genesis.unprotected_transactions = self.unprotected_transactions;
         Ok(())
     }
@@ -58,6 +67,7 @@ impl MachineOptions {
     fn refuse_newer_rules(&self, contracts: &BTreeMap<Address, Contract>) -> Outcome<()> {
         let rules = [
             ("--transaction-gas", self.transaction_gas.is_some()),
+            ("--code-bytes", self.code_bytes.is_some()),
             ("--unprotected-transactions", self.unprotected_transactions),
             ("code, storage or a nonce in --alloc-file", !contracts.is_empty()),
         ];

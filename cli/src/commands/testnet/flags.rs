@@ -7,11 +7,12 @@ use synod_testnet::folder::Endpoints;
 use synod_testnet::plan::Options;
 use synod_types::ForkName;
 use synod_types::committee::{Quorums, fault_model, usual_members};
-use synod_types::genesis::{CHAIN_ID_LIMIT, Ordering};
+use synod_types::genesis::{CHAIN_ID_LIMIT, DEFAULT_CODE_BYTES, Ordering};
 use synod_types::rules::Consortium;
 
 use crate::choice::{forks, orderings};
 use crate::failure::{Failure, Outcome};
+use crate::rules::parse_code_bytes;
 
 /// The offset of a node's getwork port from its RPC port. Networks with different RPC ports thus get
 /// different getwork ports too.
@@ -40,6 +41,9 @@ pub(super) struct Flags {
     /// EVM hard fork to run [default: osaka]
     #[arg(long, value_parser = forks())]
     pub(super) fork: Option<ForkName>,
+    /// The maximum size of a contract's code, up to 64KiB [default: 24KiB]
+    #[arg(long, value_name = "SIZE", value_parser = parse_code_bytes)]
+    pub(super) code_bytes: Option<u32>,
     /// Under a committee: let only members and listed nodes connect
     #[arg(long)]
     pub(super) closed: bool,
@@ -102,6 +106,7 @@ impl Flags {
             heartbeat: Span::default(),
             chain_id: None,
             fork: None,
+            code_bytes: None,
             native_as_type_2: false,
             consortium: Consortium::default(),
         })
@@ -140,6 +145,7 @@ impl Flags {
             heartbeat: self.heartbeat.unwrap_or(old.heartbeat),
             chain_id: self.chain_id.or(old.chain_id),
             fork: self.fork.or(old.fork).or(Some(ForkName::NEWEST)),
+            code_bytes: self.code_bytes.or(old.code_bytes),
             native_as_type_2: old.native_as_type_2 || self.native_as_type_2,
             consortium: Consortium {
                 closed: old.consortium.closed || self.closed,
@@ -205,6 +211,7 @@ impl Flags {
             present.sync = settings.storage.sync;
         }
         if made.ordering.has_committee() {
+            present.code_bytes = self.code_bytes;
             present.ordering = self.ordering.unwrap_or(made.ordering);
             present.fork = self.fork;
             present.consortium.closed = true;
@@ -251,6 +258,7 @@ impl Flags {
             value("--chain-id", self.chain_id, has.chain_id),
             // Earlier releases stored no fork.
             value("--fork", self.fork, Some(has.fork.unwrap_or_default())),
+            value("--code-bytes", self.code_bytes, Some(has.code_bytes.unwrap_or(DEFAULT_CODE_BYTES))),
             value("--seed", self.seed, has.seed),
             switch("--closed", self.closed, has.consortium.closed),
             switch("--free", self.free, has.consortium.free),

@@ -15,6 +15,7 @@ use synod_testnet::network::{Started, Testnet};
 use synod_testnet::plan::{MINERS, Options, Plan};
 use synod_testnet::ports::{self, Moved};
 use synod_testnet::process::{LISTEN_VARIABLES, NODE_VARIABLES};
+use synod_types::genesis::DEFAULT_CODE_BYTES;
 
 use super::container::ContainerFlags;
 use super::failure;
@@ -148,6 +149,7 @@ impl Up {
         let mut closed = made.consortium.closed;
         let mut free = made.consortium.free;
         let mut fork = made.fork.unwrap_or_default();
+        let mut code_bytes = made.code_bytes.unwrap_or(DEFAULT_CODE_BYTES);
         let told = statuses(endpoints.nodes.clone(), context)?;
         if let Some((node, status)) = told.into_iter().max_by_key(|(_, status)| status.head.height) {
             endpoints.ordering = status.ordering;
@@ -155,6 +157,7 @@ impl Up {
                 closed = rules.settings.closed;
                 free = rules.settings.free;
                 fork = rules.settings.fork;
+                code_bytes = rules.settings.limits.code_limit_bytes();
             }
         }
         let flags = &self.flags;
@@ -173,6 +176,15 @@ impl Up {
                 format!("runs without --fork {wanted} (it has {fork})"),
                 String::new(),
             );
+        }
+        if let Some(wanted) = flags.code_bytes.filter(|wanted| *wanted != code_bytes) {
+            let problem = format!("runs without --code-bytes {wanted} (it has {code_bytes})");
+            let change = if wanted > code_bytes {
+                format!(", then run `synod validator set code_bytes={wanted}`")
+            } else {
+                String::new()
+            };
+            return refuse("other_options", problem, change);
         }
         match [("closed", flags.closed && !closed), ("free", flags.free && !free)]
             .into_iter()

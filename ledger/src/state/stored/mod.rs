@@ -16,6 +16,7 @@
 mod branch;
 mod bucket;
 mod cache;
+mod code;
 mod pack;
 #[cfg(test)]
 mod tests;
@@ -40,7 +41,6 @@ use crate::trie::cold::{ColdPart, Piece, Prefix};
 
 const FORMAT: u32 = 2;
 const MANIFEST_KEY: &[u8] = b"manifest";
-const CODE: u8 = b'c';
 
 /// The database of state tree pages, with its page cache.
 struct Store {
@@ -208,13 +208,12 @@ impl Version {
     }
 
     pub(crate) fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError> {
-        Ok(self.store.pages.page(&code_key(hash))?.map(Bytes::from))
+        code::read(&*self.store.pages, hash)
     }
 
     /// Returns the hashes of all stored code, including code added by later checkpoints.
     pub(crate) fn code_hashes(&self) -> Result<Vec<B256>, StoreError> {
-        let keys = self.store.pages.keys(&[CODE])?;
-        Ok(keys.iter().filter_map(|key| B256::try_from(&key[1..]).ok()).collect())
+        code::hashes(&*self.store.pages)
     }
 
     /// Iterates over all entries of the checkpoint in key order, bypassing the page cache.
@@ -266,10 +265,6 @@ pub(crate) fn or_stop<T>(read: Result<T, StoreError>) -> T {
 
 fn stop(error: &StoreError) -> ! {
     std::panic::resume_unwind(Box::new(error.to_string()))
-}
-
-fn code_key(hash: &B256) -> Vec<u8> {
-    [&[CODE], hash.as_slice()].concat()
 }
 
 /// Removes and returns the leading elements of `all` for which `belongs` is true.

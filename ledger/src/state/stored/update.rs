@@ -6,7 +6,7 @@ use super::branch::{self, LINK_BYTES, Link};
 use super::bucket::{BUCKET_LEAVES, Bucket, Entry, halves, merged};
 use super::cache::Key;
 use super::pack::{self, FIRST_PACK, PACK_BYTES, Packs};
-use super::{FORMAT, Manifest, Version, Versions, code_key, take_while};
+use super::{FORMAT, Manifest, Version, Versions, code, take_while};
 use crate::state::item::Item;
 use crate::store::{StoreError, Write};
 use crate::trie::cold::Prefix;
@@ -88,7 +88,10 @@ impl Update<'_> {
 
     pub(crate) fn add_code(&mut self, hash: &B256, code: &[u8]) -> Result<(), StoreError> {
         self.bytes += code.len() as u64;
-        self.put(code_key(hash), code.to_vec())
+        for (key, value) in code::entries(hash, code) {
+            self.put(key, value)?;
+        }
+        Ok(())
     }
 
     /// Publishes the update as the newest checkpoint, and flushes the database. Fails if the result does not

@@ -2,7 +2,7 @@
 
 use alloy_primitives::U256;
 
-use super::{CHAIN_ID_LIMIT, Genesis, GenesisError};
+use super::{CHAIN_ID_LIMIT, DEFAULT_CODE_BYTES, Genesis, GenesisError, MAX_CODE_BYTES};
 
 /// The minimum value of the per-transaction gas cap. It leaves enough gas for a committee change.
 const LEAST_TRANSACTION_GAS: u64 = 1_000_000;
@@ -28,7 +28,15 @@ impl Genesis {
             "unprotected_transactions",
             "needs ethereum_transactions",
         )?;
-        self.contracts.iter().try_for_each(|(address, contract)| contract.check(address))?;
+        let code_limit_bytes = self.limits.code_limit_bytes();
+        demand(
+            (DEFAULT_CODE_BYTES..=MAX_CODE_BYTES).contains(&code_limit_bytes),
+            "limits.code_bytes",
+            "must be from 24576 to 65536",
+        )?;
+        self.contracts
+            .iter()
+            .try_for_each(|(address, contract)| contract.check(address, code_limit_bytes))?;
         self.consortium.check(self.ordering.has_committee(), self.testnet)?;
         self.check_fees(demand)?;
         self.check_members(demand)?;

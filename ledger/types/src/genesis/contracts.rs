@@ -16,8 +16,6 @@ use crate::committee::COMMITTEE_ADDRESS;
 /// The address of the CREATE2 deployer that Foundry, Hardhat and ERC-4337 bundlers use.
 pub const CREATE2_DEPLOYER: Address = address!("4e59b44847b379578588920cA78FbF26c0B4956C");
 
-/// The maximum code size of a genesis contract in bytes, the same as for deployed contracts (EIP-170).
-const CODE_LIMIT: usize = 24_576;
 /// The exclusive upper bound for genesis nonces, which keeps any account from reaching the maximum nonce.
 const NONCE_LIMIT: u64 = 1 << 63;
 
@@ -48,11 +46,13 @@ impl Contract {
         Self { nonce: 1, code, storage: BTreeMap::new() }
     }
 
-    pub(super) fn check(&self, address: &Address) -> Result<(), GenesisError> {
+    pub(super) fn check(&self, address: &Address, code_limit_bytes: u32) -> Result<(), GenesisError> {
         let problem = if *address == COMMITTEE_ADDRESS {
             "the ledger keeps its committee at this address: use another one"
-        } else if self.code.len() > CODE_LIMIT {
-            "its code is longer than 24576 bytes: split the contract"
+        } else if self.code.len() > code_limit_bytes as usize {
+            &format!(
+                "its code is longer than {code_limit_bytes} bytes: split the contract, or raise the chain rule code_bytes"
+            )
         } else if self.nonce >= NONCE_LIMIT {
             "its nonce must be below 2^63"
         } else if self.nonce == 0 && self.code.is_empty() && !self.storage.is_empty() {

@@ -59,7 +59,7 @@ impl Amendment {
     /// matter.
     pub fn known_names(settings: &Settings) -> Vec<String> {
         let forks = crate::ForkName::ALL.map(Setting::Fork);
-        let plain = settings.each().into_iter().filter(|setting| !matches!(setting, Setting::Fork(_)));
+        let plain = settings.all().into_iter().filter(|setting| !matches!(setting, Setting::Fork(_)));
         let settings = plain.chain(forks).map(|setting| Self::Set(setting).name());
         settings.chain(Self::OTHER_KEYS.map(str::to_owned)).collect()
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Who;
 use crate::fork::ForkName;
-use crate::genesis::{Fees, Genesis, Limits};
+use crate::genesis::{DEFAULT_CODE_BYTES, Fees, Genesis, Limits, MAX_CODE_BYTES};
 use crate::number::Gas;
 
 /// The allowed range of the block and transaction gas limits. The minimum covers the largest committee
@@ -55,6 +55,8 @@ pub enum Setting {
     Senders(Who),
     /// The accounts that may deploy contracts ([`Settings::deployers`]).
     Deployers(Who),
+    /// [`Limits::code_bytes`].
+    CodeBytes(u32),
 }
 
 /// The values of all single-valued chain rules that a committee can amend.
@@ -122,6 +124,12 @@ pub enum RuleError {
     /// the node.
     #[error("this peer id is listed as {0} already")]
     NodeIsListed(String),
+    /// The code size limit is outside its allowed range.
+    #[error("code_bytes must be from 24576 (24KiB) to 65536 (64KiB)")]
+    CodeLimitOutOfBounds,
+    /// The change would lower the code size limit. The field is the current limit, in bytes.
+    #[error("code_bytes is {0} and can only be raised, because existing contracts may already be that large")]
+    CodeLimitLowered(u32),
 }
 
 impl Setting {
@@ -141,6 +149,7 @@ impl Setting {
             Self::Closed(_) => "closed",
             Self::Senders(_) => "senders",
             Self::Deployers(_) => "deployers",
+            Self::CodeBytes(_) => "code_bytes",
         }
     }
 
@@ -152,7 +161,9 @@ impl Setting {
             | Self::BaseFeeFloor(number)
             | Self::TargetGasPerSecond(number)
             | Self::FeePeriodMs(number) => number.to_string(),
-            Self::BlockBytes(number) | Self::BlockTransactions(number) => number.to_string(),
+            Self::BlockBytes(number) | Self::BlockTransactions(number) | Self::CodeBytes(number) => {
+                number.to_string()
+            }
             Self::TransactionGas(None) => "none".to_owned(),
             Self::Free(is) | Self::EthereumTransactions(is) | Self::Closed(is) => is.to_string(),
             Self::Fork(fork) => fork.to_string(),
@@ -177,6 +188,7 @@ impl Setting {
             "closed" => Self::Closed(value.parse().ok()?),
             "senders" => Self::Senders(value.parse().ok()?),
             "deployers" => Self::Deployers(value.parse().ok()?),
+            "code_bytes" => Self::CodeBytes(value.parse().ok()?),
             _ => return None,
         })
     }
@@ -184,7 +196,7 @@ impl Setting {
     /// Checks that the value is within its allowed range, independently of other rules.
     ///
     /// # Errors
-    /// Fails with [`RuleError::OutOfBounds`] if the value is out of range.
+    /// [`RuleError::OutOfBounds`] or [`RuleError::CodeLimitOutOfBounds`].
     pub fn check(self) -> Result<(), RuleError> {
         let (value, bounds) = match self {
             Self::BlockGas(gas) | Self::TransactionGas(Some(gas)) => (gas, GAS),
@@ -193,6 +205,9 @@ impl Setting {
             Self::BaseFeeFloor(wei) => (wei, FLOOR),
             Self::TargetGasPerSecond(gas) => (gas, TARGET),
             Self::FeePeriodMs(period) => (period, PERIOD_MS),
+            Self::CodeBytes(bytes) if !(DEFAULT_CODE_BYTES..=MAX_CODE_BYTES).contains(&bytes) => {
+                return Err(RuleError::CodeLimitOutOfBounds);
+            }
             _ => return Ok(()),
         };
         let error = RuleError::OutOfBounds { key: self.key(), least: *bounds.start(), most: *bounds.end() };
@@ -222,9 +237,16 @@ impl Settings {
         }
     }
 
-    /// Returns every rule with its current value.
+    /// Returns the thirteen rules of release 0.4.0 with their values.
+    #[deprecated(note = "this list lacks newer rules: use `Settings::all`")]
     pub fn each(&self) -> [Setting; 13] {
-        [
+        let all = self.all();
+        std::array::from_fn(|index| all[index])
+    }
+
+    /// Returns every rule with its value. The state stores amended rules in this order, so a new rule goes last.
+    pub fn all(&self) -> Vec<Setting> {
+        vec![
             Setting::Closed(self.closed),
             Setting::Senders(self.senders),
             Setting::Deployers(self.deployers),
@@ -238,6 +260,7 @@ impl Settings {
             Setting::TransactionGas(self.limits.transaction_gas.map(|gas| gas.0)),
             Setting::Fork(self.fork),
             Setting::EthereumTransactions(self.ethereum_transactions),
+            Setting::CodeBytes(self.limits.code_limit_bytes()),
         ]
     }
 
@@ -257,6 +280,7 @@ impl Settings {
             Setting::Closed(closed) => self.closed = closed,
             Setting::Senders(who) => self.senders = who,
             Setting::Deployers(who) => self.deployers = who,
+            Setting::CodeBytes(bytes) => self.limits.set_code_limit_bytes(bytes),
         }
     }
 
@@ -277,6 +301,9 @@ impl Settings {
         }
         if next.fork < self.fork {
             return Err(RuleError::ForkGoesBack(self.fork));
+        }
+        if next.limits.code_limit_bytes() < self.limits.code_limit_bytes() {
+            return Err(RuleError::CodeLimitLowered(self.limits.code_limit_bytes()));
         }
         if next.free && next.senders == Who::All && !testnet {
             return Err(RuleError::FreeForAll);

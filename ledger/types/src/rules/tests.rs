@@ -22,7 +22,7 @@ fn settings() -> Settings {
 #[test]
 fn golden_text_of_all_amendments() {
     let account = Address::repeat_byte(0xab);
-    let mut amendments = settings().each().map(Amendment::Set).to_vec();
+    let mut amendments: Vec<_> = settings().all().into_iter().map(Amendment::Set).collect();
     amendments.extend([
         Amendment::AllowNode("audit-1".to_owned(), NodeId([7; 32])),
         Amendment::DenyNode("old".to_owned()),
@@ -38,7 +38,7 @@ fn golden_text_of_all_amendments() {
     let text = format!(
         "pbft; closed=false; senders=all; deployers=all; free=false; base_fee_floor=1000000000; \
          target_gas_per_second=50000000; fee_period_ms=2000; block_gas=100000000; block_bytes=4194304; \
-         block_transactions=10000; transaction_gas=none; fork=osaka; ethereum_transactions=true; \
+         block_transactions=10000; transaction_gas=none; fork=osaka; ethereum_transactions=true; code_bytes=24576; \
          allow_node=audit-1:12D3KooWAHoEkEqnKzM5PXFygh2movVBCSX3k8tDsT2cneU68Gyt; deny_node=old; allow_account={account}; \
          allow_deployer={account}; deny_account={account}; mint={account}:12"
     );
@@ -93,4 +93,14 @@ fn only_a_test_network_is_free_for_everybody() {
     assert_eq!(settings().amended([Setting::Free(true)], false), Err(RuleError::FreeForAll));
     let free = settings().amended([Setting::Free(true), Setting::Senders(Who::Listed)], false).unwrap();
     assert_eq!(free.amended([Setting::Senders(Who::All)], false), Err(RuleError::FreeForAll));
+}
+
+#[test]
+fn the_code_limit_can_only_be_raised_and_only_to_64_kib() {
+    let raised = settings().amended([Setting::CodeBytes(40_000)], false).unwrap();
+    let amend = |bytes| raised.amended([Setting::CodeBytes(bytes)], false);
+    assert_eq!(amend(65_536).unwrap().limits.code_bytes, Some(65_536));
+    assert_eq!(amend(65_537), Err(RuleError::CodeLimitOutOfBounds));
+    assert_eq!(amend(39_999), Err(RuleError::CodeLimitLowered(40_000)));
+    assert_eq!(amend(24_576), Err(RuleError::CodeLimitLowered(40_000)));
 }

@@ -68,7 +68,7 @@ fn name(rejection: &Rejection) -> &'static str {
         Rejection::Expired { .. } => "expired",
         Rejection::GasTooLow { .. } => "gas_too_low",
         Rejection::GasTooHigh { .. } | Rejection::GasAboveCap { .. } => "gas_too_high",
-        Rejection::TooLarge { .. } => "too_large",
+        Rejection::TooLarge { .. } | Rejection::InitCodeTooLong { .. } => "too_large",
         other => panic!("the model has fees and no lists: {other}"),
     }
 }

@@ -1,12 +1,14 @@
 //! Finds the code size of a contract that exceeds the size limit. The VM's halt reason does not include the
 //! size, so the creation is executed again under a tracer.
 
+use synod_types::Height;
 use synod_vm::tracer::{Step, Tracer};
 use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
 use super::contracts::{SHRINK, reason};
 use crate::rpc::Traced;
+use crate::rpc::types::BlockReference;
 
 /// A tracer that records the second operand of the last instruction. For the `RETURN` that ends a contract
 /// creation, this operand is the code size.
@@ -27,14 +29,26 @@ impl NodeBackend {
     /// case it must be re-executed to find the code size.
     pub(super) fn failure(&self, ran: &Execution, what: impl FnOnce() -> Traced) -> Option<String> {
         if ran.status == Status::Halt(Halt::CodeTooLong)
-            && let Ok((again, Returned(size))) = self.run_traced(&what(), Returned(0))
+            && let traced = what()
+            && let Some(limit) = self.code_limit_bytes(&traced)
+            && let Ok((again, Returned(size))) = self.run_traced(&traced, Returned(0))
             && again.status == ran.status
         {
-            let limit = synod_vm::fork::CANCUN.code_limit_bytes;
             return Some(format!(
                 "max code size exceeded: the code has {size} bytes, and the limit is {limit}; {SHRINK}"
             ));
         }
         reason(ran.status, &ran.output)
+    }
+
+    /// Returns the code size limit that applied to a transaction or call. The committee may have raised it since.
+    fn code_limit_bytes(&self, traced: &Traced) -> Option<u32> {
+        let reader = self.chain.reader();
+        let state_height = match traced {
+            Traced::Transaction(id) => Height(reader.transaction(id).ok()??.height.0.checked_sub(1)?),
+            Traced::Trial(call) => self.reference(call.at.unwrap_or(BlockReference::Latest)).ok()?.0,
+        };
+        let block = reader.state_at(state_height).ok()?;
+        Some(reader.rules_after(&block).limits.code_limit_bytes())
     }
 }

@@ -22,7 +22,7 @@ use crate::rpc::types::{
 use crate::rpc::{Traced, Trial};
 
 /// The hint shown when a contract exceeds the size limit.
-pub(super) const SHRINK: &str = "turn on the compiler's optimiser (solc --optimize), or split the contract";
+pub(super) const SHRINK: &str = "turn on the compiler's optimiser (solc --optimize), split the contract, or raise the chain rule code_bytes (at most 64 KiB)";
 
 /// The default number of logs in one page of results.
 const LOGS: u32 = 1_000;

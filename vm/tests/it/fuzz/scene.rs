@@ -94,6 +94,7 @@ impl Scene {
             fork: self.fork,
             transaction_gas_cap: Some(10_025_000).filter(|_| self.fork == ForkName::Osaka),
             free: false,
+            code_bytes: None,
         }
     }
 

@@ -105,6 +105,7 @@ pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<O
         heartbeat: synod_node::config::Span::default(),
         chain_id: None,
         fork: None,
+        code_bytes: None,
         native_as_type_2: false,
         consortium: Default::default(),
     })

@@ -53,7 +53,7 @@ fn of_setting(setting: Setting, rules: &RulesView) -> String {
         Setting::EthereumTransactions(true) => "accept Ethereum transactions",
         Setting::EthereumTransactions(false) => "reject Ethereum transactions",
         _ => {
-            let present = rules.settings.each().into_iter().find(|present| present.key() == setting.key());
+            let present = rules.settings.all().into_iter().find(|present| present.key() == setting.key());
             return format!(
                 "change {} from {} to {}",
                 setting.key(),

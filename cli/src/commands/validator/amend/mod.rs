@@ -286,7 +286,7 @@ fn news(mut settings: Vec<Setting>, rules: &RulesView) -> Outcome<Vec<Amendment>
     if let Some((_, repeated)) = settings.iter().enumerate().find(is_repeated) {
         return Err(Failure::usage("repeated_rule", format!("{} is given twice", repeated.key())));
     }
-    let present = rules.settings.each();
+    let present = rules.settings.all();
     let names_deployers = settings.iter().any(|setting| matches!(setting, Setting::Deployers(_)));
     settings.retain(|setting| !present.contains(setting));
     if settings.contains(&Setting::Senders(Who::Listed))
