@@ -10,6 +10,7 @@ mod bench;
 mod books;
 mod bpcon;
 mod changes;
+mod code_size;
 mod committee;
 mod consortium;
 mod contacts;

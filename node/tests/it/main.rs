@@ -8,6 +8,7 @@ mod getwork;
 mod hostile_decoders;
 mod hostile_pool;
 mod page;
+mod parity_traces;
 mod repair;
 mod solo;
 mod support;

@@ -17,13 +17,13 @@ use crate::ethereum::{STORAGE_CODE, Tool, number};
 use crate::support::{RunningNode, folder_with, follower};
 
 /// The first two unlocked accounts.
-const ME: Address = address!("f39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
+pub(crate) const ME: Address = address!("f39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
 const YOU: Address = address!("70997970C51812dc3A010C7d01b50e0d17dc79C8");
 /// It has the code [`STORAGE_CODE`], and 1 in its slot 0.
-const KEPT: Address = Address::repeat_byte(0xc0);
+pub(crate) const KEPT: Address = Address::repeat_byte(0xc0);
 const NOBODY: Address = Address::repeat_byte(0x42);
 
-fn genesis() -> Genesis {
+pub(crate) fn genesis() -> Genesis {
     let mut genesis =
         Genesis { fork: ForkName::Osaka, unprotected_transactions: true, ..crate::ethereum::genesis() };
     genesis.pow.bits = 0x1f0f_ffff;
@@ -42,7 +42,11 @@ fn word(last: u8) -> B256 {
 }
 
 /// Runs `story` against a node. Unless the change turns mining on, everything that is sent stays pending.
-async fn with_node(genesis: Genesis, change: impl FnOnce(&mut Config), story: impl AsyncFnOnce(&Tool)) {
+pub(crate) async fn with_node(
+    genesis: Genesis,
+    change: impl FnOnce(&mut Config),
+    story: impl AsyncFnOnce(&Tool),
+) {
     let folder = folder_with(&genesis);
     let mut config = follower(folder.path());
     config.storage.sync = false;

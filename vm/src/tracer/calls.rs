@@ -76,6 +76,7 @@ pub struct CallTracer {
     bytes_left: usize,
     omitted: usize,
     lacks_data: bool,
+    keeps_logs: bool,
 }
 
 impl Default for CallTracer {
@@ -95,7 +96,14 @@ impl CallTracer {
             bytes_left: bytes_limit,
             omitted: 0,
             lacks_data: false,
+            keeps_logs: true,
         }
+    }
+
+    /// Turns off the recording of logs, so that they do not count towards the limit for data.
+    #[must_use]
+    pub fn without_logs(self) -> Self {
+        Self { keeps_logs: false, ..self }
     }
 
     /// Returns the recorded calls, in the order in which they started.
@@ -185,6 +193,9 @@ impl Tracer for CallTracer {
     }
 
     fn log(&mut self, log: &Log) {
+        if !self.keeps_logs {
+            return;
+        }
         self.logs += 1;
         let Some(&Running { record: Some(index), calls, .. }) = self.open.last() else { return };
         if self.has_room(size_of::<Log>() + size_of_val(log.data.topics()) + log.data.data.len()) {

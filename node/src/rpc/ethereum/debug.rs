@@ -25,7 +25,7 @@ use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 pub(super) const STEPS: usize = 100_000;
 const STEPS_BYTES: usize = 64 * 1024 * 1024;
 /// The maximum total size of a block's traces, which must fit in a 16 MiB response.
-const BLOCK_BYTES: usize = 15 * 1024 * 1024;
+pub(super) const BLOCK_BYTES: usize = 15 * 1024 * 1024;
 
 /// The options of the `debug_trace*` methods. Options that do not affect the output, such as `timeout`, are
 /// ignored.

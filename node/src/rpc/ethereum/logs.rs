@@ -24,7 +24,7 @@ pub(super) const MOST_BYTES: usize = 6 * 1024 * 1024;
 /// The time limit of one log query.
 pub(super) const TIME: Duration = Duration::from_secs(10);
 /// geth's error text for a block range that ends above the chain tip.
-const BEYOND: &str = "block range extends beyond current head block";
+pub(super) const BEYOND: &str = "block range extends beyond current head block";
 
 pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: Filter = call.arguments.required()?;
@@ -52,13 +52,7 @@ pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAn
 }
 
 fn in_chain<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
-    // Resolve `from` before `to`, so that a block that arrives in between cannot invert the range.
-    let from = height_of(backend, search.from.at_most_latest(backend))?;
-    let to = height_of(backend, search.to.at_most_latest(backend))?;
-    let head = backend.heights().1;
-    if from > to {
-        return Err(if from > head { beyond_head(BEYOND, from, head) } else { reversed(from, to) });
-    }
+    let (from, to) = resolve_range(backend, search.from, search.to)?;
     let mut request = LogsRequest {
         filter: search.events.clone(),
         from_height: Some(from),
@@ -107,8 +101,25 @@ fn check_size(events: usize, bytes: usize) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn too_many(words: &str) -> Refusal {
+/// Returns the error that tells an indexer to narrow its block range.
+pub(super) fn too_many(words: &str) -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, words).hint("ask for fewer blocks")
+}
+
+/// Returns the first and last height of a block range, or an error if the range is reversed.
+pub(super) fn resolve_range<B: Backend>(
+    backend: &B,
+    from: Reference,
+    to: Reference,
+) -> Result<(Height, Height), Refusal> {
+    // Resolve `from` before `to`, so that a block that arrives in between cannot invert the range.
+    let from = height_of(backend, from.at_most_latest(backend))?;
+    let to = height_of(backend, to.at_most_latest(backend))?;
+    let head = backend.heights().1;
+    if from > to {
+        return Err(if from > head { beyond_head(BEYOND, from, head) } else { reversed(from, to) });
+    }
+    Ok((from, to))
 }
 
 fn height_of<B: Backend>(backend: &B, reference: BlockReference) -> Result<Height, Refusal> {

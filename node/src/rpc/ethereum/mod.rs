@@ -1,18 +1,15 @@
-//! The `eth`, `net`, `web3`, `txpool` and `debug` namespaces, for MetaMask, cast, ethers, viem and other
-//! Ethereum tools.
+//! The namespaces `eth`, `net`, `web3`, `txpool`, `debug` and `trace`, for MetaMask, cast, ethers, viem and other Ethereum tools.
 //!
-//! - [`table`] lists all methods and their handlers.
-//! - [`mod@reference`], [`request`] and [`overrides`] parse block references, calls, log filters and
-//!   overrides.
-//! - [`block`], [`transaction`] and [`receipt`] define the results, following the execution-apis schemas.
-//! - [`accounts`], [`blocks`], [`calls`], [`fees`], [`logs`], [`network`], [`pool`], [`simulate`] and
-//!   [`submit`] contain the handlers.
-//! - [`signing`] and [`typed_data`] sign with the well-known accounts of test networks. [`simulators`] covers
-//!   the methods specific to anvil and Hardhat Network.
-//! - [`debug`] produces traces, in the formats of [`call_tree`], [`prestate`] and [`struct_logs`].
-//!   [`creator`] finds a contract's creator.
-//! - [`subscribe`] sends new heads, logs and pending transactions over WebSocket, and [`filters`] offers them
-//!   to clients that poll. Both read logs through [`events`].
+//! - [`table`]: all methods and their functions.
+//! - [`mod@reference`]: references to blocks. [`request`], [`overrides`]: calls and event filters.
+//! - [`block`], [`transaction`], [`receipt`]: the answers, in the form of the public execution-apis schemas.
+//! - [`accounts`], [`blocks`], [`calls`], [`fees`], [`logs`], [`network`], [`pool`], [`simulate`], [`submit`]: the methods.
+//! - [`signing`], [`typed_data`]: the well-known accounts of test networks. [`simulators`]: what only anvil and Hardhat
+//!   Network have.
+//! - [`debug`]: traces, written by [`call_tree`], [`prestate`] and [`struct_logs`]. [`creator`]: who made a contract.
+//! - [`parity`]: the `trace_*` methods for indexers.
+//! - [`subscribe`]: new heads, events and pending transactions over WebSocket. [`filters`]: the same for clients that
+//!   poll. Both read events through [`events`].
 //!
 //! Quantities are hex without leading zeros. Block hashes use the byte order that contracts see from
 //! `BLOCKHASH`, which is the reverse of the order in `synod_*` methods.
@@ -30,6 +27,7 @@ mod filters;
 mod logs;
 mod network;
 mod overrides;
+mod parity;
 mod pool;
 mod prestate;
 mod receipt;
@@ -112,6 +110,11 @@ pub(super) fn limits() -> Vec<(&'static str, String)> {
                 mib(call_tree::BYTES)
             ),
         ),
+        (
+            "`trace_filter`",
+            format!("{} blocks, {} s", parity::FILTER_BLOCKS, parity::FILTER_TIMEOUT.as_secs()),
+        ),
+        ("the traces in one response", format!("{} MiB", mib(debug::BLOCK_BYTES))),
     ]
 }
 

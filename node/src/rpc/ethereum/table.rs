@@ -4,7 +4,7 @@ use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
 
 use super::{
-    accounts, blocks, calls, creator, debug, fees, filters, logs, network, pool, signing, simulate,
+    accounts, blocks, calls, creator, debug, fees, filters, logs, network, parity, pool, signing, simulate,
     simulators, submit,
 };
 use crate::rpc::arguments::Parameter;
@@ -79,6 +79,11 @@ methods! {
     "debug_traceCall" [CALL, BLOCK.optional(), TRACE.optional()] => debug::call, "the trace of a simulated call";
     "debug_traceBlockByNumber" [BLOCK, TRACE.optional()] => debug::block, "the trace of each transaction in a block";
     "debug_traceBlockByHash" [HASH, TRACE.optional()] => debug::block, "the trace of each transaction in a block";
+    "trace_transaction" [HASH] => parity::transaction, "the calls, creations and self-destructs of a transaction, as a flat list";
+    "trace_block" [BLOCK] => parity::block, "the flat traces of all transactions in a block";
+    "trace_filter" [TRACE_FILTER] => parity::filter, "the flat traces in a range of blocks, selected by sender and recipient";
+    "trace_replayBlockTransactions" [BLOCK, TRACE_TYPES] => parity::replay,
+        "the output of each transaction in a block, with its `trace` and `stateDiff` if requested";
     "ots_getContractCreator" [ADDRESS] => creator::creator,
         "the `hash` of the transaction that created a contract, and the contract's `creator`; `null` \
          if no transaction created it";
@@ -144,6 +149,11 @@ const TRACE: Parameter = Parameter::new(
     "an object with tracer, tracerConfig, enableMemory, enableReturnData, disableStack, \
      disableStorage and limit",
 );
+const TRACE_FILTER: Parameter = Parameter::new(
+    "trace_filter",
+    "an object of fromBlock, toBlock, fromAddress, toAddress, mode, after and count, all of them optional",
+);
+const TRACE_TYPES: Parameter = Parameter::new("trace_types", "a list with trace, stateDiff or both");
 const TRANSACTION: Parameter =
     Parameter::new("transaction", "a signed transaction's bytes: 0x and hex digits");
 const TYPED_DATA: Parameter = Parameter::new(

@@ -50,6 +50,8 @@ async fn every_method_takes_the_parameters_of_its_row() {
         "timeout" => json!(1),
         "slots" => json!([]),
         "topic" => json!("logs"),
+        "trace_filter" => json!({}),
+        "trace_types" => json!(["trace", "stateDiff"]),
         _ => json!(hash),
     };
     for method in ethereum::methods() {

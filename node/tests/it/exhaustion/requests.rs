@@ -22,7 +22,9 @@ impl FullChain {
         };
         let mut requests = vec![with(&[])];
         for (at, parameter) in method.parameters.iter().enumerate() {
-            for first in &values[0][..if parameter.name == "options" { values[0].len() } else { 1 }] {
+            for first in &values[0]
+                [..if ["options", "trace_types"].contains(&parameter.name) { values[0].len() } else { 1 }]
+            {
                 requests.extend(values[at][1..].iter().map(|value| with(&[(0, first), (at, value)])));
             }
             if !seen.contains(parameter) {
@@ -99,6 +101,13 @@ impl FullChain {
                     .iter()
                     .map(|at| json!({ "fromBlock": at, "toBlock": at, "address": addresses(990) }))
                     .collect();
+            }
+            ("trace_types", _) => return vec![json!(["trace", "stateDiff"]), json!(["stateDiff"])],
+            ("trace_filter", _) => {
+                let single_blocks =
+                    of_blocks("blockNumber").into_iter().map(|at| json!({ "fromBlock": at, "toBlock": at }));
+                let whole_chain = [json!({}), json!({ "toAddress": addresses(990) })];
+                return single_blocks.chain(whole_chain).collect();
             }
             ("logs", _) => {
                 let filter = json!({ "addresses": addresses(990) });

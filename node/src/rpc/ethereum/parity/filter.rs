@@ -1,0 +1,74 @@
+//! The parameter of `trace_filter`, and the rule by which it selects traces.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use alloy_primitives::{Address, U64};
+use serde::Deserialize;
+
+use super::flat_trace::FlatTrace;
+use crate::rpc::ethereum::reference::Reference;
+use crate::rpc::types::{ErrorCode, Refusal};
+
+/// A search for traces. As in anvil, an unknown field is an error: a misspelt address list would match everything.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct TraceFilter {
+    pub(super) from_block: Option<Reference>,
+    pub(super) to_block: Option<Reference>,
+    from_address: Option<BTreeSet<Address>>,
+    to_address: Option<BTreeSet<Address>>,
+    mode: Option<Mode>,
+    after: Option<U64>,
+    count: Option<U64>,
+}
+
+/// How the two address lists combine when both are given.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum Mode {
+    #[default]
+    Union,
+    Intersection,
+}
+
+impl TraceFilter {
+    /// Rejects a filter that lists more than `max_addresses`.
+    pub(super) fn check_size(&self, max_addresses: usize) -> Result<(), Refusal> {
+        let addresses: usize = self.from_address.iter().chain(&self.to_address).map(BTreeSet::len).sum();
+        if addresses > max_addresses {
+            let message = format!("a filter may list at most {max_addresses} addresses");
+            return Err(
+                Refusal::new(ErrorCode::LimitExceeded, message).hint("split it into several requests")
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns the positions of the requested traces among all that match.
+    pub(super) fn page(&self) -> Range<u64> {
+        let start = self.after.unwrap_or_default();
+        let end = start.saturating_add(self.count.unwrap_or(U64::MAX));
+        start.to()..end.to()
+    }
+
+    /// Returns whether the address lists select `trace`.
+    pub(super) fn matches(&self, trace: &FlatTrace<'_>) -> bool {
+        let from = is_listed(self.from_address.as_ref(), Some(trace.sender()));
+        let to = is_listed(self.to_address.as_ref(), trace.recipient());
+        match (from, to) {
+            (None, None) => true,
+            (Some(listed), None) | (None, Some(listed)) => listed,
+            (Some(from), Some(to)) => match self.mode.unwrap_or_default() {
+                Mode::Union => from || to,
+                Mode::Intersection => from && to,
+            },
+        }
+    }
+}
+
+/// Returns `None` for a missing or empty list, which sets no condition.
+fn is_listed(list: Option<&BTreeSet<Address>>, address: Option<Address>) -> Option<bool> {
+    let list = list.filter(|list| !list.is_empty())?;
+    Some(address.is_some_and(|address| list.contains(&address)))
+}

@@ -1,0 +1,237 @@
+//! The Parity-style `trace_*` methods, which indexers use. The results have the same format as anvil's.
+//!
+//! The node stores no traces, so each request executes its transactions again under the call tracer. A result is either
+//! complete or an error, because an indexer would mistake a shortened list for the whole.
+
+mod filter;
+mod flat_trace;
+mod json_list;
+mod state_diff;
+
+use std::time::{Duration, Instant};
+
+use alloy_primitives::{Address, B256, Bytes};
+use serde::{Deserialize, Serialize};
+use synod_types::{Block, Height, TransactionId};
+use synod_vm::Execution;
+use synod_vm::tracer::CallTracer;
+
+use self::filter::TraceFilter;
+use self::flat_trace::{FlatTrace, Precompiles};
+use self::json_list::JsonList;
+use self::state_diff::StateDiff;
+use super::call_tree::{self, CallTreeOptions};
+use super::reference::Reference;
+use super::{at_block, if_found, logs};
+use crate::rpc::backend::{Backend, Traced};
+use crate::rpc::context::{Answer, Call};
+use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
+
+/// The maximum number of blocks in the range of `trace_filter`.
+pub(super) const FILTER_BLOCKS: u64 = 1_000;
+/// `trace_filter` starts no further block after this time.
+pub(super) const FILTER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The place of a transaction in the chain. Unlike in `eth_*`, the numbers are not in hex.
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Location {
+    block_hash: B256,
+    block_number: u64,
+    transaction_hash: TransactionId,
+    transaction_position: u32,
+}
+
+#[derive(Serialize)]
+struct LocatedTrace<'a> {
+    #[serde(flatten)]
+    trace: FlatTrace<'a>,
+    #[serde(flatten)]
+    location: Location,
+}
+
+/// An output that `trace_replayBlockTransactions` can be asked for.
+#[derive(PartialEq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum TraceType {
+    Trace,
+    StateDiff,
+    VmTrace,
+}
+
+/// One transaction in the result of `trace_replayBlockTransactions`.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Replay<'a> {
+    output: &'a Bytes,
+    state_diff: Option<StateDiff>,
+    trace: JsonList,
+    /// Always `null`.
+    vm_trace: (),
+    transaction_hash: TransactionId,
+}
+
+/// Handles `trace_transaction`.
+pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let id = TransactionId(call.arguments.required()?);
+    call.execute(move |backend| if_found(trace_transaction(backend, id)).map_err(at_block)).await
+}
+
+/// Handles `trace_block`.
+pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let at = call.arguments.required()?;
+    call.execute(move |backend| if_found(trace_block(backend, at)).map_err(at_block)).await
+}
+
+/// Handles `trace_filter`.
+pub(super) async fn filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let filter: TraceFilter = call.arguments.required()?;
+    filter.check_size(call.limits().filter_values)?;
+    call.execute(move |backend| search(backend, &filter).map_err(at_block)).await
+}
+
+/// Handles `trace_replayBlockTransactions`.
+pub(super) async fn replay<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let at = call.arguments.required()?;
+    let types: Vec<TraceType> = call.arguments.required()?;
+    if types.contains(&TraceType::VmTrace) {
+        return Err(Refusal::new(ErrorCode::Unavailable, "vmTrace is not supported")
+            .hint("debug_traceBlockByNumber returns the executed instructions"));
+    }
+    call.execute(move |backend| if_found(replay_block(backend, at, &types)).map_err(at_block)).await
+}
+
+fn trace_transaction<B: Backend>(backend: &B, id: TransactionId) -> Result<JsonList, Refusal> {
+    let view = backend.transaction(id)?;
+    let (_, calls) = backend.watch(&Traced::Transaction(id), call_tracer())?;
+    let (Some(block_hash), Some(height), Some(index)) = (view.block_hash, view.height, view.index) else {
+        return Err(chain_changed());
+    };
+    if backend.transaction(id)?.block_hash != Some(block_hash) {
+        return Err(chain_changed());
+    }
+    let location = Location {
+        block_hash: block_hash.0,
+        block_number: height.0,
+        transaction_hash: id,
+        transaction_position: index,
+    };
+    let mut traces = JsonList::default();
+    flat_trace::for_each(&calls, Precompiles::All, |trace| traces.push(&LocatedTrace { trace, location }))?;
+    Ok(traces)
+}
+
+fn trace_block<B: Backend>(backend: &B, at: Reference) -> Result<JsonList, Refusal> {
+    let mut traces = JsonList::default();
+    for_each_transaction(backend, &load_block(backend, at)?, |mut location, _, calls| {
+        if at == Reference::Pending {
+            location.block_hash = B256::ZERO;
+        }
+        flat_trace::for_each(calls, Precompiles::All, |trace| traces.push(&LocatedTrace { trace, location }))
+    })?;
+    Ok(traces)
+}
+
+fn search<B: Backend>(backend: &B, filter: &TraceFilter) -> Result<JsonList, Refusal> {
+    let from = filter.from_block.unwrap_or(Reference::Earliest);
+    let (from, to) = logs::resolve_range(backend, from, filter.to_block.unwrap_or_default())?;
+    if to.0 - from.0 >= FILTER_BLOCKS {
+        return Err(logs::too_many(&format!("block range too large: the limit is {FILTER_BLOCKS} blocks")));
+    }
+    let head = backend.heights().1;
+    if to > head {
+        return Err(logs::beyond_head(logs::BEYOND, to, head));
+    }
+    let started = Instant::now();
+    let page = filter.page();
+    let mut traces = JsonList::default();
+    let mut match_count = 0;
+    let mut previous_hash = None;
+    for height in from.0..=to.0 {
+        if match_count >= page.end {
+            break;
+        }
+        if started.elapsed() > FILTER_TIMEOUT {
+            return Err(logs::too_many("query timeout exceeded"));
+        }
+        let block = backend.whole_block(BlockReference::Height(Height(height)))?;
+        // Blocks are read by height, so a reorganisation could otherwise mix two branches into one result.
+        if previous_hash.is_some_and(|hash| hash != block.header.parent) {
+            return Err(chain_changed());
+        }
+        previous_hash = Some(block.hash());
+        for_each_transaction(backend, &block, |location, _, calls| {
+            flat_trace::for_each(calls, Precompiles::All, |trace| {
+                if filter.matches(&trace) {
+                    if page.contains(&match_count) {
+                        traces.push(&LocatedTrace { trace, location })?;
+                    }
+                    match_count += 1;
+                }
+                Ok(())
+            })
+        })?;
+    }
+    Ok(traces)
+}
+
+fn replay_block<B: Backend>(backend: &B, at: Reference, types: &[TraceType]) -> Result<JsonList, Refusal> {
+    let wants_trace = types.contains(&TraceType::Trace);
+    let wants_state_diff = types.contains(&TraceType::StateDiff);
+    let block = load_block(backend, at)?;
+    let mut replays = JsonList::default();
+    if block.transactions.is_empty() {
+        return Ok(replays);
+    }
+    // The fork decides which addresses are precompiles. Naming an account keeps the whole allowlist from being read.
+    let parent = BlockReference::Hash(block.header.parent);
+    let fork = backend.rules(Some(Address::ZERO), Some(parent))?.settings.fork;
+    for_each_transaction(backend, &block, |location, execution, calls| {
+        let mut traces = JsonList::default();
+        if wants_trace {
+            flat_trace::for_each(calls, Precompiles::OnlyWithValue(fork), |trace| traces.push(&trace))?;
+        }
+        replays.push(&Replay {
+            output: &execution.output,
+            state_diff: wants_state_diff.then(|| StateDiff::new(&execution.diff)),
+            trace: traces,
+            vm_trace: (),
+            transaction_hash: location.transaction_hash,
+        })
+    })?;
+    Ok(replays)
+}
+
+fn load_block<B: Backend>(backend: &B, at: Reference) -> Result<Block, Refusal> {
+    match at.made(backend) {
+        Some(at) => backend.whole_block(at),
+        None => Ok(backend.pending_block()?.0),
+    }
+}
+
+/// Executes the transactions of a block in order, and passes each result to `visit`. Stops at the first error.
+fn for_each_transaction<B: Backend>(
+    backend: &B,
+    block: &Block,
+    mut visit: impl FnMut(Location, &Execution, &CallTracer) -> Result<(), Refusal>,
+) -> Result<(), Refusal> {
+    let block_hash = block.hash().0;
+    let block_number = block.height().0;
+    let mut transaction_position = 0;
+    let mut outcome = Ok(());
+    backend.watch_block(block, call_tracer, |transaction_hash, execution, calls| {
+        let location = Location { block_hash, block_number, transaction_hash, transaction_position };
+        transaction_position += 1;
+        outcome = visit(location, &execution, &calls);
+        outcome.is_ok()
+    })?;
+    outcome
+}
+
+fn call_tracer() -> CallTracer {
+    call_tree::tracer(CallTreeOptions::default()).without_logs()
+}
+
+fn chain_changed() -> Refusal {
+    Refusal::new(ErrorCode::Busy, "the chain changed while the node was tracing it").hint("try again")
+}
