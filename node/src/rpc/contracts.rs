@@ -1,9 +1,12 @@
 //! The handlers of the `synod_` methods for contracts. Methods that execute code have their own thread pool,
 //! so they never delay other reads.
 
+use synod_types::Address;
+use synod_vm::fork::OSAKA;
+
 use super::backend::{Backend, Trial};
 use super::context::{Answer, Call};
-use super::types::{ErrorCode, LogsFilter, LogsRequest, Refusal};
+use super::types::{AuthorizationView, BlockReference, ErrorCode, LogsFilter, LogsRequest, Refusal};
 
 /// The maximum number of topics in a contract event.
 const TOPICS: usize = 4;
@@ -23,6 +26,22 @@ pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
 pub(super) async fn trace<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id = call.arguments.transaction_id()?;
     call.execute(move |backend| backend.trace(id)).await
+}
+
+/// Recovering hundreds of signers is as costly as running code, so this method shares the threads of calls.
+pub(super) async fn authorizations<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let id = call.arguments.transaction_id()?;
+    call.execute(move |backend| {
+        let view = backend.transaction(id)?;
+        if view.transaction.is_none() {
+            return Err(Refusal::new(ErrorCode::NotFound, "this node does not know the transaction"));
+        }
+        Ok(AuthorizationView::list(&view, |account, height| {
+            let code = backend.code(account, Some(BlockReference::Height(height))).ok()?.code;
+            Some(OSAKA.delegate(&code).unwrap_or(Address::ZERO))
+        }))
+    })
+    .await
 }
 
 pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {

@@ -127,6 +127,8 @@ methods! {
         "one page of matching contract events";
     "synod_trace" [ID] => contracts::trace,
         "the call tree of an included transaction";
+    "synod_authorizations" [ID] => contracts::authorizations,
+        "the EIP-7702 authorisations of a transaction, with their signers";
     "synod_validators" [] => committee::validators,
         "the current committee and its members (validators)";
     "synod_rules" [ADDRESS.optional(), BLOCK.optional()] => committee::rules,

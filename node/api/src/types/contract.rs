@@ -254,6 +254,9 @@ pub struct TraceView {
     pub calls: Vec<TracedCall>,
     /// The number of calls that were omitted because the trace reached its limit.
     pub omitted: u32,
+    /// The index in `calls` of the call in which the failure began, as [`Self::find_cause`] selects it.
+    #[serde(default)]
+    pub cause: Option<u32>,
 }
 
 /// The maximum length of a decoded revert reason, in characters.

@@ -9,7 +9,9 @@
 //! only reports that a block has reached a configured depth (POW-12, POW-14).
 
 mod account;
+mod authorization;
 mod block;
+mod cause;
 mod committee;
 mod contract;
 mod event;
@@ -27,6 +29,7 @@ pub mod text;
 mod transaction;
 
 pub use account::{AccountView, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, ProofView};
+pub use authorization::AuthorizationView;
 pub use block::{BlockReference, BlockSummary, BlockTransactions, BlockView, CommitmentView, HeaderView};
 pub use committee::{
     CandidateView, CaughtView, CertificateView, CommitteeView, ContradictionView, DivergenceView,

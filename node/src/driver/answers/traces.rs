@@ -3,7 +3,7 @@
 use synod_ledger::call_at_block::Watched;
 use synod_types::TransactionId;
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer, Tracer};
-use synod_vm::{Execution, Status};
+use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
 use super::contracts::{count, log, reason};
@@ -13,13 +13,15 @@ use crate::rpc::types::{ErrorCode, Refusal, TraceView, TracedCall};
 /// The maximum number of calls in one trace. `TRACE_BYTES` limits the size of their data.
 const TRACE_CALLS: usize = 10_000;
 const TRACE_BYTES: usize = 4 * 1024 * 1024;
+/// The gas that some proxies keep for themselves when they forward a call.
+const PROXY_RESERVE_GAS: u64 = 10_000;
 
 impl NodeBackend {
     /// Executes a transaction again, and records its calls.
     pub(super) fn trace_calls(&self, id: TransactionId) -> Result<TraceView, Refusal> {
         let watched = self.run_again(id, CallTracer::new(TRACE_CALLS, TRACE_BYTES))?;
         let Execution { status, gas_used, gas_refunded, .. } = &watched.execution;
-        Ok(TraceView {
+        let mut trace = TraceView {
             id,
             height: watched.height,
             block_hash: watched.block_hash,
@@ -28,9 +30,18 @@ impl NodeBackend {
             reason: self.failure(&watched.execution, || Traced::Transaction(id)),
             gas_used: *gas_used,
             gas_refunded: *gas_refunded,
-            calls: watched.tracer.records().iter().map(traced).collect(),
+            calls: traced_calls(watched.tracer.records()),
             omitted: count(watched.tracer.omitted()),
-        })
+            cause: None,
+        };
+        if let Some(index) = trace.find_cause() {
+            trace.cause = Some(count(index));
+            // A proxy passes an inner halt on as a revert without data.
+            if trace.reason.is_none() && watched.execution.output.is_empty() {
+                trace.reason = trace.calls[index].halt_reason().map(str::to_owned);
+            }
+        }
+        Ok(trace)
     }
 
     /// Re-executes an included transaction, or simulates a call, under a tracer.
@@ -58,6 +69,30 @@ impl NodeBackend {
                 .hint("wait until it is included")
         })
     }
+}
+
+/// Converts the records of a trace. A call that ran out of gas is not told to raise the transaction's gas limit if a
+/// caller withheld gas from it, as Solidity's `transfer` does.
+fn traced_calls(records: &[CallRecord]) -> Vec<TracedCall> {
+    let mut calls = Vec::new();
+    let mut limited: Vec<bool> = Vec::new();
+    for record in records {
+        let is_limited =
+            record.parent.is_some_and(|parent| limited[parent] || withheld_gas(&records[parent], record));
+        let mut call = traced(record);
+        if is_limited && record.status == Some(Status::Halt(Halt::OutOfGas)) {
+            call.reason = Some("out of gas: a calling contract limited the gas of this call".to_owned());
+        }
+        limited.push(is_limited);
+        calls.push(call);
+    }
+    calls
+}
+
+/// Returns whether `caller` kept clearly more gas from `inner` than the 1/64 that EIP-150 always retains.
+fn withheld_gas(caller: &CallRecord, inner: &CallRecord) -> bool {
+    let unused = |call: &CallRecord| call.gas.saturating_sub(call.gas_used);
+    unused(caller).saturating_sub(unused(inner)) > inner.gas / 63 + PROXY_RESERVE_GAS
 }
 
 fn traced(call: &CallRecord) -> TracedCall {

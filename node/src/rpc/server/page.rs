@@ -19,7 +19,7 @@ use crate::serving::budget::Budget;
 use crate::serving::slots::Slot;
 
 /// The read-only RPC methods that the explorer may call.
-const READING: [&str; 19] = [
+const READING: [&str; 22] = [
     "synod_status",
     "synod_fees",
     "synod_account",
@@ -33,6 +33,9 @@ const READING: [&str; 19] = [
     "synod_code",
     "synod_logs",
     "synod_trace",
+    "synod_storage",
+    "synod_authorizations",
+    "ots_getContractCreator",
     "synod_validators",
     "synod_certificate",
     "synod_evidence",

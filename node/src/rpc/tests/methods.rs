@@ -146,6 +146,7 @@ async fn wrong_parameters_are_refused_by_name_for_every_method() {
         ("synod_call", json!([{"value": 1.5}])),
         ("synod_estimate_gas", json!([{}, "yesterday"])),
         ("synod_trace", json!(["0x12"])),
+        ("synod_authorizations", json!(["0x12"])),
         ("synod_logs", json!([{"filter": {"topics": [[], [], [], [], []]}}])),
         ("synod_logs", json!([{"cursor": "x".repeat(65)}])),
         ("synod_code", json!([WHO, "yesterday"])),

@@ -1,0 +1,62 @@
+//! The authorisations of an EIP-7702 transaction, with their recovered signers.
+
+use serde::{Deserialize, Serialize};
+use synod_types::{Address, Height, Transaction, U256};
+
+use super::text;
+use super::transaction::TransactionStatusView;
+
+/// How many authorisations of one transaction are compared with the state.
+const MAX_STATE_READS: usize = 64;
+
+/// One item of `synod_authorizations`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AuthorizationView {
+    /// The account that signed the authorisation; `null` if the signature is invalid.
+    #[serde(with = "text::checksummed::option")]
+    pub authority: Option<Address>,
+    /// The contract whose code the account will run. The zero address removes a delegation.
+    #[serde(with = "text::checksummed")]
+    pub delegate: Address,
+    /// The chain on which the authorisation is valid; 0 means any chain.
+    #[serde(with = "text")]
+    pub chain_id: U256,
+    /// The nonce that the account must have.
+    #[serde(with = "text::exact")]
+    pub nonce: u64,
+    /// Whether the account has this delegate after the transaction's block. It is `null` for a pending transaction,
+    /// for pruned state, and after the first 64 authorisations.
+    pub in_effect: Option<bool>,
+}
+
+impl AuthorizationView {
+    /// Lists a transaction's authorisations. `delegate_at` returns an account's delegate after a block: the zero
+    /// address if the account has none, and `None` if the state is unavailable.
+    pub fn list(
+        view: &TransactionStatusView,
+        delegate_at: impl Fn(Address, Height) -> Option<Address>,
+    ) -> Vec<Self> {
+        let Some(Ok(transaction)) = view.transaction.as_ref().map(|sent| Transaction::from_bytes(&sent.raw))
+        else {
+            return Vec::new();
+        };
+        let mut list = Vec::new();
+        for authorization in transaction.body().authorizations {
+            let authority = authorization.authority();
+            let delegate = authorization.address;
+            let height = view.height.filter(|_| list.len() < MAX_STATE_READS);
+            let in_effect = height.and_then(|height| match authority {
+                Some(account) => Some(delegate_at(account, height)? == delegate),
+                None => Some(false),
+            });
+            list.push(Self {
+                authority,
+                delegate,
+                chain_id: authorization.chain_id,
+                nonce: authorization.nonce,
+                in_effect,
+            });
+        }
+        list
+    }
+}
