@@ -256,6 +256,11 @@ impl Node {
         self.call("synod_code", json!([format_address(&address)]))
     }
 
+    /// Returns an account's code after the given block (`synod_code`).
+    pub fn code_at(&self, address: Address, at: BlockReference) -> Result<CodeView, CallError> {
+        self.call("synod_code", json!([format_address(&address), at]))
+    }
+
     /// Calls `synod_logs`.
     pub fn logs(&self, request: &LogsRequest) -> Result<LogsPage, CallError> {
         self.call("synod_logs", json!([request]))

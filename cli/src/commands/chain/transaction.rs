@@ -1,5 +1,9 @@
 //! `synod chain tx` shows a transaction's status and receipt.
 
+mod cause;
+mod delegations;
+mod token_events;
+
 use std::fmt;
 
 use clap::Args;
@@ -11,15 +15,17 @@ use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{TransactionId, U256};
 
+use self::cause::Explanation;
+use self::delegations::Delegations;
+use self::token_events::TokenEvents;
+use crate::client::Node;
 use crate::client::checks::{CheckFlags, or_not_checked, remark};
-use crate::client::{Node, Settle};
 use crate::commands::wallet::payment::{finality_words, parse_id};
 use crate::context::{Context, Reading, has_committee};
-use crate::contract::reason::Reason;
+use crate::date;
 use crate::failure::{Failure, Outcome};
 use crate::output::row;
 use crate::wallet::names::Names;
-use crate::wallet::names::directory::Directory;
 use crate::wallet::network::Network;
 use crate::wallet::payments::alerts::replacement;
 use crate::wallet::payments::store::Store;
@@ -46,8 +52,12 @@ struct Shown {
     check: Check,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    failure: Option<Reason>,
+    #[serde(flatten)]
+    failure: Option<Explanation>,
+    #[serde(flatten)]
+    delegations: Delegations,
+    #[serde(skip)]
+    token_events: TokenEvents,
     #[serde(skip)]
     has_committee: bool,
 }
@@ -62,12 +72,18 @@ impl Tx {
         let check = unpinned.unwrap_or(check);
         context.checking.admit(&check)?;
         let warnings = node.take_warnings();
-        let failure = why_failed(&view, &node, &Names::on(context.home()?, &Network::from(&status)));
+        let names = Names::on(context.home()?, &Network::from(&status));
+        let failure = Explanation::of(&view, &node, &names);
+        let delegations = Delegations::of(&view, &node);
+        let logs = view.receipt.as_ref().map_or(&[][..], |receipt| &receipt.logs);
+        let token_events = TokenEvents::of(logs, &node, &names, &context.home()?);
         context.output.result(&Shown {
             view,
             check,
             warnings,
             failure,
+            delegations,
+            token_events,
             has_committee: has_committee(&status),
         });
         Ok(())
@@ -131,48 +147,49 @@ impl Tx {
     }
 }
 
-/// Returns the reason why an executed transaction failed. If there is no revert data, the reason comes from a
-/// trace.
-fn why_failed(view: &TransactionStatusView, node: &Node, names: &Names) -> Option<Reason> {
-    let output = &view.receipt.as_ref().filter(|receipt| !receipt.succeeded)?.output;
-    let stopped = match output.is_empty().then(|| node.trace(view.id).settle()).transpose() {
-        Ok(trace) => trace.and_then(|trace| trace.reason),
-        Err(failure) => return Some(Reason::untraced(&failure.to_string())),
-    };
-    let contract = view.transaction.as_ref().and_then(|transaction| transaction.to);
-    Some(Directory { names, book: names.book() }.reason(output, stopped.as_deref(), contract, None))
-}
-
 impl fmt::Display for Shown {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { view, check, failure, has_committee, .. } = self;
         match (view.status, view.height, view.depth) {
             (TransactionStatus::Included, Some(height), Some(depth)) => {
                 let how_deep = or_not_checked(finality_words(depth, view.settled, *has_committee), check);
-                row!(formatter, "in block {height}, {how_deep}")?;
+                let outcome = match &view.receipt {
+                    Some(receipt) if receipt.succeeded => "✓ succeeded",
+                    Some(_) => "✗ FAILED",
+                    None => "included",
+                };
+                row!(formatter, "{outcome} in block {height}, {how_deep}")?;
             }
             _ => row!(formatter, "pending: {}", view.reason.as_deref().unwrap_or("in the pool"))?,
+        }
+        if let Some(explanation) = failure {
+            write!(formatter, "{explanation}")?;
+        }
+        if let Some(time) = view.block_time {
+            row!(formatter, "  time     {}", date::exact(time))?;
         }
         if let Some(transaction) = &view.transaction {
             let to = transaction.to.map_or_else(|| "a new contract".to_owned(), |to| format_address(&to));
             row!(formatter, "  amount   {} SYN", format_syn(transaction.value))?;
             row!(formatter, "  from     {}", format_address(&transaction.sender))?;
             row!(formatter, "  to       {to}")?;
+            if let Some(contract) = view.receipt.as_ref().and_then(|receipt| receipt.created) {
+                row!(formatter, "  created  {}", format_address(&contract))?;
+            }
+            write!(formatter, "{}{}", self.delegations, self.token_events)?;
             row!(formatter, "  nonce    {}", transaction.nonce)?;
+            let limit = transaction.gas_limit;
+            match &view.receipt {
+                Some(receipt) => {
+                    row!(formatter, "  gas      {} used of a limit of {limit}", receipt.gas_used)?
+                }
+                None => row!(formatter, "  gas      a limit of {limit}")?,
+            }
         }
         if let Some(receipt) = &view.receipt {
-            let outcome = if receipt.succeeded { "succeeded" } else { "FAILED; the fee was still paid" };
-            let each = format_gwei(U256::from(receipt.effective_fee));
-            row!(formatter, "  outcome  {outcome}")?;
-            if let Some(reason) = failure {
-                row!(formatter, "  reason   {reason}")?;
-            }
-            row!(
-                formatter,
-                "  fee      {} SYN ({} gas at {each} gwei)",
-                format_syn(receipt.fee),
-                receipt.gas_used
-            )?;
+            let price = format_gwei(U256::from(receipt.effective_fee));
+            let note = if receipt.succeeded { "" } else { ", paid despite the failure" };
+            row!(formatter, "  fee      {} SYN at {price} gwei per gas{note}", format_syn(receipt.fee))?;
         }
         if let Some(hash) = &view.block_hash {
             row!(formatter, "  block    {hash}")?;

@@ -75,7 +75,7 @@ impl Trace {
             self.abi.iter().map(|artifact| interface_of(artifact)).collect::<Outcome<_>>()?;
         let trace = contracts.session.node.trace(self.id).settle()?;
         let decoded = trace.calls.iter().map(|call| decode(call, &more, &contracts)).collect();
-        let titles = trace.calls.iter().map(|call| title(call.address, &contracts)).collect();
+        let titles = trace.calls.iter().map(|call| title(call.code_address, &contracts)).collect();
         context.output.result(&Traced { trace, decoded, titles });
         Ok(())
     }
@@ -158,7 +158,12 @@ impl fmt::Display for Traced {
                 write!(formatter, "\n{indent}  event {event}{undone}")?;
             }
             if let Some(failure) = &decoded.failure {
-                write!(formatter, "\n{indent}  ✗ {failure}")?;
+                // A proxy reverts without data when its implementation halts. The reason follows on a later line.
+                if call.reason.is_none() && call.output.is_empty() {
+                    write!(formatter, "\n{indent}  ✗ reverted")?;
+                } else {
+                    write!(formatter, "\n{indent}  ✗ {failure}")?;
+                }
             }
         }
         if trace.omitted > 0 {

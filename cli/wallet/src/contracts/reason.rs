@@ -53,6 +53,11 @@ impl Reason {
         Self { name: None, arguments: Value::Null, text: format!("unknown: {}", shown(why)) }
     }
 
+    /// Returns the revert data as hex if it could not be decoded and the message shows only its beginning.
+    pub fn truncated_data(&self) -> Option<&str> {
+        self.arguments.as_str().filter(|data| data.len() > "0x".len() + 2 * SHOWN_BYTES)
+    }
+
     /// Decodes revert data that was produced by the ledger instead of a contract.
     pub fn of_ledger(output: &[u8]) -> Self {
         built_in(output).unwrap_or_else(|| unknown(output))

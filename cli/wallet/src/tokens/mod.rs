@@ -14,14 +14,14 @@ use alloy_dyn_abi::{DynSolType, DynSolValue};
 use serde::Serialize;
 use synod_api::types::{BlockReference, CallRequest, HistoryKind, HistoryKinds};
 use synod_client::failure::{Exit, Failure, Outcome};
-use synod_client::node::Settle;
+use synod_client::node::{Node, Settle};
 use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, U256};
 
 use crate::home::network::{Pin, proven_folder};
 use crate::home::{Home, private_folder};
-use crate::names::{Account, Name};
+use crate::names::{Account, Name, Names};
 use crate::session::Session;
 use crate::session::pages::{PAGE, Pages};
 use crate::session::query_budget;
@@ -113,7 +113,7 @@ impl Token {
         let mut seen = BTreeSet::new();
         let addresses = session.names.book().entries().iter().map(|entry| entry.address);
         let addresses: Vec<Address> = addresses.filter(|address| seen.insert(*address)).collect();
-        let tokens = Self::ask_by(session, &addresses, |calls| session.node.outputs(calls).settle())?;
+        let tokens = Self::ask_by(&session.names, &addresses, |calls| session.node.outputs(calls).settle())?;
         Ok(tokens.into_iter().flatten().collect())
     }
 
@@ -123,7 +123,7 @@ impl Token {
     /// # Errors
     /// Fails if the node does not respond, or if a token's decimals differ from those recorded at first use.
     pub fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
-        let tokens = Self::ask_by(session, addresses, |calls| session.node.outputs(calls).settle())?;
+        let tokens = Self::ask_by(&session.names, addresses, |calls| session.node.outputs(calls).settle())?;
         for (address, token) in addresses.iter().zip(&tokens) {
             let file = session.decimals.as_ref().map(|folder| decimals_file(folder, *address));
             if let Some(token) = token {
@@ -172,8 +172,18 @@ impl Token {
         format!("  token    {} has {}", self.contract.short(), count(self.decimals as u64, "decimal"))
     }
 
+    /// Queries tokens for display only, without storing or checking their decimals. Contracts that are not tokens
+    /// are omitted.
+    ///
+    /// # Errors
+    /// Fails if the node does not respond.
+    pub fn query_unpinned(node: &Node, names: &Names, addresses: &[Address]) -> Outcome<Vec<Self>> {
+        let tokens = Self::ask_by(names, addresses, |calls| node.outputs(calls).settle())?;
+        Ok(tokens.into_iter().flatten().collect())
+    }
+
     fn ask_by(
-        session: &Session,
+        names: &Names,
         addresses: &[Address],
         ask: impl FnOnce(&[(CallRequest, BlockReference)]) -> Outcome<Vec<Option<Bytes>>>,
     ) -> Outcome<Vec<Option<Self>>> {
@@ -189,7 +199,7 @@ impl Token {
         let questions = addresses.iter().flat_map(three).map(|call| (call, BlockReference::Latest));
         let answers = ask(&Vec::from_iter(questions))?;
         let token = |(address, [decimals, symbol, balance]): (&Address, &[Option<Bytes>; 3])| {
-            let contract = Account { name: session.names.title(*address)?, address: *address };
+            let contract = Account { name: names.title(*address)?, address: *address };
             let places = decimals.as_ref().and_then(number).and_then(|places| usize::try_from(places).ok());
             let places = places.filter(|places| *places <= MOST_DECIMALS);
             let decimals = places.unwrap_or_default();
@@ -211,7 +221,7 @@ impl Token {
             let contract = Account { name: session.names.title(*address)?, address: *address };
             Ok(token.unwrap_or(Self { contract, symbol: String::new(), decimals: 0, has_decimals: false }))
         };
-        let tokens = Self::ask_by(session, addresses, |calls| query_budget::ask(session, calls))?;
+        let tokens = Self::ask_by(&session.names, addresses, |calls| query_budget::ask(session, calls))?;
         addresses.iter().zip(tokens).map(or_bare).collect()
     }
 

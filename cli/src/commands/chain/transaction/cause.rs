@@ -1,0 +1,90 @@
+//! Explains why a transaction failed, from its receipt and its trace.
+
+use std::fmt;
+
+use serde::Serialize;
+use synod_api::types::{TransactionStatusView, text};
+use synod_types::Address;
+use synod_types::address::format_address;
+
+use crate::client::{Node, Settle};
+use crate::contract::reason::Reason;
+use crate::output::row;
+use crate::wallet::names::Names;
+use crate::wallet::names::directory::Directory;
+
+/// The length of `0x` and 1 KiB in hex, which is all the revert data that a receipt can hold.
+const MAX_DATA_CHARS: usize = 2 + 2 * 1024;
+
+/// Why a transaction failed.
+#[derive(Debug, Serialize)]
+pub(super) struct Explanation {
+    /// The revert data of the receipt or, if there is none, the innermost reason in the trace.
+    failure: Reason,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cause: Option<InnerCall>,
+}
+
+/// The inner call in which the failure began.
+#[derive(Debug, Serialize)]
+struct InnerCall {
+    #[serde(with = "text::checksummed")]
+    address: Address,
+    #[serde(with = "text::checksummed")]
+    code_address: Address,
+    failure: Reason,
+}
+
+impl Explanation {
+    /// Returns `None` unless the transaction failed in a block.
+    pub(super) fn of(view: &TransactionStatusView, node: &Node, names: &Names) -> Option<Self> {
+        let output = &view.receipt.as_ref().filter(|receipt| !receipt.succeeded)?.output;
+        let directory = Directory { names, book: names.book() };
+        let contract = view.transaction.as_ref().and_then(|transaction| transaction.to);
+        let outer_reason = |halt: Option<&str>| directory.reason(output, halt, contract, None);
+        let trace = match node.trace(view.id).settle() {
+            Ok(trace) => trace,
+            Err(error) if output.is_empty() => {
+                return Some(Self { failure: Reason::untraced(&error.to_string()), cause: None });
+            }
+            Err(_) => return Some(Self { failure: outer_reason(None), cause: None }),
+        };
+        // Older nodes do not send `cause`, so the CLI applies the rule itself.
+        let Some(index @ 1..) = trace.find_cause() else {
+            return Some(Self { failure: outer_reason(trace.reason.as_deref()), cause: None });
+        };
+        let call = &trace.calls[index];
+        let inner_reason = directory.reason(&call.output, call.halt_reason(), Some(call.code_address), None);
+        // The receipt can be proven and the trace cannot, so the trace never replaces the receipt's revert data.
+        let failure = if output.is_empty() || *output == call.output {
+            inner_reason.clone()
+        } else {
+            outer_reason(None)
+        };
+        let cause =
+            InnerCall { address: call.address, code_address: call.code_address, failure: inner_reason };
+        Some(Self { failure, cause: Some(cause) })
+    }
+}
+
+impl fmt::Display for Explanation {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        row!(formatter, "  reason   {}", self.failure)?;
+        if let Some(cause) = &self.cause {
+            if cause.failure != self.failure {
+                row!(formatter, "           after an inner call failed: {}", cause.failure)?;
+            }
+            let code = format_address(&cause.code_address);
+            if cause.code_address == cause.address {
+                row!(formatter, "           in {code}")?;
+            } else {
+                row!(formatter, "           in {code} (for {})", format_address(&cause.address))?;
+            }
+        }
+        if let Some(data) = self.failure.truncated_data() {
+            let ellipsis = if data.len() > MAX_DATA_CHARS { "…" } else { "" };
+            row!(formatter, "  error    {data:.MAX_DATA_CHARS$}{ellipsis}")?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,130 @@
+//! Summarises the `Transfer` and `Approval` events of a transaction.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use alloy_primitives::b256;
+use synod_api::types::LogView;
+use synod_types::address::format_address;
+use synod_types::{Address, B256, U256};
+
+use crate::client::Node;
+use crate::home::Home;
+use crate::output::{count, row};
+use crate::wallet::effect::TRANSFER;
+use crate::wallet::names::Names;
+use crate::wallet::tokens::{Token, known_decimals};
+
+/// The first topic of `Approval(address,address,uint256)`.
+const APPROVAL: B256 = b256!("8c5be1e5ebec7d5bd14f71427d1e84f3dd0314c0f7b2291e5b200ac8c7c3b925");
+/// The smallest allowance that is called unlimited: 2^255. Some tokens count down even from the maximum.
+const UNLIMITED: U256 = U256::from_limbs([0, 0, 0, 1 << 63]);
+/// How many transfers, and how many approvals, are shown.
+const MAX_SHOWN: usize = 20;
+
+/// A transaction's token events, with the symbols and decimals of their tokens.
+#[derive(Debug)]
+pub(super) struct TokenEvents {
+    transfers: Vec<TokenEvent>,
+    approvals: Vec<TokenEvent>,
+    tokens: Vec<Token>,
+}
+
+/// A transfer, or an approval that the owner `from` gives to the spender `to`.
+#[derive(Debug)]
+struct TokenEvent {
+    token: Address,
+    from: Address,
+    to: Address,
+    quantity: Quantity,
+}
+
+#[derive(Debug)]
+enum Quantity {
+    Amount(U256),
+    Unlimited,
+    Nft(U256),
+}
+
+impl TokenEvents {
+    pub(super) fn of(logs: &[LogView], node: &Node, names: &Names, home: &Home) -> Self {
+        let with_topic = |topic: B256| -> Vec<TokenEvent> {
+            logs.iter()
+                .filter(|log| log.topics.first() == Some(&topic))
+                .filter_map(TokenEvent::decode)
+                .collect()
+        };
+        let transfers = with_topic(TRANSFER);
+        let approvals = with_topic(APPROVAL);
+        let shown = transfers.iter().take(MAX_SHOWN).chain(approvals.iter().take(MAX_SHOWN));
+        let addresses: BTreeSet<Address> = shown.map(|event| event.token).collect();
+        // Amounts stay in the smallest unit if the node does not respond, or contradicts the wallet's stored decimals.
+        let mut tokens = Token::query_unpinned(node, names, &Vec::from_iter(addresses)).unwrap_or_default();
+        tokens.retain(|token| {
+            token.has_decimals
+                && known_decimals(home, token.contract.address).is_none_or(|known| known == token.decimals)
+        });
+        Self { transfers, approvals, tokens }
+    }
+
+    fn quantity(&self, event: &TokenEvent) -> String {
+        let address = format_address(&event.token);
+        let token = self.tokens.iter().find(|token| token.contract.address == event.token);
+        match (&event.quantity, token) {
+            (Quantity::Amount(amount), Some(token)) => token.told(*amount),
+            (Quantity::Amount(amount), None) => format!("{amount} of the smallest unit of token {address}"),
+            (Quantity::Unlimited, Some(token)) if token.contract.name.is_some() => {
+                token.with_unit("unlimited")
+            }
+            (Quantity::Unlimited, _) => format!("an unlimited amount of token {address}"),
+            (Quantity::Nft(id), _) => format!("NFT #{id} of {address}"),
+        }
+    }
+}
+
+impl TokenEvent {
+    fn decode(log: &LogView) -> Option<Self> {
+        let amount = B256::try_from(&log.data[..]).ok().map(|word| U256::from_be_bytes(word.0));
+        let quantity = match log.topics[..] {
+            [TRANSFER, _, _, id] => Quantity::Nft(U256::from_be_bytes(id.0)),
+            [APPROVAL, _, _] if amount? >= UNLIMITED => Quantity::Unlimited,
+            [TRANSFER | APPROVAL, _, _] => Quantity::Amount(amount?),
+            _ => return None,
+        };
+        let from = Address::from_word(log.topics[1]);
+        let to = Address::from_word(log.topics[2]);
+        Some(Self { token: log.address, from, to, quantity })
+    }
+}
+
+impl fmt::Display for TokenEvents {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for transfer in self.transfers.iter().take(MAX_SHOWN) {
+            let from = format_address(&transfer.from);
+            let to = format_address(&transfer.to);
+            row!(formatter, "  transfer {}", self.quantity(transfer))?;
+            if transfer.from.is_zero() {
+                row!(formatter, "           minted to {to}")?;
+            } else if transfer.to.is_zero() {
+                row!(formatter, "           burnt from {from}")?;
+            } else {
+                row!(formatter, "           from {from} to {to}")?;
+            }
+        }
+        write_omitted(formatter, self.transfers.len(), "more transfer")?;
+        for approval in self.approvals.iter().take(MAX_SHOWN) {
+            let owner = format_address(&approval.from);
+            let spender = format_address(&approval.to);
+            row!(formatter, "  approval {}", self.quantity(approval))?;
+            row!(formatter, "           owner {owner}, spender {spender}")?;
+        }
+        write_omitted(formatter, self.approvals.len(), "more approval")
+    }
+}
+
+fn write_omitted(formatter: &mut fmt::Formatter<'_>, total: usize, noun: &str) -> fmt::Result {
+    if total <= MAX_SHOWN {
+        return Ok(());
+    }
+    row!(formatter, "           and {}; --json lists all events", count((total - MAX_SHOWN) as u64, noun))
+}
