@@ -1,6 +1,8 @@
 //! Tests the explorer against a network of real nodes, both through its WebSocket feed and by clicking
 //! through it in a browser.
 
+mod explanations;
+
 use std::io::Write;
 
 use serde_json::{Value, json};
@@ -64,7 +66,7 @@ fn a_tab_beyond_the_limit_names_the_limit_and_connects_when_another_closes() {
     let rejected = Socket::of_page(&url, host, &url).err().unwrap();
     assert!(rejected.starts_with("HTTP/1.1 429"), "{rejected}");
     if let Some(mut browser) = Browser::open(&url) {
-        browser.until_text("explorer tabs: the node serves at most 16");
+        browser.until("document.querySelector('#notices').innerText.includes('the node serves at most 16')");
         drop(tabs);
         browser.until_text("No blocks yet");
     }
@@ -115,7 +117,8 @@ fn a_reader_follows_the_chain_pays_and_checks_a_proof() {
     browser.until("document.querySelectorAll('.blocks li').length === 1");
     net.pay(1);
     browser.until("document.querySelectorAll('.blocks li').length === 2");
-    browser.until("/[34] of 4/.test(document.querySelector('.now').textContent)");
+    browser.until("document.querySelector('.now').textContent.includes('4 of 4online')");
+    assert_eq!(browser.look("document.querySelectorAll('.seat.online').length"), 4);
     browser.click(".blocks a", "2");
     browser.until_text("Signed by");
     browser.until("document.querySelector('.state').innerText === 'final'");
@@ -160,7 +163,7 @@ fn a_reader_follows_the_chain_pays_and_checks_a_proof() {
     dead_members_look_dead(&net, &mut browser);
 
     net.json(&["testnet", "down"]);
-    browser.until("document.querySelector('#notices').innerText.includes('does not answer')");
+    browser.until("document.querySelector('#notices').innerText.includes('is not responding')");
     net.json(&["testnet", "up"]);
     browser.until("document.querySelector('#notices').innerText === ''");
 }
@@ -172,7 +175,7 @@ fn dead_members_look_dead(net: &Net, browser: &mut Browser) {
     }
     browser.look("void (location.hash = '#/ordering')");
     browser.until("document.querySelector('.assembly')?.textContent.endsWith('2 of 4can vote, 3 needed')");
-    assert_eq!(browser.look("document.querySelectorAll('.seat.signed').length"), 0);
+    assert_eq!(browser.look("document.querySelectorAll('.stuck .seat.away').length"), 2);
     let links = "[...document.querySelectorAll('tr.away')].map((row) => row.cells[3].textContent)";
     assert_eq!(browser.look(links), json!(["", ""]));
     let lines = "((range) => (range.selectNodeContents(document.querySelector('th')), range.getClientRects().length))";
@@ -183,7 +186,7 @@ fn dead_members_look_dead(net: &Net, browser: &mut Browser) {
     let send = ["wallet", "send", "--from", "dev3", "--to", "dev4", "1", "--wait", "submitted", "--yes"];
     let id = net.json(&send)["id"].as_str().unwrap().to_owned();
     browser.look(&format!("void (location.hash = '#/tx/{id}')"));
-    browser.until("document.querySelector('.state')?.innerText === 'waiting'");
+    browser.until("document.querySelector('.state')?.innerText === 'pending'");
     net.json(&["wallet", "bump", &id, "--wait", "submitted"]);
     browser.until("document.querySelector('.state')?.innerText === 'replaced'");
 }
@@ -198,9 +201,11 @@ fn text_stays_text(net: &Net, browser: &mut Browser) {
     browser.until_text("<b>G</b>");
     browser.until_text("<img src=x>");
 
+    browser.click("summary", "Add an ABI");
     browser.click("textarea", "");
     browser.write("function balanceOf(address owner) view returns (uint256 balance)");
-    browser.click("button", "Keep it");
+    browser.click("button", "Save the ABI");
+    browser.until_text("1 declaration");
     browser.click("summary", "balanceOf");
     browser.click(".function input", "");
     browser.write("0xCae9A72D31695F0D84FD1080CfCc1E6FC71d9883");
@@ -279,11 +284,11 @@ fn books_are_kept(net: &Net, browser: &mut Browser) {
         printed
     );
 
-    browser.click("summary", "Give it a name");
+    browser.click("summary", "Name this address");
     browser.click(".naming input", "");
     browser.write("dev0");
     browser.click("button", "Save the name");
-    browser.until_text("is the name of 0x");
+    browser.until_text("is already the name of 0x");
     browser.click(".naming input", "");
     browser.look("document.activeElement.select()");
     browser.write("=<b>Bob</b>");

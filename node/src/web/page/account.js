@@ -1,63 +1,104 @@
-// One account: its balance with a proof, its tokens and history, and its code if it is a contract.
+// The view of an address: an ordinary account, a delegated account, a contract or a token.
 
+import { codeSections, contractSummary, transferSection } from "./contract.js";
 import { copyable, download, facts, make, problem, refill, write } from "./dom.js";
 import { earnings } from "./earnings.js";
 import { counted, exact, grouped } from "./format.js";
 import { historyParts } from "./history.js";
+import { setImplementation } from "./interfaces.js";
 import { chain, node } from "./live.js";
-import { money, nameOf } from "./names.js";
+import { money, nameOf, wholeAccount } from "./names.js";
 import { nameForm } from "./naming.js";
 import { balanceIn, check } from "./proof.js";
-import { plain } from "./text.js";
+import { codeAt } from "./proxies.js";
+import { plain, quoted } from "./text.js";
+import { describeToken, tokenSummary } from "./token.js";
 import { inTurns } from "./turns.js";
 
-export async function show(view, address, signal) {
+export async function show(view, typedAddress, signal) {
   await chain.known();
-  const first = await node.call("synod_account", address);
-  const figures = make("div");
-  const { address: checked, code_hash: code } = first;
-  const name = nameOf(checked);
-  const [tokens, history] = await historyParts(checked, signal);
-  view.append(
+  const first = await node.call("synod_account", typedAddress);
+  const { address } = first;
+  const target = await codeAt(address);
+  setImplementation(address, target.implementation ?? target.delegate);
+  const isContract = target.code !== "0x" && !target.delegate;
+  const balance = make("div");
+  const layout = isContract ? contractLayout : accountLayout;
+  refill(view, await layout(address, target, balance, signal));
+
+  const update = (account) => refill(balance, isContract ? money(account.balance, exact) : balances(account));
+  update(first);
+  const refresh = inTurns(async () => update(await node.call("synod_account", address)));
+  chain.addEventListener("blocks", refresh, { signal });
+}
+
+async function accountLayout(address, target, balance, signal) {
+  const { delegate } = target;
+  return [
+    heading(address, "Account", [delegate && "delegated (EIP-7702)"]),
+    delegate && facts([["Delegate", wholeAccount(delegate)]]),
+    nameForm(address),
+    balance,
+    earnings(address, signal),
+    proofPart(address),
+    await historyParts(address, signal),
+    delegate && codeSections(address, target, null, signal),
+  ];
+}
+
+async function contractLayout(address, target, balance, signal) {
+  // A contract can make the node reject these calls, for example with a huge output. Its page must still open.
+  const token = await describeToken(address).catch(() => null);
+  const [holdings, history] = await historyParts(address, signal);
+  const claimedName = token?.name || token?.symbol;
+  const kind = token ? "Token" : "Contract";
+  const title = claimedName ? ["Token ", make("bdi", null, quoted(claimedName))] : kind;
+  return [
+    heading(address, title, [
+      nameOf(address) ? kind.toLowerCase() : claimedName && "unverified name",
+      target.implementation && "proxy (EIP-1967)",
+    ]),
+    facts([
+      ...(token ? tokenSummary(token, signal) : []),
+      ...contractSummary(address, target),
+      ["Balance", balance],
+    ]),
+    earnings(address, signal),
+    token && transferSection(address, signal),
+    history,
+    holdings,
+    codeSections(address, target, token, signal),
+    nameForm(address),
+    proofPart(address),
+  ];
+}
+
+/** The title with its badges, and the address. A name that the user or the network assigned replaces `title`. */
+function heading(address, title, badges) {
+  const name = nameOf(address);
+  return [
     make(
       "div",
       { class: "title" },
-      make("h1", null, name ? make("bdi", null, plain(name, 64)) : code ? "Contract" : "Account"),
-      name && code && make("span", { class: "state" }, "contract"),
+      make("h1", null, name ? make("bdi", null, plain(name, 64)) : title),
+      badges.filter(Boolean).map((badge) => make("span", { class: "state" }, badge)),
     ),
-    make("p", null, copyable(checked, "the address")),
-    nameForm(checked),
-    figures,
-    earnings(checked, signal),
-    proofPart(checked),
-    tokens,
-  );
-  if (code) {
-    const { contract } = await import("./contract.js");
-    view.append(...(await contract(checked, signal)));
-  }
-  view.append(history);
-
-  const update = (account) => refill(figures, ...balances(account));
-  update(first);
-  chain.addEventListener(
-    "blocks",
-    inTurns(async () => update(await node.call("synod_account", checked))),
-    { signal },
-  );
+    make("p", null, copyable(address, "the address")),
+  ];
 }
 
-function balances({ balance, pending_in: comes, pending_out: goes, nonce, code_hash: code }) {
+function balances({ balance, pending_in: incoming, pending_out: outgoing, nonce, code_hash: code }) {
   const big = make("p", { class: "balance" }, money(balance, exact));
   const more = [
-    comes !== "0" && ["On its way here", money(comes, exact)],
-    goes !== "0" && ["Waiting to leave", "at most ", money(goes, exact)],
-    !code && ["Sent", counted(nonce, "transaction")],
-  ].filter(Boolean);
-  return more.length > 0 ? [big, facts(more)] : [big];
+    incoming !== "0" && ["Pending in", money(incoming, exact)],
+    outgoing !== "0" && ["Pending out", "at most ", money(outgoing, exact)],
+    // An authorisation also uses a nonce, so a delegated account's nonce does not count its transactions.
+    code ? ["Nonce", grouped(nonce)] : ["Sent", counted(nonce, "transaction")],
+  ];
+  return [big, facts(more)];
 }
 
-/** Fetches a proof of the balance, and checks it here. */
+/** A button that fetches a proof of the balance and verifies it in the browser. */
 function proofPart(address) {
   const result = make("div", { role: "status" });
   const button = make("button", { type: "button", onclick: prove }, "Prove the balance");
@@ -70,7 +111,7 @@ function proofPart(address) {
     } catch (error) {
       result.replaceChildren(problem(error));
     }
-    write(button, "Prove it again");
+    write(button, "Prove the balance again");
     button.disabled = false;
   }
   return make("section", { class: "proof" }, button, result);
@@ -96,7 +137,7 @@ function proved(proof, steps) {
     make(
       "p",
       { class: "quiet" },
-      "This page came from the same node. To trust neither, save the proof and check it elsewhere:",
+      "The same node served both the explorer and the proof. For an independent check, save the proof and run:",
     ),
     make("p", null, copyable(`synod chain verify ${name} ${trust}`, "the command")),
     make("button", { type: "button", onclick: save }, "Save the proof"),

@@ -14,7 +14,7 @@ export const DEV = [
   "0x028d2D3522d97611C72f868dD08157E8397E4dB3",
 ];
 
-/** Those whose keys Hardhat and anvil use. */
+/** The default accounts of Hardhat and anvil. */
 export const HARDHAT = [
   "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266",
   "0x70997970C51812dc3A010C7d01b50e0d17dc79C8",

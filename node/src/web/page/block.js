@@ -1,9 +1,11 @@
-// One block: its facts, its votes or its work, and its transactions.
+// The block view: the header fields, the signers or the miner, and the transactions.
 
+import { reversed } from "./bytes.js";
 import { copyable, facts, make } from "./dom.js";
 import { bytes, counted, grouped, gwei } from "./format.js";
 import { chain, node } from "./live.js";
 import { account, money } from "./names.js";
+import { findBlock } from "./search.js";
 import { stateOf } from "./states.js";
 import { plain } from "./text.js";
 import { date, since } from "./time.js";
@@ -13,7 +15,7 @@ const PAGE = 25;
 
 export async function show(view, name, signal) {
   await chain.known();
-  const block = await node.call("synod_block", /^\d+$/.test(name) ? Number(name) : name || "latest", false);
+  const block = await findBlock(name || "latest");
   const { height, hash, time, header, commitment, transactions, size, depth, reward } = block;
   view.append(
     make(
@@ -26,10 +28,11 @@ export async function show(view, name, signal) {
     facts([
       ["Time", date(time), " · ", since(time)],
       ["Hash", copyable(hash, "the hash")],
+      ["Hash in Ethereum tools", copyable(reversed(hash), "the hash that Ethereum tools use")],
       height > 0 && ["Parent", make("a", { href: `#/block/${header.parent}`, class: "code" }, header.parent)],
       [
         "Gas",
-        `${grouped(commitment.gas_used)} of ${grouped(commitment.gas_limit)}, at ${gwei(commitment.base_fee)}`,
+        `${grouped(commitment.gas_used)} used of ${grouped(commitment.gas_limit)}, at a base fee of ${gwei(commitment.base_fee)}`,
       ],
       ["Size", bytes(size)],
       ...(height === 0 ? [] : chain.hasCommittee ? await votes(block) : mined(block, reward)),
@@ -52,13 +55,18 @@ async function votes({ height, commitment }) {
   try {
     const certificate = await node.call("synod_certificate", height);
     const names = certificate.signers.map((index) => plain(members[index]?.name ?? `member ${index}`, 40));
-    const vouches = certificate.height === height ? "" : `, with block ${grouped(certificate.height)}`;
+    const vouches =
+      certificate.height === height ? "" : `; certified with block ${grouped(certificate.height)}`;
     return [
       proposer,
       [
         "Signed by",
         make("bdi", null, names.join(", ")),
-        make("span", { class: "quiet" }, ` (${certificate.quorum} needed${vouches})`),
+        make(
+          "span",
+          { class: "quiet" },
+          ` (a certificate needs only ${counted(certificate.quorum, "signature")}${vouches})`,
+        ),
       ],
     ];
   } catch {
@@ -68,12 +76,12 @@ async function votes({ height, commitment }) {
 
 function mined({ header, commitment }, reward) {
   return [
-    ["Mined by", account(commitment.fee_recipient), " for ", money(reward)],
+    ["Mined by", account(commitment.fee_recipient), " for a reward of ", money(reward)],
     ["Nonce", `${grouped(header.nonce)}, extra nonce ${grouped(commitment.extra_nonce)}`],
   ];
 }
 
-/** Links to the blocks below and above; the arrow keys go there, too. */
+/** Links to the previous and next blocks. The arrow keys follow the same links. */
 function neighbours(height, signal) {
   const older = height > (chain.status.base_height || 0) ? `#/block/${height - 1}` : null;
   const newer = height < chain.head.height ? `#/block/${height + 1}` : null;
@@ -106,7 +114,7 @@ function neighbours(height, signal) {
   );
 }
 
-/** The transactions, some at a time. */
+/** The block's transactions, loaded one page at a time. */
 async function pages(ids, time) {
   const list = make("ul", { class: "rows" });
   const more = make("button", { type: "button", onclick: () => extend() });

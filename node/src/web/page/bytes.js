@@ -1,8 +1,9 @@
-// Bytes and hex texts.
+// Conversions between bytes, numbers and hex strings.
 
 export function fromHex(hex) {
   const digits = hex.replace(/^0x/, "");
-  if (digits.length % 2 || /[^0-9a-f]/i.test(digits)) throw new Error("not hex digits in pairs");
+  if (digits.length % 2 || /[^0-9a-f]/i.test(digits))
+    throw new Error("expected an even number of hex digits");
   return Uint8Array.from({ length: digits.length / 2 }, (_, at) => parseInt(digits.substr(2 * at, 2), 16));
 }
 
@@ -24,7 +25,7 @@ export function joined(...parts) {
   return whole;
 }
 
-/** A number as so many bytes, the highest first. */
+/** Encodes a number as `length` big-endian bytes. */
 export function fromNumber(number, length) {
   const digits = BigInt.asUintN(8 * length, BigInt(number)).toString(16);
   return fromHex(digits.padStart(2 * length, "0"));
@@ -36,4 +37,9 @@ export function toNumber(bytes) {
 
 export function isEqual(one, other) {
   return one.length === other.length && one.every((byte, at) => byte === other[at]);
+}
+
+/** A hex string with its bytes in reverse order. Synod and Ethereum tools write block hashes in opposite orders. */
+export function reversed(hex) {
+  return toHex(fromHex(hex).reverse());
 }

@@ -1,11 +1,11 @@
-// What all views share: the node's status, the newest blocks, the committee, and the changes of its leader.
+// The state that all views share: the node's status, the newest blocks, the committee, and recent leader changes.
 
 import { now, setClock } from "./time.js";
 
 /** How many blocks are kept. */
 export const KEPT = 200;
 const STATUS_MS = 1000;
-/** Events of a busy chain are shown together. */
+/** Updates that arrive within this interval are rendered together. */
 const TOGETHER_MS = 100;
 
 export class Chain extends EventTarget {
@@ -13,17 +13,17 @@ export class Chain extends EventTarget {
   #pending = null;
   #polls = 0;
 
-  /** `synod_status`; `null` until it came. */
+  /** The result of `synod_status`; `null` until the first response. */
   status = null;
   /** `synod_validators`; `null` under proof of work. */
   committee = null;
-  /** The newest first. */
+  /** Recent blocks, newest first. */
   blocks = [];
-  /** The highest settled height; under a committee, what is final. */
+  /** The highest settled height. Under a committee, settled blocks are final. */
   settled = 0;
-  /** The last blocks that left the chain, as the node remembers them, the newest first. */
+  /** The blocks that recent reorganisations removed, newest first. */
   left = [];
-  /** The last leaders, as the node remembers them, the newest first. */
+  /** The recent leaders that the node remembers, newest first. */
   leaders = [];
 
   constructor(node) {
@@ -34,7 +34,7 @@ export class Chain extends EventTarget {
     this.#followSettled();
   }
 
-  /** The latest block. Its events may come before the next status. */
+  /** The latest block. A subscription may deliver it before the next status does. */
   get head() {
     const [newest] = this.blocks;
     const head = this.status?.head;
@@ -57,7 +57,7 @@ export class Chain extends EventTarget {
 
   async #poll() {
     for (;;) {
-      // A refusal passes, and the next question follows soon.
+      // Errors are ignored, because the next poll follows soon.
       if (!document.hidden || !this.status) await this.#refresh().catch(() => {});
       await new Promise((done) => setTimeout(done, STATUS_MS));
     }
@@ -65,7 +65,7 @@ export class Chain extends EventTarget {
 
   async #refresh() {
     const status = await this.#node.call("synod_status");
-    // The network was made anew, or the node has another release, and so another page.
+    // Reload if the network was reset, or if the node now runs a release with a different explorer.
     const isOther = (name) => this.status && this.status[name] !== status[name];
     if (isOther("genesis_hash") || isOther("version")) location.reload();
     setClock(status.clock);
@@ -98,7 +98,7 @@ export class Chain extends EventTarget {
     }
   }
 
-  /** A committee makes a block final some milliseconds after it came, long before the next status. */
+  /** Subscribes to finality. A committee certifies a block within milliseconds, long before the next status poll. */
   #followSettled() {
     const hear = ({ kind, block }) => {
       this.settled = kind === "settled" ? block.height : block.height - 1;
@@ -125,7 +125,7 @@ export class Chain extends EventTarget {
   }
 }
 
-/** Who leads, in which round, and how many attempts to lead failed since the last decision. */
+/** The current leader and round, and the number of failed elections since the last decision. */
 export function leadership({ facts }) {
   const find = (...names) => names.map((name) => facts[name]).find((value) => value !== undefined);
   const leader = Number(find("primary", "leader") ?? NaN);

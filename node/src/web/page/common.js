@@ -1,5 +1,5 @@
 // Declarations that many contracts share: ERC-20, ERC-721, ERC-1155, ownership, wrapped coins, permits,
-// Multicall3.
+// Multicall3, and EIP-1967 proxies.
 
 export const COMMON = `
 function name() view returns (string)
@@ -39,6 +39,9 @@ event ApprovalForAll(address indexed owner, address indexed operator, bool appro
 event TransferSingle(address indexed operator, address indexed from, address indexed to, uint256 token, uint256 value)
 event TransferBatch(address indexed operator, address indexed from, address indexed to, uint256[] tokens, uint256[] values)
 event OwnershipTransferred(address indexed previous, address indexed next)
+event Upgraded(address indexed implementation)
+event BeaconUpgraded(address indexed beacon)
+event AdminChanged(address previous, address next)
 event Deposit(address indexed to, uint256 value)
 event Withdrawal(address indexed from, uint256 value)
 error ERC20InsufficientBalance(address sender, uint256 balance, uint256 needed)

@@ -1,6 +1,6 @@
-// Names for addresses: those that the reader gives, and on a local test network those of the command's wallet.
+// Names for addresses. They come from the user and, on a local test network, from the CLI's wallet.
 //
-// The browser keeps the reader's names, and no server gets them.
+// The user's names are stored in the browser and are never sent to a server.
 
 import { fetchOwn } from "./own.js";
 import { settings } from "./settings.js";
@@ -19,35 +19,35 @@ function load() {
   }
 }
 
-/** The names that the reader gave. */
+/** The names that the user assigned. */
 export function givenNames() {
   return given;
 }
 
-/** The names of the accounts and contracts in the wallet beside a local test network. */
+/** The account and contract names from the wallet of a local test network. */
 export function localNames() {
   return local;
 }
 
-/** Reads the names anew: the command, or another tab, may have changed them. */
+/** Reloads the names, which the CLI or another tab may have changed. */
 export async function refreshNames() {
   given = load();
   if (!(await settings).sends) return;
   try {
     local = Object.entries(await (await fetchOwn("/page/names.json")).json());
   } catch {
-    // The node does not answer, and the names stay as they were.
+    // Keep the previous names if the node does not respond.
   }
 }
 
-/** Names an address; an empty name removes the one that it has. Throws with a sentence. */
+/** Names an address, or removes its name if `name` is empty. Throws if the browser cannot store the change. */
 export function giveName(address, name) {
   const others = load().filter(([, other]) => other.toLowerCase() !== address.toLowerCase());
   const next = name ? [...others, [name, address]] : others;
   try {
     localStorage.setItem(STORE, JSON.stringify(next));
   } catch {
-    throw new Error("the browser has no room for it, or keeps nothing for this page");
+    throw new Error("the name could not be saved, because the browser's storage is full or disabled");
   }
   given = next;
 }

@@ -1,121 +1,88 @@
-// A contract: its token, its interface, its functions to call, and its events.
+// The parts of the account view for an address with code: its origin, functions, events, ABI and bytecode.
 
-import { facts, make, problem, write } from "./dom.js";
-import { bytes, grouped, shifted } from "./format.js";
-import { interfaceOf, readOutput } from "./interfaces.js";
-import { chain, node } from "./live.js";
-import { block, shown } from "./names.js";
-import { plain } from "./text.js";
-import { event } from "./transaction.js";
+import { folded, make, rawBytes, refill } from "./dom.js";
+import { event, eventList } from "./events.js";
 import { functions } from "./functions.js";
+import { entriesOf, signature } from "./interfaces.js";
+import { node } from "./live.js";
+import { account, transaction, wholeAccount } from "./names.js";
+import { addressIn } from "./keccak.js";
 import { interfaceForm } from "./paste.js";
+import { plain } from "./text.js";
+import { standardReads } from "./token.js";
+import { TRANSFER } from "./tokens.js";
+import { isTransfer, transfer } from "./transfers.js";
 
-/** How many blocks `synod_logs` looks at in one call. */
-const BLOCKS = 1000;
-/** How many such calls look for events before the reader is asked. */
-const WINDOWS = 10;
-
-export async function contract(address, signal) {
-  const { code } = await node.call("synod_code", address);
-  const own = interfaceOf(address);
-  const calls = own
-    ? functions(address, own.entries, signal)
-    : make("p", { class: "quiet" }, "Paste its interface to call its functions.");
+/** The summary rows that name a contract's creator and, for a proxy, its implementation. */
+export function contractSummary(address, { implementation, beacon }) {
+  // The node executes the creation's block again, so the view does not wait for the response.
+  const origin = make("span", null, make("span", { class: "loading" }, "Loading…"));
+  creator(address).then((text) => refill(origin, text));
   return [
-    facts([["Code", bytes((code.length - 2) / 2)], ...(await token(address))]),
-    make("section", null, make("h2", null, "Interface"), interfaceForm(address), calls),
-    make("section", null, make("h2", null, "Events"), events(address, signal)),
+    ["Creator", origin],
+    implementation && ["Implementation", wholeAccount(implementation)],
+    beacon && ["Beacon", wholeAccount(beacon)],
   ];
 }
 
-/** What the contract says of itself, if it is a token. */
-async function token(address) {
-  const ask = async (name, selector, type) => {
-    const { succeeded, output } = await node.call("synod_call", { to: address, data: selector });
-    const entry = { outputs: [{ name, type }] };
-    return succeeded ? readOutput(entry, output)[0] : null;
-  };
-  const unknown = () => null;
-  const [symbol, name, decimals, supply] = await Promise.all([
-    ask("symbol", "0x95d89b41", "string").catch(unknown),
-    ask("name", "0x06fdde03", "string").catch(unknown),
-    ask("decimals", "0x313ce567", "uint8").catch(unknown),
-    ask("totalSupply", "0x18160ddd", "uint256").catch(unknown),
-  ]);
-  if (!symbol) return [];
-  const amount = supply && (decimals ? shifted(supply.value, Number(decimals.value)) : grouped(supply.value));
-  return [
-    ["Token", make("bdi", null, plain(symbol.value, 40)), name && [" ", shown(name.shape, name.value)]],
-    amount && ["Supply", amount, " ", make("bdi", null, plain(symbol.value, 40))],
-  ].filter(Boolean);
+async function creator(address) {
+  try {
+    const creation = await node.call("ots_getContractCreator", address);
+    if (!creation)
+      return ["none; the contract is part of ", make("a", { href: "#/block/0" }, "the genesis block")];
+    return [account(addressIn(creation.creator)), " in transaction ", transaction(creation.hash)];
+  } catch (error) {
+    return make("span", { class: "quiet" }, `unknown: ${plain(error.message)}`);
+  }
 }
 
-/** Its events, the newest first, and those that come. */
-function events(address, signal) {
-  const list = make("ol", { class: "events" });
-  const note = make("p", { class: "quiet" });
-  const more = make("button", { type: "button", onclick: () => older().catch(fail) }, "Look further back");
-  let below = null;
-
-  async function older() {
-    more.disabled = true;
-    // A node that began with a snapshot has no blocks up to its base.
-    const base = chain.status.base_height && chain.status.base_height + 1;
-    let found = [];
-    for (let window = 0; window < WINDOWS && found.length === 0 && below >= base; window += 1) {
-      const from = Math.max(below - BLOCKS + 1, base);
-      found = await between(address, from, below);
-      below = from - 1;
-    }
-    list.append(...found.reverse().map(told));
-    const isEnd = below < base;
-    more.hidden = isEnd;
-    more.disabled = false;
-    write(
-      note,
-      isEnd && !list.hasChildNodes()
-        ? "It told nothing yet."
-        : isEnd
-          ? ""
-          : `Blocks from ${grouped(below + 1)} on.`,
-    );
-  }
-
-  function fail(error) {
-    note.replaceChildren(problem(error));
-  }
-
-  function begin() {
-    list.replaceChildren();
-    below = chain.head.height;
-    older().catch(fail);
-  }
-  const hear = ({ kind, logs }) => {
-    if (kind !== "block") return begin();
-    list.prepend(...logs.toReversed().map(told));
-    write(note, "");
-  };
-  node.follow("logs", { filter: { addresses: [address], topics: [] } }, hear, begin, signal);
-  begin();
-  return make("div", null, list, note, more);
+/** The section that lists a token's transfers between all of its holders. */
+export function transferSection(address, signal) {
+  const filter = { addresses: [address], topics: [[TRANSFER]] };
+  const describe = (log) => (isTransfer(log) ? transfer(log) : event(log));
+  const list = eventList({ filter, describe, empty: "This token has no transfers yet." }, signal);
+  return make("section", { class: "transfers" }, make("h2", null, "Transfers"), list);
 }
 
-function told(log) {
-  return make(
-    "li",
-    null,
-    make("span", { class: "quiet" }, "block ", block(log.height), " "),
-    event(log, false),
+/** The sections that follow the history. `token` is `null` for other contracts. */
+export function codeSections(address, { code, delegate, implementation }, token, signal) {
+  const filter = { addresses: [address], topics: [] };
+  const events = eventList(
+    { filter, describe: event, empty: "This address has not emitted any events yet." },
+    signal,
   );
+  return [
+    functionSection(address, implementation ?? delegate, token, signal),
+    // Most of a token's events are already listed as transfers.
+    make("section", null, make("h2", null, "Events"), token ? folded("Show all events", events) : events),
+    make(
+      "section",
+      null,
+      make("h2", null, "Code"),
+      interfaceForm(address),
+      !delegate && rawBytes("Bytecode", code),
+    ),
+  ];
 }
 
-async function between(address, from, to) {
-  const logs = [];
-  const request = { filter: { addresses: [address], topics: [] }, from_height: from, to_height: to };
-  for (let cursor = null; ;) {
-    const page = await node.call("synod_logs", cursor ? { ...request, cursor } : request);
-    logs.push(...page.logs);
-    cursor = page.next_cursor;
-    if (cursor === null) return logs;
+function functionSection(address, implementation, token, signal) {
+  const bySignature = new Map();
+  for (const entry of [...entriesOf(address), ...(token ? standardReads(token) : [])]) {
+    if (entry.kind === "function" && !bySignature.has(signature(entry)))
+      bySignature.set(signature(entry), entry);
   }
+  let note = null;
+  if (entriesOf(address).length === 0) {
+    const place = implementation ? ["below or on the page of ", account(implementation)] : "below";
+    note = [`To call ${token ? "other " : ""}functions, add the ABI `, place, "."];
+  } else if (implementation && entriesOf(implementation).length > 0) {
+    note = ["This address uses the ABI of ", account(implementation), "."];
+  }
+  return make(
+    "section",
+    null,
+    make("h2", null, "Functions"),
+    note && make("p", { class: "quiet" }, note),
+    functions(address, [...bySignature.values()], token, signal),
+  );
 }

@@ -1,19 +1,19 @@
-// Reads what a reader pastes: a JSON ABI, a compiler's artifact, or declarations as the source has them.
+// Parses a pasted JSON ABI, compiler artifact, or list of Solidity declarations.
 //
-// An entry is `{ kind, name, inputs, outputs, reads, pays }`. `kind` is function, event or error; `reads`
-// says that a call changes nothing, `pays` that it takes money.
+// An entry is `{ kind, name, inputs, outputs, reads, pays }`. `kind` is function, event or error. `reads` marks a
+// view or pure function, and `pays` marks a payable function.
 
 import { shapeOf } from "./shape.js";
 
 const KINDS = ["function", "event", "error"];
-const MOST_ENTRIES = 2000;
+const MAX_ENTRIES = 2000;
 
-/** The entries of a pasted text. Throws with a sentence. */
+/** Parses pasted text into ABI entries. Throws an error with a message for the user. */
 export function readInterface(text) {
   const entries = /^\s*[[{]/.test(text) ? fromJson(text) : fromSource(text);
   if (entries.length === 0) throw new Error("there is no function, event or error in this text");
-  if (entries.length > MOST_ENTRIES) throw new Error("this is longer than any contract's interface");
-  // Wrong types are told now, not when something is decoded.
+  if (entries.length > MAX_ENTRIES) throw new Error(`an ABI may have at most ${MAX_ENTRIES} entries`);
+  // Report invalid types now, instead of later when a value is decoded.
   entries.forEach(({ inputs, outputs }) => [...inputs, ...outputs].forEach(shapeOf));
   return entries;
 }
@@ -23,10 +23,13 @@ function fromJson(text) {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new Error(`this is not JSON: ${error.message}`);
+    throw new Error(`the text is not valid JSON: ${error.message}`);
   }
   const list = [value, value.abi, value.output?.abi].find(Array.isArray);
-  if (!list) throw new Error("this JSON has no ABI: paste the list, or an artifact that has it as abi");
+  if (!list)
+    throw new Error(
+      "the JSON contains no ABI: paste an ABI array, or a compiler artifact with an `abi` field",
+    );
   return list
     .filter((entry) => KINDS.includes(entry?.type ?? "function") && typeof entry?.name === "string")
     .map((entry) => ({
@@ -57,7 +60,7 @@ function fromSource(text) {
     .filter((line) => KINDS.some((kind) => line.startsWith(`${kind} `)));
   return lines.map((line) => {
     const head = /^(\w+)\s+([\w$]+)\s*\(/.exec(line);
-    if (!head) throw new Error(`this is not a declaration: ${line.slice(0, 80)}`);
+    if (!head) throw new Error(`invalid declaration: ${line.slice(0, 80)}`);
     const inputs = inside(line, head[0].length);
     const rest = line.slice(head[0].length + inputs.length + 1);
     const returned = /\breturns\s*\(/.exec(rest);

@@ -1,24 +1,23 @@
-// Reads contracts' values from bytes. Anybody can put any bytes on the chain: they may be wrong, and their
-// lengths and distances may lead anywhere.
+// Decodes ABI-encoded values. The data is untrusted, so every length and offset is checked.
 
 import { isEqual, toHex, toNumber } from "./bytes.js";
 import { checksummed } from "./keccak.js";
 import { isDynamic, placeLength } from "./shape.js";
 
-/** More values than this are not shown. Few bytes can name very many. */
-const MOST_VALUES = 2000;
-/** The same for their bytes: many values may point at one long text. */
-const MOST_BYTES = 8 * 1024 * 1024;
+/** The maximum number of decoded values. A few bytes can describe a huge number of values. */
+const MAX_VALUES = 2000;
+/** The maximum total size of the decoded values. Many offsets can point to the same long string. */
+const MAX_BYTES = 8 * 1024 * 1024;
 
-/** The values of these shapes. Throws if the bytes are none. */
+/** Decodes one value for each shape. Throws if the encoding is invalid. */
 export function decode(shapes, bytes) {
   return new Reader(bytes).list(shapes, 0);
 }
 
 class Reader {
   #bytes;
-  #left = MOST_VALUES;
-  #bytesLeft = MOST_BYTES;
+  #left = MAX_VALUES;
+  #bytesLeft = MAX_BYTES;
 
   constructor(bytes) {
     this.#bytes = bytes;
@@ -65,16 +64,17 @@ class Reader {
   }
 
   #take(at, length) {
-    if (at + length > this.#bytes.length) throw new Error("the bytes end too early");
+    if (at + length > this.#bytes.length) throw new Error("the data is too short");
     this.#bytesLeft -= length;
     if (this.#bytesLeft < 0) throw new Error("too many values");
     return this.#bytes.subarray(at, at + length);
   }
 
-  /** A length or a distance. */
+  /** Reads a length or an offset. */
   #length(at) {
     const number = toNumber(this.#take(at, 32));
-    if (number > BigInt(this.#bytes.length)) throw new Error("a length leads beyond the bytes");
+    if (number > BigInt(this.#bytes.length))
+      throw new Error("a length or offset points past the end of the data");
     return Number(number);
   }
 
@@ -84,19 +84,19 @@ class Reader {
 
   #padded(word, length) {
     if (!isEqual(word.subarray(length), new Uint8Array(32 - length)))
-      throw new Error("bytes where zeros must be");
+      throw new Error("the padding is not zero");
     return toHex(word.subarray(0, length));
   }
 
   #unsigned(at, bits) {
     const word = this.#take(at, 32);
-    if (toNumber(word) >> BigInt(bits)) throw new Error("a number is larger than its type");
+    if (toNumber(word) >> BigInt(bits)) throw new Error("a number is out of range for its type");
     return word;
   }
 
   #signed(at, bits) {
     const number = BigInt.asIntN(256, toNumber(this.#take(at, 32)));
-    if (BigInt.asIntN(bits, number) !== number) throw new Error("a number is larger than its type");
+    if (BigInt.asIntN(bits, number) !== number) throw new Error("a number is out of range for its type");
     return number;
   }
 }

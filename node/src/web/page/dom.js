@@ -1,18 +1,20 @@
-// Builds the page's elements. A child that is no element becomes text, so nothing that a user wrote is ever
-// read as markup.
+// Builds DOM elements. Any child that is not an element becomes a text node, so untrusted text is never parsed as
+// markup.
 
+import { bytes } from "./format.js";
 import { plain } from "./text.js";
 
 const SVG = "http://www.w3.org/2000/svg";
 
 /**
- * An HTML element. A function is a listener (`onclick`); `null` and `false` leave a property or a child out.
+ * Creates an HTML element. Function properties (`onclick`) become listeners. Properties and children that are `null`
+ * or `false` are omitted.
  */
 export function make(name, properties, ...children) {
   return fill(document.createElement(name), properties, children);
 }
 
-/** The same for a drawing. */
+/** Creates an SVG element, with the same arguments as `make`. */
 export function draw(name, properties, ...children) {
   return fill(document.createElementNS(SVG, name), properties, children);
 }
@@ -27,12 +29,12 @@ function fill(element, properties, children) {
   return element;
 }
 
-/** Writes a text, if it differs. */
+/** Sets an element's text if it has changed. */
 export function write(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
-/** Replaces what is in an element. What would look the same stays, and so does the focus on a link. */
+/** Replaces an element's children if they have changed. A focused link keeps the focus. */
 export function refill(element, ...children) {
   const next = [...make("div", null, children).childNodes];
   const old = [...element.childNodes];
@@ -58,7 +60,7 @@ export function sync(list, items, key, build) {
   }
 }
 
-/** Whether the reader points at a list, or is inside it with the keyboard: then its rows must not move. */
+/** Whether the pointer or the keyboard focus is in a list, in which case its rows must not move. */
 export function isHeld(list) {
   const hovers = matchMedia("(hover: hover)").matches && list.matches(":hover");
   return hovers || list.matches(":focus-within");
@@ -84,7 +86,7 @@ export function copyable(text, what, shown = text) {
   return make("span", { class: "copyable" }, make("span", { class: "code" }, shown), button);
 }
 
-/** Browsers give pages the clipboard on localhost and over HTTPS only. Elsewhere the old way still works. */
+/** Copies text. The Clipboard API needs localhost or HTTPS, so other origins fall back to `execCommand`. */
 async function toClipboard(text) {
   try {
     await navigator.clipboard.writeText(text);
@@ -107,6 +109,17 @@ export function download(name, file) {
   setTimeout(() => URL.revokeObjectURL(url), 1000);
 }
 
+/** Content that is collapsed until the user opens it. */
+export function folded(summary, ...content) {
+  return make("details", null, make("summary", null, summary), content);
+}
+
+/** A collapsed hex string with its size and a copy button. The button also copies digits that are cut off. */
+export function rawBytes(label, hex) {
+  const content = make("div", { class: "raw" }, copyable(hex, "the bytes", plain(hex, 20_000)));
+  return folded(`${label} (${bytes((hex.length - 2) / 2)})`, content);
+}
+
 /** Rows of a name and a value. */
 export function facts(rows, style = "facts") {
   return make(
@@ -118,7 +131,7 @@ export function facts(rows, style = "facts") {
   );
 }
 
-/** A table. Columns are `[heading, class]`; a phone leaves those of the class `wide` out. */
+/** A table whose columns are `[heading, class]`. Columns with the class `wide` are hidden on narrow screens. */
 export function table(caption, columns, body) {
   const heads = columns.map(([heading, style]) => make("th", { scope: "col", class: style }, heading));
   return make(
@@ -134,7 +147,7 @@ export function table(caption, columns, body) {
   );
 }
 
-/** What went wrong, and what to do. */
+/** Displays an error's message and hint. */
 export function problem(error) {
   return make(
     "div",
@@ -144,18 +157,15 @@ export function problem(error) {
   );
 }
 
-/**
- * Shows a form's warnings while the reader types, so before anything is sent. `read` reads its fields, and passes each
- * warning to its argument.
- */
-export function doubts(form, read) {
+/** Shows a form's warnings while the user types. `read` parses the fields and passes each warning to its callback. */
+export function liveWarnings(form, read) {
   const list = make("div", { class: "doubts", role: "status" });
   const update = () => {
     const found = new Set();
     try {
       read((warning) => found.add(warning));
     } catch {
-      // The reader is still typing. A mistake is shown when the form is sent.
+      // The user is still typing. Errors are shown when the form is submitted.
     }
     refill(
       list,
@@ -166,7 +176,7 @@ export function doubts(form, read) {
   form.querySelector("button").before(list);
 }
 
-/** A sentence of the node, with its commands between backquotes as such. */
+/** Formats a message from the node. Text between backticks is shown as code. */
 export function prose(text) {
   return sentence(text)
     .split("`")
@@ -174,7 +184,7 @@ export function prose(text) {
 }
 
 export function sentence(text) {
-  // It may quote a name, or a contract's reason.
+  // The message may quote an untrusted name or revert reason.
   const whole = plain(text, 2000);
   return whole.charAt(0).toUpperCase() + whole.slice(1) + (/[.!?]$/.test(whole) ? "" : ".");
 }

@@ -10,7 +10,7 @@ import { inTurns } from "./turns.js";
 const ITEMS = 1000;
 const PAUSE_MS = 5000;
 
-/** An element that follows the chain. It is empty for an account without rewards. */
+/** A summary of the rewards that updates with the chain. It is empty for an account without rewards. */
 export function earnings(address, signal) {
   const element = make("div");
   if (chain.status.ordering !== "pow") return element;
@@ -36,9 +36,15 @@ function rows({ items, height, next_cursor: more, base_height: base }, immature)
   const at = (block) => `block ${grouped(block)} (in about ${duration((block - height) * spacing)})`;
   const [first, last] = [due.at(-1), due[0] ?? after + depth];
   return [
-    sum > 0n && [after > 0 ? `Earned after block ${grouped(after)}` : "Earned by mining", money(String(sum), exact)],
+    sum > 0n && [
+      after > 0 ? `Earned after block ${grouped(after)}` : "Earned by mining",
+      money(String(sum), exact),
+    ],
     immature !== "0" && ["Immature rewards", money(immature, exact)],
-    immature !== "0" && ["Can be spent", `${first < last ? `in part by ${at(first)}, in full ` : ""}by ${at(last)}`],
+    immature !== "0" && [
+      "Spendable",
+      `${first < last ? `in part by ${at(first)}, in full ` : ""}by ${at(last)}`,
+    ],
   ];
 }
 

@@ -1,5 +1,5 @@
-// Writes contracts' values as bytes, from texts that a reader typed. The texts are read as the command `synod` reads
-// its arguments; `examples.json` holds both to that.
+// ABI-encodes the arguments that the user typed. The syntax is the CLI's, and both are tested against
+// `examples.json`.
 
 import { fromHex, fromNumber, fromText, joined } from "./bytes.js";
 import { checksummed } from "./keccak.js";
@@ -12,8 +12,8 @@ import { bare, plain, quoted } from "./text.js";
 const DEEPEST = 16;
 
 /**
- * The bytes of a call's arguments. `named` finds the address of a name, and `warn` gets a sentence about each text that
- * may have been meant otherwise. Throws with a sentence that names the wrong argument.
+ * Encodes a call's arguments. `named` resolves a name to an address, and `warn` receives a message for each ambiguous
+ * input. Throws an error that names the invalid argument.
  */
 export function encode(shapes, texts, { named, warn }) {
   const one = (shape, at) => {
@@ -26,12 +26,12 @@ export function encode(shapes, texts, { named, warn }) {
   return sequence(shapes, shapes.map(one));
 }
 
-/** The address that a text is or names. A mix of upper and lower case is a checksum. */
+/** Parses an address or resolves a name. A mixed-case address must have a valid checksum. */
 export function address(typed, named) {
   const text = bare(typed);
   if (!/^0x[0-9a-fA-F]{40}$/.test(text)) {
     const found = named(text);
-    if (!found) throw new Error(`${quoted(text)} is neither an address nor a name that this page knows`);
+    if (!found) throw new Error(`${quoted(text)} is neither an address nor a known name`);
     return found;
   }
   if (/[a-f]/.test(text) && /[A-F]/.test(text) && checksummed(text) !== text)
@@ -41,7 +41,7 @@ export function address(typed, named) {
   return text;
 }
 
-/** Values one after another; those of varying length go behind the others. */
+/** Concatenates encoded values. Dynamic values go to the end, and their offsets take their places. */
 function sequence(shapes, values) {
   const [places, tails] = [[], []];
   let behind = shapes.reduce((sum, shape) => sum + placeLength(shape), 0);

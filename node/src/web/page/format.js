@@ -1,4 +1,4 @@
-// Numbers and amounts for people.
+// Formats numbers and amounts for display.
 
 const DECIMALS = 18;
 const GWEI = 10n ** 9n;
@@ -13,7 +13,7 @@ export function counted(number, noun, nouns = `${noun}s`) {
   return `${grouped(number)} ${number === 1 ? noun : nouns}`;
 }
 
-/** An integer with its point moved to the left. */
+/** Formats `integer / 10^decimals` exactly. */
 export function shifted(integer, decimals) {
   const number = BigInt(integer);
   const digits = String(number < 0n ? -number : number).padStart(decimals + 1, "0");
@@ -27,7 +27,7 @@ export function exact(wei) {
   return `${shifted(wei, DECIMALS)} SYN`;
 }
 
-/** An amount in few digits, rounded down; a small one in gwei or wei. */
+/** A shortened amount, rounded down. Small amounts are shown in gwei or wei. */
 export function brief(wei) {
   const amount = BigInt(wei);
   if (amount === 0n) return "0 SYN";
@@ -37,12 +37,12 @@ export function brief(wei) {
   return `${shifted((amount / step) * step, DECIMALS)} SYN`;
 }
 
-/** A fee for each unit of gas. */
+/** Formats a gas price. */
 export function gwei(wei) {
   return `${shifted(wei, 9)} gwei`;
 }
 
-/** Hashes a second. */
+/** Formats a hash rate. */
 export function rate(hashes) {
   const units = ["H/s", "kH/s", "MH/s", "GH/s", "TH/s", "PH/s", "EH/s"];
   let unit = 0;
@@ -59,7 +59,7 @@ export function bytes(number) {
   return kib < 1024 ? `${kib.toFixed(1)} KiB` : `${(kib / 1024).toFixed(1)} MiB`;
 }
 
-/** The ends of a long hex text. */
+/** Abbreviates a long hex string to its first and last digits. */
 export function short(hex) {
   return hex.length > 14 ? `${hex.slice(0, 6)}…${hex.slice(-4)}` : hex;
 }

@@ -1,24 +1,29 @@
-// Calls a contract's functions. Reading needs no transaction. Others are sent from a funded account, where
-// that is possible.
+// Forms that call a contract's functions. Functions that change state are sent from a funded test account if the
+// explorer may send, and are simulated otherwise.
 
 import { toHex } from "./bytes.js";
-import { doubts, make, problem } from "./dom.js";
+import { liveWarnings, make, problem } from "./dom.js";
 import { encode } from "./encode.js";
-import { readError, readOutput, selector, signature } from "./interfaces.js";
+import { failureReason } from "./failure.js";
+import { readOutput, selector, signature } from "./interfaces.js";
 import { node } from "./live.js";
-import { accountNamed, reading, shown, transaction } from "./names.js";
+import { accountNamed, shown, transaction } from "./names.js";
 import { amount } from "./numbers.js";
 import { included, mayPay, pay } from "./pay.js";
 import { payer } from "./send.js";
 import { shapeOf, typeName } from "./shape.js";
 import { plain } from "./text.js";
+import { wholeTokens } from "./token.js";
 import { shortfall } from "./tokens.js";
 
-export function functions(address, entries, signal) {
-  const all = entries.filter(({ kind }) => kind === "function");
-  const forms = (reads) =>
-    all.filter((entry) => entry.reads === reads).map((entry) => form(address, entry, signal));
-  const [reads, writes] = [forms(true), forms(false)];
+/** The ERC-20 functions that return an amount of tokens. */
+const AMOUNT_FUNCTIONS = ["totalSupply()", "balanceOf(address)", "allowance(address,address)"];
+
+/** A form for each function in `entries`. `token` is `null` unless the contract is a token. */
+export function functions(address, entries, token, signal) {
+  const formOf = (entry) => form(address, entry, token, signal);
+  const reads = entries.filter((entry) => entry.reads).map(formOf);
+  const writes = entries.filter((entry) => !entry.reads).map(formOf);
   return make(
     "div",
     { class: "functions" },
@@ -29,7 +34,7 @@ export function functions(address, entries, signal) {
   );
 }
 
-function form(address, entry, signal) {
+function form(address, entry, token, signal) {
   const answer = make("div", { class: "answer", role: "status" });
   const shapes = entry.inputs.map(shapeOf);
   const inputs = shapes.map((shape) =>
@@ -41,16 +46,12 @@ function form(address, entry, signal) {
     }),
   );
   const labels = shapes.map((shape, at) =>
-    make("label", null, plain(shape.name || `value ${at + 1}`, 40), inputs[at]),
+    make("label", null, plain(shape.name || `argument ${at + 1}`, 40), inputs[at]),
   );
   const from = !entry.reads && mayPay() ? payer() : null;
   const money =
     from && entry.pays ? make("input", { value: "0", autocapitalize: "off", autocomplete: "off" }) : null;
-  const button = make(
-    "button",
-    { class: "main" },
-    from ? "Send" : entry.reads ? "Read" : "Try without sending",
-  );
+  const button = make("button", { class: "main" }, from ? "Send" : entry.reads ? "Read" : "Simulate");
   const call = make(
     "form",
     { class: "form", onsubmit: submit },
@@ -60,7 +61,7 @@ function form(address, entry, signal) {
     button,
     answer,
   );
-  doubts(call, typed);
+  liveWarnings(call, typed);
   return make(
     "details",
     { class: "function" },
@@ -73,14 +74,14 @@ function form(address, entry, signal) {
     call,
   );
 
-  /** The call's money and data. */
+  /** Parses the form into the call's value and data. */
   function typed(warn) {
     const texts = inputs.map((input) => input.value);
     const value = money ? amount(money.value, warn) : 0n;
     const data = selector(entry) + toHex(encode(shapes, texts, { named: accountNamed, warn })).slice(2);
     const recipient = signature(entry) === "transfer(address,uint256)" && BigInt(`0x${data.slice(10, 74)}`);
-    if (recipient === 0n) warn("tokens are lost at the zero address");
-    if (recipient === BigInt(address)) warn("tokens are usually lost at their own contract");
+    if (recipient === 0n) warn("tokens sent to the zero address are lost");
+    if (recipient === BigInt(address)) warn("tokens sent to the token's own contract are usually lost");
     return { value, data };
   }
 
@@ -98,22 +99,22 @@ function form(address, entry, signal) {
 
   async function read(data) {
     const { succeeded, output, reason } = await node.call("synod_call", { to: address, data });
-    if (!succeeded) {
-      const refused = readError(address, output);
+    if (!succeeded)
       return [
-        make("span", { class: "bad" }, "It refuses: "),
-        refused ? reading(refused) : plain(reason ?? "without a reason"),
+        make("span", { class: "bad" }, "The call failed: "),
+        failureReason(address, { reason, output }),
       ];
-    }
+    const isAmount = token?.hasDecimals && AMOUNT_FUNCTIONS.includes(signature(entry));
     const values = readOutput(entry, output);
     return values.length === 0
-      ? ["It succeeds and returns nothing."]
+      ? ["The call succeeded and returned no value."]
       : values.flatMap(({ name, shape, value }) =>
           make(
             "p",
             null,
             name && make("span", { class: "quiet" }, `${plain(name, 40)} `),
             shown(shape, value),
+            isAmount && shape.kind === "uint" && ` (${wholeTokens(token, value)})`,
           ),
         );
   }
@@ -124,7 +125,7 @@ function form(address, entry, signal) {
     const { receipt, replaced_by: other } = await included(id, signal);
     if (other) return ["Replaced by ", transaction(other)];
     const warning = receipt && (await shortfall({ to: address, data }, receipt));
-    if (warning) return [`It is in a block, but ${warning}: `, transaction(id)];
-    return [receipt?.succeeded ? "✓ Done: " : "It failed: ", transaction(id)];
+    if (warning) return [`The transaction is in a block, but ${warning}: `, transaction(id)];
+    return [receipt?.succeeded ? "✓ Succeeded: " : "✗ Failed: ", transaction(id)];
   }
 }

@@ -1,4 +1,4 @@
-// An account's tokens, and its history: payments, contracts' payments, rewards, and transfers of tokens.
+// An account's token balances and history: transactions, internal transfers, rewards and token transfers.
 
 import { givenNames, localNames } from "./contacts.js";
 import { make, problem, refill, write } from "./dom.js";
@@ -12,10 +12,10 @@ import { inTurns } from "./turns.js";
 const PAGE = 25;
 /** How many pages of transfers are searched for the account's tokens, and their length. */
 const [SEARCHED_PAGES, SEARCHED_ITEMS] = [20, 1000];
-/** The most tokens that are shown. Anybody can send an account thousands. */
-const MOST_TOKENS = 50;
+/** The maximum number of tokens shown. Anybody can send thousands of different tokens to an account. */
+const MAX_TOKENS = 50;
 
-/** The sections of the tokens and of the history. They follow the chain until the signal. */
+/** The token balance and history sections. Both update with the chain until `signal` aborts. */
 export async function historyParts(address, signal) {
   const [tokens, history] = [make("section"), make("section")];
   const statement = statementPart(address);
@@ -25,7 +25,7 @@ export async function historyParts(address, signal) {
     const { items } = await node.call("synod_history", address, null, 1, "all");
     const key = JSON.stringify(items.map((item) => ({ ...item, depth: 0 })));
     if (key === newest) return;
-    // A reader who has asked for older items keeps them.
+    // Do not discard older items that the user has loaded.
     if (!history.dataset.isExtended) await showHistory(history, address, statement);
     await findTokens(address, met, searched);
     await showTokens(tokens, address, [...met]);
@@ -37,7 +37,7 @@ export async function historyParts(address, signal) {
 }
 
 async function findTokens(address, met, pages) {
-  // A wrapped coin needs no transfer, and a pruned node lacks the old ones. So every address with a name is asked, too.
+  // Wrapping a coin emits no transfer, and a pruned node lacks old transfers, so every named address is queried too.
   const ask = async ([, named]) => (await balanceOf(named, address)) && met.add(named);
   await Promise.all([...givenNames(), ...localNames()].map(ask));
   for (let cursor = null; pages > 0; pages -= 1) {
@@ -53,16 +53,16 @@ async function showTokens(section, holder, addresses) {
     const balance = await balanceOf(address, holder);
     return balance ? make("li", null, tokenAmount(await tokenAt(address), balance)) : null;
   };
-  const rows = (await Promise.all(addresses.slice(0, MOST_TOKENS).map(held))).filter(Boolean);
-  const others = addresses.length - MOST_TOKENS;
-  if (others > 0) rows.push(make("li", { class: "quiet" }, `and perhaps ${counted(others, "other token")}`));
+  const rows = (await Promise.all(addresses.slice(0, MAX_TOKENS).map(held))).filter(Boolean);
+  const others = addresses.length - MAX_TOKENS;
+  if (others > 0) rows.push(make("li", { class: "quiet" }, `and up to ${counted(others, "other token")}`));
   section.hidden = rows.length === 0;
-  refill(section, make("h2", null, "Tokens"), make("ul", { class: "plain tokens" }, rows));
+  refill(section, make("h2", null, "Token balances"), make("ul", { class: "plain tokens" }, rows));
 }
 
 async function showHistory(section, address, statement) {
   const list = make("ul", { class: "rows" });
-  const more = make("button", { type: "button", onclick: older }, "Show older ones");
+  const more = make("button", { type: "button", onclick: older }, "Show older");
   let cursor = null;
   async function extend() {
     // A page may be short, or empty, before the end.
@@ -84,7 +84,7 @@ async function showHistory(section, address, statement) {
     more.disabled = false;
   }
   await extend();
-  const empty = make("p", { class: "empty" }, "Nothing was paid from or to this account yet.");
+  const empty = make("p", { class: "empty" }, "This address has no transactions yet.");
   section.replaceChildren(
     make("h2", null, "History"),
     ...(list.hasChildNodes() ? [list, more, statement] : [empty]),
@@ -92,7 +92,7 @@ async function showHistory(section, address, statement) {
 }
 
 async function rows(items, address) {
-  // The history does not say which function a call without money was for, or which contract a transaction created.
+  // History items omit the called function and the created contract, so those transactions are fetched.
   const calls = items.filter(({ kind, id, to, value }) => !kind && id && (value === "0" || to === null));
   const known = new Map((await look(calls.map(({ id }) => id))).map((view) => [view.id, record(view)]));
   const one = async (item) => {
@@ -107,7 +107,7 @@ async function rows(items, address) {
 }
 
 function statementPart(address) {
-  const label = "Save the statement (CSV)";
+  const label = "Download the statement (CSV)";
   const answer = make("div", { role: "status" });
   const button = make("button", { type: "button", onclick: save }, label);
   async function save() {
@@ -116,7 +116,7 @@ function statementPart(address) {
     try {
       await saveStatement(address, (items) => write(button, `Reading: ${counted(items, "item")}`));
       const { ready, reason, isolated } = await node.call("synod_status");
-      const warning = `This node may be behind, so payments may be missing: ${reason ?? "it reaches no other node"}`;
+      const warning = `This node may be behind, so payments may be missing: ${reason ?? "the node has no peers"}`;
       if (!ready || isolated) answer.append(make("p", { class: "notice" }, warning));
     } catch (error) {
       answer.replaceChildren(problem(error));

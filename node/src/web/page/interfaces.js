@@ -1,7 +1,7 @@
-// Interfaces of contracts: what calls, events and errors mean.
+// Stores contract ABIs, and uses them to decode calls, events and errors.
 //
-// The reader pastes them, and the browser keeps them. An interface also explains other contracts that have
-// the same functions. `common.js` has what many contracts share.
+// The user pastes ABIs, and the browser stores them. An ABI also decodes other contracts with the same selectors.
+// `common.js` provides the standard declarations.
 
 import { fromHex, fromText, toHex } from "./bytes.js";
 import { COMMON } from "./common.js";
@@ -13,10 +13,12 @@ import { isDynamic, shapeOf, typeName } from "./shape.js";
 const STORE = "synod.interfaces";
 
 const common = readInterface(COMMON);
-/** By the address in lower case: `{ name, entries }`. */
+/** The stored ABIs as `{ name, entries }`, by lowercase address. */
 let kept = load();
-/** By kind and selector: the entries, those of pasted interfaces first. */
+/** All entries by kind and selector. Entries from pasted ABIs come before the built-in ones. */
 let index = null;
+/** The implementation or delegate of each proxy that the user has viewed, by the proxy's lowercase address. */
+const implementations = new Map();
 
 function load() {
   try {
@@ -26,12 +28,29 @@ function load() {
   }
 }
 
-/** The interface that the reader gave this contract. */
+/** The ABI that the user saved for this contract. */
 export function interfaceOf(address) {
   return kept[address.toLowerCase()];
 }
 
-/** Keeps a pasted interface under a name. Throws with a sentence. */
+/** Records which contract's code an address runs, so that the address uses that contract's ABI. */
+export function setImplementation(address, implementation) {
+  if (implementation) implementations.set(address.toLowerCase(), implementation);
+  else implementations.delete(address.toLowerCase());
+}
+
+/** The entries of an address's own ABI, followed by those of its implementation. */
+export function entriesOf(address) {
+  const sources = [address, implementations.get(address.toLowerCase())].filter(Boolean);
+  return sources.flatMap((source) => interfaceOf(source)?.entries ?? []);
+}
+
+/** The built-in declarations of the functions with these names. */
+export function commonFunctions(names) {
+  return common.filter(({ kind, name }) => kind === "function" && names.includes(name));
+}
+
+/** Parses and stores a pasted ABI. Throws an error with a message for the user. */
 export function keepInterface(address, name, text) {
   const entries = readInterface(text);
   save({ ...kept, [address.toLowerCase()]: { name: name.trim().slice(0, 64), entries } });
@@ -46,7 +65,7 @@ function save(next) {
   try {
     localStorage.setItem(STORE, JSON.stringify(next));
   } catch {
-    throw new Error("the browser has no room for it, or keeps nothing for this page");
+    throw new Error("the ABI could not be saved, because the browser's storage is full or disabled");
   }
   kept = next;
   index = null;
@@ -61,7 +80,7 @@ export function signature(entry) {
   return `${entry.name}(${entry.inputs.map((input) => typeName(shapeOf(input))).join(",")})`;
 }
 
-/** The hash that names an event; its first 4 bytes name a function or an error. */
+/** An event's topic, or the 4-byte selector of a function or an error. */
 export function selector(entry) {
   const hash = toHex(keccak256(fromText(signature(entry))));
   return entry.kind === "event" ? hash : hash.slice(0, 10);
@@ -77,11 +96,11 @@ function candidates(kind, name, address) {
     }
   }
   const found = index.get(`${kind} ${name}`) ?? [];
-  const own = address ? interfaceOf(address)?.entries : undefined;
-  return own ? [...found.filter((entry) => own.includes(entry)), ...found] : found;
+  const own = address ? entriesOf(address) : [];
+  return [...found.filter((entry) => own.includes(entry)), ...found];
 }
 
-/** The first reading that fits: `{ name, values: [{ name, shape, value }] }`; `null` if none does. */
+/** Decodes with the first matching entry. Returns `{ name, values: [{ name, shape, value }] }` or `null`. */
 function firstThatFits(entries, read) {
   for (const entry of entries) {
     try {
@@ -94,7 +113,7 @@ function firstThatFits(entries, read) {
   return null;
 }
 
-/** What a call asks a contract. */
+/** Decodes call data, or returns `null` if no known function matches. */
 export function readCall(address, data) {
   if (data.length < 10) return null;
   return firstThatFits(candidates("function", data.slice(0, 10), address), (entry) =>
@@ -102,7 +121,7 @@ export function readCall(address, data) {
   );
 }
 
-/** Why a contract refused, if it has an error of its own for it. */
+/** Decodes a custom error, or returns `null` if no known error matches. */
 export function readError(address, output) {
   if (output.length < 10) return null;
   return firstThatFits(candidates("error", output.slice(0, 10), address), (entry) =>
@@ -114,12 +133,12 @@ function readArguments(inputs, data) {
   return together(inputs, decode(inputs.map(shapeOf), fromHex(data.slice(10))));
 }
 
-/** What a function returned. */
+/** Decodes a function's return values. */
 export function readOutput(entry, output) {
   return together(entry.outputs, decode(entry.outputs.map(shapeOf), fromHex(output)));
 }
 
-/** What a contract tells with an event. */
+/** Decodes a log, or returns `null` if no known event matches. */
 export function readEvent({ address, topics, data }) {
   const entries = candidates("event", topics[0], address);
   const fitting = entries.filter(
@@ -133,7 +152,7 @@ export function readEvent({ address, topics, data }) {
       entry.inputs.map((input) => {
         if (!input.indexed) return plain.shift();
         const [shape, topic] = [shapeOf(input), indexed.shift()];
-        // Of a long value, the topic has only the hash.
+        // For indexed strings, bytes, arrays and tuples, the topic holds only a hash.
         const isHashed = isDynamic(shape) || ["array", "tuple"].includes(shape.kind);
         return isHashed ? { hash: topic } : decode([shape], fromHex(topic))[0];
       }),

@@ -1,6 +1,6 @@
-// Keccak-256, which names functions and events of contracts, and the checksum in the letters of addresses.
+// Keccak-256, for selectors, event topics and address checksums.
 //
-// A lane of 64 bits is two integers, the low half first: browsers are slow with larger numbers.
+// Each 64-bit lane is stored as two 32-bit integers, low half first, because BigInt is slow.
 
 import { fromText, toHex } from "./bytes.js";
 
@@ -20,7 +20,7 @@ const ROUNDS = (() => {
   });
 })();
 
-/** Where each lane moves, and how far it turns. */
+/** Each lane's destination and rotation. */
 const MOVES = (() => {
   let [x, y] = [1, 0];
   return Array.from({ length: 24 }, (_, step) => {
@@ -29,7 +29,7 @@ const MOVES = (() => {
   });
 })();
 
-/** A half of a lane that is turned to the left; `other` is its other half. */
+/** One half of a lane after a left rotation. `other` is the lane's other half. */
 function turn(half, other, by) {
   if (by >= 32) return turn(other, half, by - 32);
   return by === 0 ? half : (half << by) | (other >>> (32 - by));
@@ -84,4 +84,9 @@ export function checksummed(address) {
   const digits = address.toLowerCase().replace(/^0x/, "");
   const hash = toHex(keccak256(fromText(digits))).slice(2);
   return `0x${[...digits].map((digit, at) => (parseInt(hash[at], 16) > 7 ? digit.toUpperCase() : digit)).join("")}`;
+}
+
+/** The checksummed address in the last 20 bytes of a hex string, such as an event topic. */
+export function addressIn(hex) {
+  return checksummed(hex.slice(-40));
 }

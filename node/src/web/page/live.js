@@ -1,4 +1,4 @@
-// The page's node and its chain.
+// The node connection and chain state that all views share.
 
 import { Chain } from "./chain.js";
 import { Node } from "./node.js";

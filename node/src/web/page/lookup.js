@@ -1,11 +1,11 @@
-// Looks a transaction up for a list, which must not end because one receipt is too long for an answer.
+// Fetches transactions for lists. A receipt that exceeds the response limit must not break the whole list.
 
 import { node } from "./live.js";
 
-/** The ids of such transactions. The node is not asked for them again. */
+/** The IDs of transactions whose responses were too large. They are not requested again. */
 const tooLong = new Set();
 
-/** The answer of `synod_transaction`, or only the id. */
+/** The result of `synod_transaction`, or only `{ id }` if the response is too large. */
 export async function lookUp(id) {
   try {
     return tooLong.has(id) ? { id } : await node.call("synod_transaction", id);

@@ -1,4 +1,4 @@
-// Starts the page: its views, the search, and what the header and the footer say.
+// The explorer's entry point: routing, search, notices, the header and the footer.
 
 import { refreshNames } from "./contacts.js";
 import { copyable, make, problem, prose, sentence, write } from "./dom.js";
@@ -15,16 +15,16 @@ const VIEWS = {
   tx: [() => import("./transaction.js"), "Transaction"],
   account: [() => import("./account.js"), "Account"],
   ordering: [() => import("./ordering.js"), "Ordering"],
-  waiting: [() => import("./waiting.js"), "Waiting"],
+  waiting: [() => import("./waiting.js"), "Mempool"],
   send: [() => import("./send.js"), "Send"],
 };
 
 const element = (id) => document.getElementById(id);
 const view = element("view");
 
-/** Ends what the last view does. */
+/** Cancels the current view's subscriptions when the user navigates away. */
 let leaving = new AbortController();
-/** Where the reader was on each view, for the way back. */
+/** The scroll position of each view, which the Back button restores. */
 const places = new Map();
 let shown = null;
 let isLink = false;
@@ -79,7 +79,7 @@ function header() {
   about.replaceChildren(
     make("span", { class: "narrow" }, element("network").textContent),
     make("span", null, make("bdi", null, plain(status.name, 64)), `, synod ${status.version}`),
-    make("span", null, "chain ", copyable(String(status.chain_id), "the chain's id")),
+    make("span", null, "chain ID ", copyable(String(status.chain_id), "the chain ID")),
     make(
       "span",
       null,
@@ -90,15 +90,19 @@ function header() {
   );
 }
 
-/** Whether notices are shown whole. On a phone each has one line until the reader opens it. */
+/** Whether notices are expanded. On a phone, each notice takes one line until the user opens it. */
 let isUnfolded = !matchMedia("(max-width: 719px)").matches;
 
-/** What the reader must know, whatever the view: no connection, or a problem of the node. */
+/** Shows a lost connection or the node's warnings above every view. */
 function notices() {
   const list = [];
   document.body.classList.toggle("lost", node.isLost);
   if (node.isLost)
-    list.push(["lost", node.reason ?? "The node does not answer.", "This page goes on by itself."]);
+    list.push([
+      "lost",
+      node.reason ?? "The node is not responding.",
+      "The explorer reconnects automatically.",
+    ]);
   else {
     for (const { stops, sentence: text, hint } of chain.status?.concerns ?? [])
       list.push([stops ? "stops" : "warns", text, hint]);

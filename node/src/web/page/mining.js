@@ -1,4 +1,4 @@
-// Proof of work: the miners of the last blocks, the network's speed, and branches that lost.
+// The Ordering view under proof of work: recent miners, the network's hash rate, and abandoned branches.
 
 import { draw, facts, make, refill } from "./dom.js";
 import { earnings } from "./earnings.js";
@@ -8,9 +8,9 @@ import { account } from "./names.js";
 import { since } from "./time.js";
 import { inTurns } from "./turns.js";
 
-/** How many blocks the drawing of branches has. */
+/** How many blocks the branch diagram shows. */
 const COLUMNS = 24;
-/** How many blocks the speed is taken from. */
+/** How many blocks the hash rate is averaged over. */
 const SPAN = 60;
 const COLOURS = 6;
 
@@ -21,7 +21,10 @@ export function mining(view, signal) {
   const [figures, miners, branches] = ["div", "section", "section"].map((name) => make(name));
   view.append(figures, miners, branches);
   const own = chain.status.mining?.reward_to;
-  if (own) figures.after(make("section", null, make("h2", null, "Rewards of ", account(own)), earnings(own, signal)));
+  if (own)
+    figures.after(
+      make("section", null, make("h2", null, "Rewards of ", account(own)), earnings(own, signal)),
+    );
   let speed = null;
   const update = () => {
     const shares = byMiner();
@@ -43,11 +46,13 @@ export function mining(view, signal) {
   update();
 }
 
-/** Measures the network from the work in its last blocks. */
+/** Estimates the network's hash rate and block interval from recent blocks. */
 async function measure() {
   const [newest, oldest] = [chain.blocks[0], chain.blocks[Math.min(SPAN, chain.blocks.length) - 1]];
   if (!newest || newest.time <= oldest.time) return null;
-  const [last, first] = await Promise.all([newest, oldest].map(({ hash }) => node.call("synod_block", hash, false)));
+  const [last, first] = await Promise.all(
+    [newest, oldest].map(({ hash }) => node.call("synod_block", hash, false)),
+  );
   const [work, seconds] = [BigInt(last.work) - BigInt(first.work), (newest.time - oldest.time) / 1000];
   return { hashes: Number(work) / seconds, spacing: seconds / (newest.height - oldest.height) };
 }
@@ -56,32 +61,35 @@ function summary(speed) {
   const { mining: own, waits_for: waits, head } = chain.status;
   const unmeasured = head.height < 2 ? "measured after two blocks" : "being measured";
   return [
-    make("p", { class: "quiet" }, `Waits for ${waits}.`),
+    make("p", { class: "quiet" }, `The node is waiting for ${waits}.`),
     facts([
-      ["All miners", speed ? `about ${rate(speed.hashes)}` : unmeasured],
-      speed && ["A block every", `${speed.spacing.toFixed(1)} s`],
+      ["Network hash rate", speed ? `about ${rate(speed.hashes)}` : unmeasured],
+      speed && ["Block interval", `${speed.spacing.toFixed(1)} s`],
       own && [
-        "A block needs",
+        "Work per block",
         `about ${rate(Number(own.difficulty)).replace(" H/s", " hashes").replace("H/s", " hashes")}`,
       ],
       [
         "This node",
         own?.enabled
           ? `${rate(own.hash_rate)} with ${counted(own.threads, "thread")}; found ${counted(own.blocks_found, "block")}`
-          : "does not mine",
+          : "not mining",
       ],
     ]),
   ];
 }
 
-/** The miners with their blocks, those with most first. */
+/** The miners and their block counts, in descending order. */
 function byMiner() {
   const found = new Map();
   for (const { fee_recipient: miner } of chain.blocks) found.set(miner, (found.get(miner) ?? 0) + 1);
   return [...found].sort(([, one], [, other]) => other - one);
 }
 
-/** A miner keeps its colour while it has one of these blocks. Its address chooses one, or else the next free one. */
+/**
+ * A miner's colour class, which is stable while the miner has a block in `blocks`. The address selects the colour, or
+ * the next free colour if that one is taken.
+ */
 export function colour(miner, blocks = [...chain.blocks, ...chain.left]) {
   if (!colours.has(miner)) {
     const shown = new Set(blocks.map((block) => block.fee_recipient));
@@ -94,7 +102,7 @@ export function colour(miner, blocks = [...chain.blocks, ...chain.left]) {
 }
 
 function table(shares) {
-  if (shares.length === 0) return [make("p", { class: "empty" }, "No block was found yet.")];
+  if (shares.length === 0) return [make("p", { class: "empty" }, "No blocks have been mined yet.")];
   return [
     make(
       "ul",
@@ -115,7 +123,7 @@ function table(shares) {
   ];
 }
 
-/** The chain's last blocks as dots in a line, and those that left it below. */
+/** Draws recent blocks as a line of dots, with abandoned blocks below them. */
 function tree() {
   const [main, left] = [chain.blocks.slice(0, COLUMNS), chain.left];
   const top = main[0]?.height ?? 0;
@@ -147,8 +155,8 @@ function tree() {
   const { side_headers: known } = chain.status.facts;
   const note =
     left.length === 0
-      ? "No block has left the chain since this node started."
-      : `${counted(left.length, "block")} left the chain lately.`;
+      ? "There has been no reorganisation since this node started."
+      : `Recent reorganisations removed ${counted(left.length, "block")} from the chain.`;
   return [
     picture,
     make(
@@ -170,7 +178,7 @@ function tree() {
               make("a", { href: `#/block/${one.hash}` }, `block ${grouped(one.height)}`),
               " by ",
               account(one.fee_recipient),
-              " left the chain ",
+              " was removed ",
               since(one.at),
             ),
           ),

@@ -8,6 +8,8 @@ import { contractNamed, interfaceOf } from "./interfaces.js";
 import { chain } from "./live.js";
 import { plain } from "./text.js";
 
+const MAX_UINT256 = (1n << 256n) - 1n;
+
 /** Every name that the network knows, with its address. */
 function known() {
   const members = chain.committee?.members.map(({ name, address }) => [name, address]) ?? [];
@@ -59,12 +61,15 @@ export function block(height) {
   return make("a", { href: `#/block/${height}` }, grouped(height));
 }
 
-/** An amount of money; the pointer shows all digits. */
+/** An amount of SYN. The tooltip shows the exact value. */
 export function money(wei, write = brief) {
   return make("span", { class: "money", title: `${exact(wei)} = ${grouped(wei)} wei` }, write(wei));
 }
 
-/** A value of a contract. Inside brackets, commas separate values, so numbers have none. */
+/**
+ * Displays a decoded ABI value. Numbers inside brackets have no thousands separators, because commas separate the
+ * values.
+ */
 export function shown(shape, value, digits = grouped) {
   if (value?.hash)
     return make("span", { class: "code", title: "the hash of the value" }, `hash ${short(value.hash)}`);
@@ -111,12 +116,15 @@ function bracketed(open, items, close) {
 
 /** A call, an event or an error with its arguments: `transfer(to dev1, value 5)`. */
 export function reading({ name, values }) {
+  const isApproval = ["approve", "Approval"].includes(name);
   const parts = values.map(({ name: label, shape, value }) =>
     make(
       "span",
       { class: "argument" },
       label && make("span", { class: "quiet" }, `${plain(label, 40)} `),
-      shown(shape, value),
+      isApproval && value === MAX_UINT256
+        ? make("span", { title: String(value) }, "unlimited")
+        : shown(shape, value),
     ),
   );
   return make("span", { class: "reading" }, make("b", null, plain(name, 80)), bracketed("(", parts, ")"));

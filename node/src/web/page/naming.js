@@ -1,4 +1,4 @@
-// The form with which the reader names an address.
+// The form in which the user names an address.
 
 import { giveName, givenNames } from "./contacts.js";
 import { make, problem } from "./dom.js";
@@ -14,16 +14,21 @@ export function nameForm(address) {
   const form = make(
     "form",
     { class: "form naming", onsubmit: save },
-    make("label", null, "Your name for this address. Only this browser keeps it.", field),
+    make("label", null, "Name (stored only in this browser)", field),
     make(
       "p",
       { class: "buttons" },
       make("button", { class: "main" }, "Save the name"),
-      own && make("button", { type: "button", onclick: () => change("") }, "Forget the name"),
+      own && make("button", { type: "button", onclick: () => change("") }, "Remove the name"),
     ),
     answer,
   );
-  return make("details", null, make("summary", null, own ? "Change its name" : "Give it a name"), form);
+  return make(
+    "details",
+    null,
+    make("summary", null, own ? "Rename this address" : "Name this address"),
+    form,
+  );
 
   function save(event) {
     event.preventDefault();
@@ -33,8 +38,9 @@ export function nameForm(address) {
   function change(name) {
     try {
       const holder = name && accountNamed(name);
-      if (holder && !isThis(holder)) throw new Error(`${quoted(name)} is the name of ${holder} already`);
-      if (isReserved(name)) throw new Error(`${quoted(name)} looks like a block or an address`);
+      if (holder && !isThis(holder)) throw new Error(`${quoted(name)} is already the name of ${holder}`);
+      if (isReserved(name))
+        throw new Error(`${quoted(name)} looks like a block or an address; choose another name`);
       giveName(address, name);
       dispatchEvent(new Event("hashchange"));
     } catch (error) {

@@ -1,17 +1,17 @@
-// The connection to the node: one WebSocket for calls and events.
+// The connection to the node: one WebSocket for requests and subscriptions.
 //
-// It comes back by itself. Every call may be repeated, submissions too, so calls that had no answer are sent
-// again. Followers continue after the last block that they saw.
+// The connection is restored automatically. All requests are idempotent, including submissions, so unanswered
+// requests are sent again. Subscriptions resume after the last block that they received.
 
 import { fetchOwn } from "./own.js";
 
 const IN_FLIGHT = 16;
-/** A refused follower begins anew after this time. */
+/** The delay before a rejected subscription is restarted. */
 const REFUSED_MS = 1000;
 const PAUSES = [250, 500, 1000, 2000];
 
-/** The node's refusal: a sentence, and what to do. */
-export class Refusal extends Error {
+/** An error response from the node, with its code and hint. */
+export class RpcError extends Error {
   constructor({ message, data }) {
     super(message);
     this.code = data?.code;
@@ -28,10 +28,10 @@ export class Node extends EventTarget {
   #sent = new Map();
   #followers = new Set();
 
-  /** Whether it is connected, and whether it was refused or lost since then. */
+  /** `isOpen` is true while connected. `isLost` is true after a connection was rejected or closed. */
   isOpen = false;
   isLost = false;
-  /** Why not, if the node says it. */
+  /** Why the connection is unavailable, if the node gives a reason. */
   reason = null;
 
   constructor(url) {
@@ -45,7 +45,7 @@ export class Node extends EventTarget {
     return this.#ask({ method, params, tries: 0 });
   }
 
-  /** Passes on each event of a topic, until the signal. `lost` is called if blocks were missed. */
+  /** Calls `hear` with each event of a topic until `signal` aborts. `lost` is called if blocks were missed. */
   follow(topic, options, hear, lost, signal) {
     const follower = { topic, options, hear, lost, id: null };
     this.#followers.add(follower);
@@ -93,7 +93,7 @@ export class Node extends EventTarget {
     this.isLost = true;
     const unanswered = [...this.#sent.values()];
     this.#sent.clear();
-    // Subscriptions are made anew when the connection is back.
+    // Subscriptions are recreated after reconnecting.
     this.#queue.unshift(...unanswered.filter((request) => !request.follows));
     const pause = PAUSES[Math.min(this.#failures, PAUSES.length - 1)];
     this.#failures += 1;
@@ -102,7 +102,7 @@ export class Node extends EventTarget {
     this.dispatchEvent(new Event("change"));
   }
 
-  /** A node that starts has no RPC yet, but says how far it is. */
+  /** Asks over HTTP why the WebSocket failed. A starting node has no RPC yet, but reports its progress. */
   async #askWhy() {
     try {
       const answer = await fetchOwn("/ready");
@@ -122,13 +122,13 @@ export class Node extends EventTarget {
     }
     const request = this.#sent.get(id);
     this.#sent.delete(id);
-    if (request && isPassing(error) && request.tries < 8) {
+    if (request && isTemporary(error) && request.tries < 8) {
       request.tries += 1;
       setTimeout(() => {
         this.#queue.push(request);
         this.#send();
       }, 100 << request.tries);
-    } else if (error) request?.reject(new Refusal(error));
+    } else if (error) request?.reject(new RpcError(error));
     else request?.resolve(result);
     this.#send();
   }
@@ -168,7 +168,7 @@ async function tabLimitError() {
   return `${error.message}; ${error.data.hint}`;
 }
 
-/** Whether the same call may succeed in a moment. */
-function isPassing(error) {
+/** Whether an error is temporary, so that the request should be retried. */
+function isTemporary(error) {
   return error?.data?.code === "busy" || error?.message?.startsWith("too many requests");
 }

@@ -1,6 +1,6 @@
-// Reads amounts of money and contracts' numbers, exactly as the command `synod` does. `examples.json` holds both to that.
+// Parses amounts and integer arguments exactly as the CLI does. Both are tested against `examples.json`.
 //
-// Each function throws with a sentence, and calls `warn` with one if the text may have been meant otherwise.
+// Each function throws on invalid input, and calls `warn` with a message if the input is ambiguous.
 
 import { quoted } from "./text.js";
 
@@ -17,10 +17,10 @@ export function amount(typed, warn) {
     throw refused("is not an amount: write 12.5, 12.5syn, 3gwei or 100wei, without commas or exponents");
   const places = PLACES[unit];
   if (fraction.length > places)
-    throw refused(`has more than ${places} decimal places, and amounts are exact`);
+    throw refused(`has more than ${places} decimal places, and amounts are never rounded`);
   const wei = BigInt(whole + fraction.padEnd(places, "0"));
-  if (wei >> 256n) throw refused("is more money than an account can hold");
-  doubtPoint(text, warn);
+  if (wei >> 256n) throw refused("exceeds the maximum balance of an account");
+  warnOfAmbiguousPoint(text, warn);
   return wei;
 }
 
@@ -34,7 +34,7 @@ export function integer({ kind, bits }, text, warn) {
     throw refused(`does not fit: an int${bits} is -2^${bits - 1} to 2^${bits - 1} - 1`);
   if (kind === "uint" && BigInt.asUintN(bits, number) !== number)
     throw refused(`does not fit: a uint${bits} is 0 to 2^${bits} - 1`);
-  doubtPoint(text, warn);
+  warnOfAmbiguousPoint(text, warn);
   return number;
 }
 
@@ -53,14 +53,14 @@ function decimal(text, refused) {
 }
 
 /** Many countries write thousands as `1.000`. */
-function doubtPoint(text, warn) {
+function warnOfAmbiguousPoint(text, warn) {
   if (/^-?[1-9]\d{0,2}\.\d{3}(?!\d)/.test(text))
     warn(`the point in ${text} is read as a decimal point; write thousands without separators`);
 }
 
 /**
- * Refuses a list's items if their commas may be thousands separators. In `1,000, 2,500`, spaces separate the numbers,
- * but not the digits inside them; and no number begins with `00`.
+ * Rejects a list whose commas may be thousands separators. Two signs reveal them: only some commas are followed by a
+ * space, as in `1,000, 2,500`, or an item has a leading zero.
  */
 export function demandWholeNumbers(items, warn) {
   const runs = [];

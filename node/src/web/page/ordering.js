@@ -1,4 +1,4 @@
-// How the network agrees on the order: a committee's leader and votes, or miners and their branches.
+// The Ordering view: a committee's leader and signatures, or the miners and their branches.
 
 import { leadership } from "./chain.js";
 import { facts, make, refill, table } from "./dom.js";
@@ -6,7 +6,7 @@ import { counted, grouped, orderingName } from "./format.js";
 import { chain, node } from "./live.js";
 import { mining } from "./mining.js";
 import { block } from "./names.js";
-import { assembly } from "./seats.js";
+import { STATE_LABELS, assembly, memberState } from "./seats.js";
 import { plain } from "./text.js";
 import { since } from "./time.js";
 import { SHOWN, followVotes } from "./votes.js";
@@ -14,12 +14,7 @@ import { SHOWN, followVotes } from "./votes.js";
 export async function show(view, _, signal) {
   const status = await chain.known();
   view.append(make("h1", null, orderingName(status.ordering)));
-  const figures = make(
-    "details",
-    null,
-    make("summary", null, "All figures of this node's ordering"),
-    make("div"),
-  );
+  const figures = make("details", null, make("summary", null, "Consensus details of this node"), make("div"));
   const update = () =>
     refill(
       figures.lastChild,
@@ -45,7 +40,7 @@ async function committee(view, signal) {
   let columns = [];
   const update = () => {
     refill(summary, ...rules());
-    refill(figure, assembly(chain.committee, chain.status, leadership(chain.status).leader, columns[0]));
+    refill(figure, assembly(chain.committee, chain.status, leadership(chain.status).leader));
     refill(members, ...memberTable(columns));
     refill(rounds, ...leaders());
   };
@@ -58,31 +53,34 @@ async function committee(view, signal) {
 }
 
 function rules() {
-  const { members, quorum, faults: bearable, ordering, epoch } = chain.committee;
+  const { members, quorum, faults: tolerated, ordering, epoch } = chain.committee;
   const { leader, name, round, failed } = leadership(chain.status);
-  const harm = ["pbft", "bpcon"].includes(ordering) ? "may fail or lie" : "may fail, and none may lie";
-  const role = members[leader]?.connected
-    ? ` leads ${name} ${round}`
-    : ` should lead ${name} ${round}, and is not connected`;
+  const fault = ["pbft", "bpcon"].includes(ordering) ? "Byzantine member" : "crashed member";
+  const isOnline = members[leader] && memberState(members[leader], members) === "online";
+  const role = isOnline ? ` leads ${name} ${round}` : ` should lead ${name} ${round}, but is not connected`;
   const leads = members[leader]
     ? [make("bdi", { class: "name" }, plain(members[leader].name, 40)), role]
     : ordering === "epaxos"
-      ? "Nobody leads: each member proposes what its own clients submit"
-      : "Nobody leads at the moment";
+      ? "EPaxos has no leader: each member proposes its own clients' transactions"
+      : "There is currently no leader";
   return [
     make("p", { class: "lead" }, leads, "."),
     failed > 0 &&
       make(
         "p",
         { class: "bad" },
-        `${counted(failed, "attempt")} to get a leader failed since the last decision.`,
+        `${counted(failed, "attempt")} to elect a leader failed since the last decision.`,
       ),
-    make("p", null, `${counted(members.length, "member")}: ${quorum} decide, ${bearable} ${harm}.`),
+    make(
+      "p",
+      null,
+      `The committee has ${counted(members.length, "member")} and a quorum of ${quorum}. It tolerates ${counted(tolerated, fault)}.`,
+    ),
     make(
       "p",
       { class: "quiet" },
-      `Waits for ${plain(chain.status.waits_for)}.`,
-      epoch > 0 && ` Epoch ${epoch}: the members changed ${counted(epoch, "time")}.`,
+      `The node is waiting for ${plain(chain.status.waits_for)}.`,
+      epoch > 0 && ` Epoch ${epoch}: the committee has changed ${counted(epoch, "time")}.`,
     ),
   ].filter(Boolean);
 }
@@ -93,25 +91,24 @@ function memberTable(columns) {
   const rows = members.map((member) => {
     const { index, name, address, height, connected_to: links } = member;
     const signed = columns.filter(({ signers }) => signers.includes(index)).length;
-    const state = !member.connected
-      ? "not connected"
-      : member.votes === false
-        ? "does not vote"
-        : index === leader
-          ? "leads"
-          : "votes";
+    const state = memberState(member, members);
+    const isLeading = state === "online" && index === leader;
     return make(
       "tr",
-      { class: state === "not connected" ? "away" : null },
+      { class: state === "away" ? "away" : null },
       make(
         "th",
         { scope: "row" },
         make("a", { href: `#/account/${address}` }, make("bdi", { class: "name" }, plain(name, 40))),
         member.this_node && make("span", { class: "quiet wide" }, " this node"),
       ),
-      make("td", { class: !member.connected ? "bad" : index === leader ? "leads" : null }, state),
+      make(
+        "td",
+        { class: state !== "online" ? "bad" : isLeading ? "leads" : null },
+        isLeading ? "leader" : STATE_LABELS[state],
+      ),
       make("td", { class: "wide number" }, height === null ? "" : block(height)),
-      // The links of a member that is gone are those that it had before.
+      // A disconnected member's list of connections is out of date.
       make(
         "td",
         { class: "wide number" },
@@ -130,7 +127,7 @@ function memberTable(columns) {
       "Members",
       [
         ["Member"],
-        ["State"],
+        ["Status"],
         ["Block", "wide number"],
         ["Connected to", "wide number"],
         [`Last ${Math.max(columns.length, 1) === 1 ? "block" : `${columns.length} blocks`}`],
@@ -141,11 +138,11 @@ function memberTable(columns) {
       "p",
       { class: "legend quiet" },
       make("i", { class: "vote signed" }),
-      " signed ",
+      " in the certificate ",
       make("i", { class: "vote" }),
-      " not among the signatures that were needed ",
+      " not needed for the quorum ",
       make("i", { class: "vote signed proposed" }),
-      " proposed it",
+      " proposer",
     ),
   ];
 }
@@ -168,14 +165,14 @@ function strip(columns, index) {
   return make("span", { class: "strip", "aria-hidden": "true" }, cells);
 }
 
-/** Why the leader before was replaced, by the `reason` of `synod_recent`. */
+/** Why the previous leader was replaced, for each `reason` of `synod_recent`. */
 const REASONS = {
-  first: () => "the first since this node started",
+  first: () => "the first leader since this node started",
   new_epoch: () => "the committee changed",
-  renewed: () => "it began a new round itself",
-  lied: (before) => [before, " was caught in a lie"],
+  renewed: () => "the same leader started a new round",
+  lied: (before) => [before, " signed conflicting messages"],
   disconnected: (before) => [before, " was not connected"],
-  no_progress: (before) => [before, " was silent or made no progress in time"],
+  no_progress: (before) => [before, " made no progress before the timeout"],
 };
 
 /** The last leaders. EPaxos has none. */
@@ -191,20 +188,19 @@ function leaders() {
       ` in ${kind} ${round}, `,
       since(at),
       make("span", { class: "quiet" }, ": ", REASONS[reason](name(before ?? ""))),
-      skipped > 0 &&
-        make("span", { class: "bad" }, `; ${counted(skipped, kind)} in between did not begin here`),
+      skipped > 0 && make("span", { class: "bad" }, `; this node skipped ${counted(skipped, kind)}`),
     );
   });
   const none = make("p", { class: "quiet" }, "The leader has not changed since this node started.");
   return [make("h2", null, "Leaders"), rows.length === 0 ? none : make("ol", { class: "plain" }, rows)];
 }
 
-/** What members did wrong, with both of their statements. */
+/** The section that lists the node's evidence of faulty members. */
 async function faults() {
   const found = await node.call("synod_evidence");
   if (found.length === 0) return [];
   return [
-    make("h2", null, "Contradictions"),
+    make("h2", null, "Evidence of faults"),
     make(
       "ul",
       { class: "plain" },

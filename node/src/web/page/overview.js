@@ -1,16 +1,15 @@
-// The first view: the chain as it grows.
+// The home view: the latest blocks and transactions, updated live.
 
 import { facts, isHeld, make, refill, sync, write } from "./dom.js";
 import { counted, grouped, gwei, rate } from "./format.js";
 import { chain, node } from "./live.js";
 import { leadership } from "./chain.js";
 import { account } from "./names.js";
-import { assembly } from "./seats.js";
+import { assembly, memberState } from "./seats.js";
 import { finality } from "./states.js";
 import { plain } from "./text.js";
 import { since } from "./time.js";
 import { look, record, row } from "./transactions.js";
-import { followVotes } from "./votes.js";
 
 const TAPE = 60;
 /** A block's row has one line, and a transaction's has two. */
@@ -41,12 +40,11 @@ export async function show(view, _, signal) {
     ),
   );
 
-  let votes;
   let feed = [];
   const update = () => {
     head(headline);
     refill(figures, summary());
-    refill(figure, ...picture(votes));
+    refill(figure, ...picture());
     sync(tape, chain.blocks.slice(0, TAPE).reverse(), (block) => block.hash, bar);
     none.replaceChildren(...nothing());
     renew(blocks, held[0], chain.blocks.slice(0, BLOCKS), (block) => block.hash, blockRow);
@@ -68,23 +66,17 @@ export async function show(view, _, signal) {
     feed = latest;
     update();
   });
-  if (chain.hasCommittee) {
-    followVotes(signal, ([latest]) => {
-      votes = latest;
-      refill(figure, ...picture(votes));
-    });
-  }
   update();
 }
 
-/** Rows do not move while the reader points at them. */
+/** Updates a list, unless the user is pointing at it. */
 function renew(list, note, items, key, build) {
   const isWaiting = isHeld(list) && list.children.length > 0;
   if (!isWaiting) sync(list, items, key, build);
   const missing = isWaiting
     ? items.findIndex((item) => String(key(item)) === list.firstElementChild.dataset.key)
     : 0;
-  write(note, missing === 0 ? "" : `held; ${missing < 0 ? `more than ${items.length}` : missing} newer`);
+  write(note, missing === 0 ? "" : `paused; ${missing < 0 ? `more than ${items.length}` : missing} newer`);
 }
 
 function head(element) {
@@ -108,7 +100,7 @@ function summary() {
   return facts(
     [
       ["In the last minute", counted(transactions, "transaction")],
-      ["Waiting", make("a", { href: "#/waiting" }, counted(mempool.transactions, "transaction"))],
+      ["Pending", make("a", { href: "#/waiting" }, counted(mempool.transactions, "transaction"))],
       ["Base fee", gwei(fee)],
       ["Peers", configured && peers <= configured ? `${peers} of ${configured}` : grouped(peers)],
     ],
@@ -117,25 +109,27 @@ function summary() {
 }
 
 /** The committee, or the miner of the latest block. */
-function picture(votes) {
+function picture() {
   const { committee, status } = chain;
   if (committee) {
     const { leader } = leadership(status);
-    const { name, connected } = committee.members[leader] ?? {};
-    const role = connected ? " leads" : " should lead, and is not connected";
+    const member = committee.members[leader];
+    const name = member?.name;
+    const isOnline = member && memberState(member, committee.members) === "online";
+    const role = isOnline ? " leads" : " should lead, but is not connected";
     return [
-      make("a", { href: "#/ordering", "aria-label": "Ordering" }, assembly(committee, status, leader, votes)),
+      make("a", { href: "#/ordering", "aria-label": "Ordering" }, assembly(committee, status, leader)),
       make(
         "p",
         { class: "quiet" },
-        name ? [make("bdi", { class: "name" }, plain(name, 40)), role] : "nobody leads",
+        name ? [make("bdi", { class: "name" }, plain(name, 40)), role] : "no leader",
       ),
     ];
   }
   const { fee_recipient: miner, height } = chain.head;
   const mining =
     status.mining?.enabled &&
-    make("p", { class: "quiet" }, `this node tries ${rate(status.mining.hash_rate)}`);
+    make("p", { class: "quiet" }, `this node mines at ${rate(status.mining.hash_rate)}`);
   return height === 0
     ? [mining].filter(Boolean)
     : [make("p", null, "mined by ", account(miner)), mining].filter(Boolean);
@@ -146,8 +140,8 @@ function nothing() {
   const isIdle = chain.hasCommittee;
   return [
     isIdle
-      ? "No blocks yet. A committee makes a block when there is a transaction."
-      : "No blocks yet. The first one comes when a miner finds it.",
+      ? "No blocks yet. The committee creates a block when a transaction arrives."
+      : "No blocks yet. The network is waiting for a miner to find the first block.",
   ];
 }
 
@@ -171,9 +165,9 @@ function heads() {
     "div",
     { class: "row heads quiet" },
     make("span", null, "Height"),
-    make("span", null, "Holds"),
+    make("span", null, "Contents"),
     make("span", { class: "wide" }, chain.hasCommittee ? "Tips to" : "Mined by"),
-    make("span", { class: "when" }, "Made"),
+    make("span", { class: "when" }, "Age"),
   );
 }
 
@@ -189,7 +183,7 @@ function blockRow(block) {
   );
 }
 
-/** Tells the latest transactions, until the signal. Of a busy chain it takes samples. */
+/** Calls `tell` with the latest transactions until `signal` aborts. A busy chain is sampled. */
 async function followFeed(signal, tell) {
   const known = new Map();
   let seen = null;
@@ -201,14 +195,14 @@ async function followFeed(signal, tell) {
         if (!signal.aborted) tell(latest);
         seen = newest;
       } catch {
-        // A block left the chain meanwhile. The next look finds the others.
+        // A reorganisation removed a block during the requests. The next poll tries again.
       }
     }
     await new Promise((done) => setTimeout(done, FEED_PAUSE_MS));
   }
 }
 
-/** Their records. Those of the last time are in `known`. */
+/** The records of the latest transactions. `known` caches the records of the previous poll. */
 async function latestTransactions(known) {
   const ids = await latestIds();
   const missing = ids.filter(({ id }) => !known.has(id));

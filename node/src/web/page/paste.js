@@ -1,12 +1,12 @@
-// The form that takes a contract's interface: pasted, dropped or chosen as a file. The browser keeps it.
+// The form that accepts a contract's ABI as pasted text or as a file. The ABI is stored in the browser.
 
 import { make, problem } from "./dom.js";
 import { counted } from "./format.js";
 import { dropInterface, interfaceOf, keepInterface } from "./interfaces.js";
 import { plain } from "./text.js";
 
-/** Artifacts of compilers have some megabytes at most. */
-const MOST_BYTES = 16 * 1024 * 1024;
+/** The maximum file size. Compiler artifacts are at most a few megabytes. */
+const MAX_BYTES = 16 * 1024 * 1024;
 
 export function interfaceForm(address) {
   const own = interfaceOf(address);
@@ -16,9 +16,9 @@ export function interfaceForm(address) {
     rows: 4,
     spellcheck: "false",
     required: true,
-    "aria-label": "Interface",
+    "aria-label": "ABI",
     placeholder:
-      "A JSON ABI, a compiler's artifact, or lines such as: function balanceOf(address) view returns (uint256)",
+      "A JSON ABI, a compiler artifact, or declarations such as: function balanceOf(address) view returns (uint256)",
   });
   const file = make("input", {
     type: "file",
@@ -40,25 +40,25 @@ export function interfaceForm(address) {
     make(
       "p",
       { class: "buttons" },
-      make("button", { class: "main" }, "Keep it"),
+      make("button", { class: "main" }, "Save the ABI"),
       make("label", { class: "button" }, "Choose a file", file),
     ),
     answer,
   );
   const summary = own
-    ? `${plain(own.name || "Its interface", 64)}: ${counted(own.entries.length, "declaration")}`
-    : "Paste or drop its ABI";
+    ? `${own.name ? `ABI of ${plain(own.name, 64)}` : "ABI"}: ${counted(own.entries.length, "declaration")}`
+    : "Add an ABI";
   return make(
     "details",
-    { open: !own },
+    null,
     make("summary", null, summary),
     form,
-    own && make("button", { type: "button", onclick: forget }, "Forget this interface"),
+    own && make("button", { type: "button", onclick: forget }, "Remove the ABI"),
   );
   async function take(source) {
     if (!source) return;
-    if (source.size > MOST_BYTES)
-      return answer.replaceChildren(problem(new Error("this file is larger than any ABI")));
+    if (source.size > MAX_BYTES)
+      return answer.replaceChildren(problem(new Error("the file is too large: the limit is 16 MiB")));
     text.value = await source.text();
     name.value ||= source.name.replace(/\.\w+$/, "");
     save();
@@ -83,7 +83,7 @@ export function interfaceForm(address) {
   function change(act) {
     try {
       act();
-      // Names, calls and events read differently now: the view is shown anew.
+      // Render the view again, because the ABI changes how names, calls and events are shown.
       dispatchEvent(new Event("hashchange"));
     } catch (error) {
       answer.replaceChildren(problem(error));

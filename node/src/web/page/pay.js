@@ -1,7 +1,7 @@
-// Pays from the accounts that test networks fund.
+// Sends transactions from the funded accounts of test networks.
 //
-// The page signs, because the node holds no keys. The keys of these accounts are public. The node takes
-// transactions from this page on test networks only, and only where both are on the same machine.
+// The explorer signs in the browser, with keys that are public. The node accepts these transactions only on a test
+// network, and only from a browser on the same machine.
 
 import { DEV } from "./accounts.js";
 import { fromHex, fromNumber, fromText, joined, toHex } from "./bytes.js";
@@ -14,7 +14,7 @@ const PLAIN_GAS = 21_000;
 let isOffered = false;
 settings.then(({ sends }) => (isOffered = sends === true));
 
-/** Whether the node takes transactions from this page. */
+/** Whether the node accepts transactions from the explorer. */
 export function mayPay() {
   return isOffered && chain.status?.testnet === true;
 }
@@ -28,8 +28,8 @@ export async function pay({ index, to, value, data = "0x" }) {
     node.call("synod_fees"),
     node.call("synod_estimate_gas", call),
   ]);
-  if (estimate.gas === null) throw new Error(estimate.reason ?? "this call fails, whatever gas it gets");
-  // The state may change before the transaction runs, so a call gets a quarter more.
+  if (estimate.gas === null) throw new Error(estimate.reason ?? "the call fails with any gas limit");
+  // The state may change before the transaction runs, so a contract call gets 25% more gas than estimated.
   const gas = data === "0x" && estimate.gas <= PLAIN_GAS ? PLAIN_GAS : Math.ceil(estimate.gas * 1.25);
   const tip = BigInt(fees.suggested_tip);
   const { secret, open } = await keyOf(index);
@@ -43,7 +43,7 @@ export async function pay({ index, to, value, data = "0x" }) {
     to === null ? [0] : [1, ...fromHex(to)],
     fromNumber(value, 32),
     counted(fromHex(data)),
-    // No declared accesses, and no last height.
+    // An empty access list, and no expiry height.
     fromNumber(0, 8),
     [0],
   );
@@ -67,7 +67,7 @@ async function keyOf(index) {
     const letters = atob(x.replaceAll("-", "+").replaceAll("_", "/"));
     return { secret, open: Uint8Array.from(letters, (letter) => letter.charCodeAt(0)) };
   } catch {
-    throw new Error("this browser cannot sign with Ed25519: a newer one can, and so can `synod wallet send`");
+    throw new Error("this browser cannot sign with Ed25519: use a newer browser or `synod wallet send`");
   }
 }
 
@@ -82,7 +82,7 @@ export async function included(id, signal) {
     const isThere = found.status === "included" && (found.settled || !chain.hasCommittee);
     if (isThere || found.replaced_by || signal.aborted)
       return { ...found, millis: performance.now() - begun };
-    // A committee needs some milliseconds: only a longer wait is worth pauses.
+    // A committee usually needs only milliseconds, so polling slows down only after a longer wait.
     if (performance.now() - begun > 200) await new Promise((done) => setTimeout(done, 200));
   }
 }

@@ -1,13 +1,13 @@
-// Checks an account's proof in the browser, as `synod chain verify` does: from the header to the state root,
-// from there to the account, and who vouches for the header.
+// Verifies an account proof in the browser, as `synod chain verify` does. The checks link the account to the state
+// root, the root to the header, and the header to a certificate or to proof of work.
 
 import { fromHex, fromText, isEqual, joined, toHex, toNumber } from "./bytes.js";
 import { counted } from "./format.js";
 import { absorb, compress, digest, sha256 } from "./sha256.js";
 
 /**
- * Where the commitment has the state root: behind format, position, height, milliseconds and the
- * transactions' root.
+ * The offset of the state root in a commitment. It follows the format, position, height, milliseconds and transaction
+ * root.
  */
 const STATE_ROOT = 4 + 16 + 8 + 2 + 32;
 
@@ -18,7 +18,7 @@ class Reader {
   }
 
   take(length) {
-    if (this.rest.length < length) throw new Error("the proof ends too early");
+    if (this.rest.length < length) throw new Error("the proof is truncated");
     const taken = this.rest.subarray(0, length);
     this.rest = this.rest.subarray(length);
     return taken;
@@ -29,7 +29,7 @@ class Reader {
   }
 }
 
-/** A node of the state tree: one step of SHA-256 behind a block that names its kind. */
+/** Hashes a node of the state tree: one SHA-256 compression after a prefix block that identifies the node's kind. */
 function treeHash(tag, depth, left, right) {
   const kind = new Uint8Array(64);
   kind.set(fromText(tag));
@@ -38,8 +38,8 @@ function treeHash(tag, depth, left, right) {
 }
 
 /**
- * What the path proves for a key: the hash of its value, or `null` if there is none. Throws if it proves
- * nothing.
+ * Verifies a Merkle path. Returns the hash of the key's value, or `null` if the key is absent. Throws if the path is
+ * invalid.
  */
 function follow(path, root, key) {
   const reader = new Reader(path);
@@ -47,7 +47,7 @@ function follow(path, root, key) {
     depth: reader.number(1),
     other: reader.take(32),
   }));
-  if (reader.number(1) !== 1) throw new Error("the path has no end");
+  if (reader.number(1) !== 1) throw new Error("the path does not end in a leaf");
   const [end, value] = [reader.take(32), reader.take(32)];
   const side = (of, depth) => (of[depth >> 3] >> (7 - (depth % 8))) & 1;
   const isAstray = steps.some(
@@ -63,7 +63,7 @@ function follow(path, root, key) {
   return isEqual(end, key) ? value : null;
 }
 
-/** The hash of the account's value; `null` for an account that is not there. */
+/** The hash of the account's value, or `null` if the account does not exist. */
 function valueOf(bytes) {
   if (!bytes) return null;
   const reader = new Reader(fromHex(bytes));
@@ -78,14 +78,20 @@ export function balanceIn({ account }) {
   return account ? toNumber(fromHex(account).subarray(8, 40)) : 0n;
 }
 
-/** The steps of the check: `{ says, holds }`; `holds` is `null` where this page cannot check it. */
+/**
+ * Verifies a proof and returns each step as `{ says, holds }`. `holds` is `null` if the browser cannot check the
+ * step.
+ */
 export async function check(proof, committee, genesis) {
   const steps = [];
   const step = (says, holds) => steps.push({ says, holds });
   const [header, commitment] = [fromHex(proof.header), fromHex(proof.commitment)];
   const hash = sha256(sha256(header));
-  step(`The header has the hash of block ${proof.height}`, toHex(hash.toReversed()) === proof.block_hash);
-  step("The header names this commitment", isEqual(sha256(commitment), header.subarray(36, 68)));
+  step(`The header matches the hash of block ${proof.height}`, toHex(hash.toReversed()) === proof.block_hash);
+  step(
+    "The header contains the hash of the block's commitment",
+    isEqual(sha256(commitment), header.subarray(36, 68)),
+  );
   const root = commitment.subarray(STATE_ROOT, STATE_ROOT + 32);
   try {
     const found = follow(
@@ -95,14 +101,14 @@ export async function check(proof, committee, genesis) {
     );
     const value = valueOf(proof.account);
     step(
-      "The commitment's state has this account with this balance",
+      "The committed state contains this account with this balance",
       value && found ? isEqual(value, found) : value === found,
     );
   } catch (error) {
-    step(`The commitment's state has this account: ${error.message}`, false);
+    step(`The committed state contains this account: ${error.message}`, false);
   }
   if (proof.certificate) steps.push(await vouched(fromHex(proof.certificate), hash, committee, genesis));
-  else step(`The header shows ${work(header)}`, isWorked(header, hash));
+  else step(`The header proves ${work(header)}`, isWorked(header, hash));
   return steps;
 }
 
@@ -111,7 +117,7 @@ async function vouched(certificate, hash, committee, genesis) {
   const reader = new Reader(certificate);
   const statement = reader.take(56);
   const [signers, count] = [toNumber(reader.take(8)), reader.number(8)];
-  const says = `${count} of ${counted(committee.members.length, "member")} signed that this block is final`;
+  const says = `A quorum of ${counted(count, "member")} certified this block as final`;
   const epoch = statement.subarray(0, 8);
   if (toNumber(epoch) !== BigInt(committee.epoch))
     return { says: `${says}, in an earlier epoch`, holds: null };

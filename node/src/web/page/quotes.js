@@ -1,7 +1,7 @@
-// Splits lists into their values and removes quotes, exactly as the command `synod` does.
+// Splits lists into values and removes quotes, exactly as the CLI does.
 //
-// A single quote opens a string only at the beginning of a value: the apostrophe of `don't` is a letter. A double quote
-// opens one everywhere.
+// A single quote opens a string only at the start of a value, so the apostrophe in `don't` is literal. A double quote
+// opens a string anywhere.
 
 import { quoted } from "./text.js";
 
@@ -75,7 +75,7 @@ export function unquote(typed) {
     const value = JSON.parse(`"${json}"`);
     if (at === text.length - 1 && !/\p{Cs}/u.test(value)) return value;
   } catch {
-    // It is refused below.
+    // The error is thrown below.
   }
   throw new Error(`${quoted(text)} is not a quoted string`);
 }

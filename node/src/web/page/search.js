@@ -1,22 +1,26 @@
-// Finds what a reader types: a height, a hash, an address or a name.
+// Resolves a search for a block height, a hash, an address or a name.
 
+import { reversed } from "./bytes.js";
 import { refreshNames } from "./contacts.js";
 import { node } from "./live.js";
 import { accountNamed } from "./names.js";
 import { bare } from "./text.js";
 
-const HEIGHT = /^\d[\d,. ]*$/;
+const HEIGHT = /^(?:#\s*)?\d[\d,. ]*$/;
+/** A height as Ethereum tools write it. Thirteen digits always fit into a JavaScript number. */
+const HEX_HEIGHT = /^#?(0x[0-9a-f]{1,13})$/i;
 const BLOCKS = ["latest", "safe", "settled", "genesis"];
 
 /** Whether a text cannot be a name, because it means a block or an address, or looks like one. */
 export function isReserved(text) {
-  return HEIGHT.test(text) || BLOCKS.includes(text.toLowerCase()) || /^0x|^[0-9a-f]{40}$/i.test(text);
+  return HEIGHT.test(text) || BLOCKS.includes(text.toLowerCase()) || /^#?0x|^[0-9a-f]{40}$/i.test(text);
 }
 
-/** The address within this page. Throws with a sentence if there is nothing. */
+/** Returns the URL fragment of the matching view. Throws if nothing matches. */
 export async function find(input) {
   const text = bare(input);
   if (HEIGHT.test(text)) return `#/block/${text.replace(/\D/g, "")}`;
+  if (HEX_HEIGHT.test(text)) return `#/block/${Number(HEX_HEIGHT.exec(text)[1])}`;
   if (BLOCKS.includes(text.toLowerCase())) return `#/block/${text.toLowerCase()}`;
   const [digits] = /^(?:0x)?([0-9a-f]+)$/i.exec(text)?.slice(1) ?? [""];
   if (digits.length === 40) return `#/account/0x${digits}`;
@@ -25,27 +29,34 @@ export async function find(input) {
   const address = accountNamed(text);
   if (address) return `#/account/${address}`;
   throw new Error(
-    text ? "nothing has this name, height, hash or address" : "type a height, a hash, an address or a name",
+    text
+      ? "no block, transaction or account matches this search"
+      : "enter a block height, a hash, an address or a name",
   );
 }
 
 async function byHash(hash) {
-  const { status, replaced_by: other } = await node.call("synod_transaction", hash);
-  if (status !== "unknown" || other) return `#/tx/${hash}`;
-  const block = await blockOf(hash);
+  const block = await findBlock(hash).catch((error) => {
+    if (!isMissing(error)) throw error;
+    return null;
+  });
   if (block) return `#/block/${block.hash}`;
-  throw new Error("no transaction and no block has this hash");
+  const { status, replaced_by: replacement } = await node.call("synod_transaction", hash);
+  if (status !== "unknown" || replacement) return `#/tx/${hash}`;
+  throw new Error("this node has no transaction or block with this hash");
 }
 
-/** The block with this hash, also as Ethereum's tools write it: with its bytes in the other order. */
-async function blockOf(hash) {
-  const turned = `0x${hash.slice(2).match(/../g).reverse().join("")}`;
-  for (const one of [hash, turned]) {
-    const found = await node.call("synod_block", one, false).catch((refusal) => {
-      if (refusal.code !== "not_found") throw refusal;
-      return null;
-    });
-    if (found) return found;
+/** Fetches a block by its height, a tag such as `latest`, or its hash in either byte order. */
+export async function findBlock(reference) {
+  const isHeight = /^\d+$/.test(reference) || HEX_HEIGHT.test(reference);
+  try {
+    return await node.call("synod_block", isHeight ? Number(reference) : reference, false);
+  } catch (error) {
+    if (!isMissing(error) || !/^0x[0-9a-f]{64}$/i.test(reference)) throw error;
+    return node.call("synod_block", reversed(reference), false).catch(() => Promise.reject(error));
   }
-  return null;
+}
+
+function isMissing(error) {
+  return ["not_found", "pruned"].includes(error.code);
 }

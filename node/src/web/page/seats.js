@@ -1,15 +1,18 @@
-// The committee as an assembly: a seat for each member. The leader has a ring, and those that signed the
-// latest block are filled. A member that is not connected is dashed, whatever it signed before.
+// Draws the committee as an assembly with one seat per member. Voting members that are online are filled, unreachable
+// members are dashed, and the leader has a ring.
+//
+// The drawing ignores who signed the latest block. A certificate holds only a quorum of signatures, so a healthy
+// member is often missing from it.
 
 import { draw } from "./dom.js";
-import { counted, grouped } from "./format.js";
+import { counted } from "./format.js";
 import { plain } from "./text.js";
 
 const WIDTH = 200;
 const OUTER = 84;
 const BASE = 100;
 
-/** Where each seat is, from left to right: `[x, y]`, and the seats' radius. */
+/** The seats' positions from left to right, and their radius. */
 function places(count) {
   const rows = count <= 11 ? 1 : count <= 26 ? 2 : count <= 45 ? 3 : 4;
   const radii = Array.from({ length: rows }, (_, row) => OUTER - row * (rows > 2 ? 17 : 22));
@@ -27,30 +30,43 @@ function places(count) {
   return { seats, size: rows === 1 ? Math.min(12, 92 / count) : rows === 2 ? 7 : 5.5 };
 }
 
-/** The drawing of this committee and its latest votes. */
-export function assembly({ members, quorum }, { concerns = [] }, leader, votes) {
+/**
+ * A member's state: `online`, `idle` (running without a vote) or `away`. A node outside the committee need not be
+ * connected to every member, so it also counts the connections that the members report.
+ */
+export function memberState(member, members) {
+  if (member.votes === false) return "idle";
+  if (member.connected) return "online";
+  const isFollower = !members.some((other) => other.this_node);
+  const isReported = members.some((other) => other.connected && other.connected_to?.includes(member.index));
+  return isFollower && isReported ? "online" : "away";
+}
+
+export const STATE_LABELS = { online: "online", idle: "not voting", away: "not connected" };
+
+/** Draws the committee. `leader` is the index of the leading member. */
+export function assembly({ members, quorum }, { concerns = [] }, leader) {
   const { seats, size } = places(members.length);
-  // Without a quorum, the votes for an old block would look like a committee that works.
   const isStuck = concerns.some(({ code }) => ["no_quorum", "quorum_lost"].includes(code));
-  const signers = new Set(isStuck ? [] : votes?.signers);
+  const states = members.map((member) => memberState(member, members));
   const drawn = members.map((member, at) => {
     const { x, y } = seats[at];
-    const state = !member.connected ? "away" : signers.has(member.index) ? "signed" : "here";
+    const state = states[at];
     return draw(
       "g",
       { class: `seat ${state}` },
-      draw("title", null, `${plain(member.name, 40)}: ${describe(member, leader, signers)}`),
+      draw(
+        "title",
+        null,
+        `${plain(member.name, 40)}: ${STATE_LABELS[state]}${member.index === leader ? ", leader" : ""}`,
+      ),
       member.index === leader && draw("circle", { class: "ring", cx: x, cy: y, r: size + 3.5 }),
       draw("circle", { cx: x, cy: y, r: size }),
       size > 8 && draw("text", { x, y: y + 3.5 }, member.index),
     );
   });
-  const voting = members.filter((member) => member.connected && member.votes !== false).length;
-  const [summary, label] = isStuck
-    ? [`${voting} of ${members.length}`, `can vote, ${quorum} needed`]
-    : votes
-      ? [`${signers.size} of ${members.length}`, `signed block ${grouped(votes.height)}`]
-      : [`${members.length}`, "members"];
+  const summary = `${states.filter((state) => state === "online").length} of ${members.length}`;
+  const label = `${isStuck ? "can vote" : "online"}, ${quorum} needed`;
   return draw(
     "svg",
     {
@@ -66,20 +82,11 @@ export function assembly({ members, quorum }, { concerns = [] }, leader, votes) 
   );
 }
 
-/** The line on which few seats stand. */
+/** The arc that joins the seats of a small committee. */
 function bench(seats) {
   const [first, last] = [seats[0], seats.at(-1)];
   return draw("path", {
     class: "bench",
     d: `M${first.x} ${first.y}A${OUTER} ${OUTER} 0 0 1 ${last.x} ${last.y}`,
   });
-}
-
-function describe(member, leader, signers) {
-  const parts = [
-    member.index === leader && "leads",
-    signers.has(member.index) && "signed the latest block",
-    !member.connected && "not connected",
-  ];
-  return parts.filter(Boolean).join(", ") || "connected";
 }

@@ -1,7 +1,7 @@
 // Test payments from `dev0` to `dev9`.
 
 import { DEV } from "./accounts.js";
-import { doubts, make, problem } from "./dom.js";
+import { liveWarnings, make, problem } from "./dom.js";
 import { exact } from "./format.js";
 import { address } from "./encode.js";
 import { chain, node } from "./live.js";
@@ -9,7 +9,7 @@ import { account, accountNamed, block, money, transaction } from "./names.js";
 import { amount } from "./numbers.js";
 import { included, mayPay, pay } from "./pay.js";
 
-/** Those of this visit, the newest first: elements. */
+/** The rows of the payments sent from this tab, newest first. */
 const sent = [];
 
 export async function show(view, to, signal) {
@@ -20,15 +20,9 @@ export async function show(view, to, signal) {
       make(
         "p",
         null,
-        "Only a test network takes payments from this page, and only from a browser on the node's own machine.",
+        "The explorer can send payments only on a test network, and only from a browser on the node's own machine.",
       ),
-      make(
-        "p",
-        { class: "quiet" },
-        "The command ",
-        make("code", null, "synod wallet send"),
-        " works everywhere.",
-      ),
+      make("p", { class: "quiet" }, "Use ", make("code", null, "synod wallet send"), " instead."),
     );
     return;
   }
@@ -68,8 +62,8 @@ export async function show(view, to, signal) {
     ),
     make("button", { class: "main" }, "Send"),
   );
-  doubts(form, (warn) => {
-    if (/^0x0{40}$/.test(form.elements.to.value.trim())) warn("money is lost at the zero address");
+  liveWarnings(form, (warn) => {
+    if (/^0x0{40}$/.test(form.elements.to.value.trim())) warn("funds sent to the zero address are lost");
     amount(form.elements.amount.value, warn);
   });
   const list = make("ul", { class: "rows" }, sent);
@@ -82,7 +76,7 @@ export async function show(view, to, signal) {
 
   async function showBalance() {
     const { balance: wei } = await node.call("synod_account", DEV[from.value]);
-    balance.textContent = `has ${exact(wei)}`;
+    balance.textContent = `Balance: ${exact(wei)}`;
   }
 
   async function submit(event) {
@@ -94,7 +88,7 @@ export async function show(view, to, signal) {
       const target = address(form.elements.to.value, accountNamed);
       const value = amount(form.elements.amount.value, () => {});
       const id = await pay({ index: Number(from.value), to: target, value });
-      const state = make("span", { class: "quiet when" }, "waiting");
+      const state = make("span", { class: "quiet when" }, "pending");
       const row = make(
         "li",
         { class: "row" },
@@ -115,7 +109,7 @@ export async function show(view, to, signal) {
   await showBalance();
 }
 
-/** Says when it is in a block. */
+/** Waits until the payment is in a block, and shows the outcome in `state`. */
 async function settle(id, state, signal) {
   const { status, receipt, height, millis, replaced_by: other } = await included(id, signal);
   if (other) state.replaceChildren("replaced by ", transaction(other));
@@ -126,11 +120,13 @@ async function settle(id, state, signal) {
     "block ",
     block(height),
     `, ${chain.hasCommittee ? "final " : ""}after ${took}`,
-    chain.status?.isolated && !chain.hasCommittee ? "; the node has no peer, so this may be undone" : "",
+    chain.status?.isolated && !chain.hasCommittee
+      ? "; the node has no peers, so the payment may be reversed"
+      : "",
   );
 }
 
-/** A choice of a funded account. */
+/** A drop-down list of the funded accounts. */
 export function payer(onchange) {
   return make(
     "select",

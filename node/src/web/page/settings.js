@@ -1,8 +1,8 @@
-// What the node offers to this visitor, beside the chain.
+// The explorer features that the node enables for this visitor.
 
 import { fetchOwn } from "./own.js";
 
-/** `sends`: whether it takes transactions from this page. `rpc`: where wallets in this browser reach its RPC. */
+/** `sends` is true if the node accepts transactions from the explorer. `rpc` is the RPC URL for browser wallets. */
 export const settings = fetchOwn("/page/settings.json")
   .then((answer) => answer.json())
   .catch(() => ({}));

@@ -1,5 +1,5 @@
-// SHA-256 (FIPS 180-4). The browser's own one is missing on pages that come over plain HTTP from another
-// machine, and the state tree needs single steps of it.
+// SHA-256 (FIPS 180-4). Web Crypto is unavailable over plain HTTP from another machine, and it does not expose the
+// compression function that the state tree needs.
 
 import { joined } from "./bytes.js";
 
@@ -20,7 +20,7 @@ function roots(count, power) {
 const START = roots(8, 2);
 const ROUND = roots(64, 3);
 
-/** One step: the state after a block of 64 bytes. */
+/** The compression function: returns the state after one 64-byte block. */
 export function compress(state, block) {
   const turn = (word, by) => (word >>> by) | (word << (32 - by));
   const view = new DataView(block.buffer, block.byteOffset, 64);
@@ -48,7 +48,7 @@ export function digest(state) {
   return new Uint8Array(view.buffer);
 }
 
-/** The state after these blocks, from the beginning. */
+/** Compresses whole blocks, starting from the initial state. */
 export function absorb(bytes) {
   let state = START;
   for (let at = 0; at < bytes.length; at += 64) state = compress(state, bytes.subarray(at, at + 64));

@@ -1,6 +1,7 @@
-// The types of contracts' values: `uint256`, `address[2][]`, tuples.
+// ABI types, such as `uint256`, `address[2][]` and tuples.
 //
-// A parameter is `{ name, type, components }` as in a JSON ABI. Its shape is what decoding and encoding need.
+// A parameter is `{ name, type, components }`, as in a JSON ABI. A shape is the parsed type that the encoder and
+// decoder use.
 
 /** The shape of a parameter's type. */
 export function shapeOf({ name = "", type, components = [] }) {
@@ -16,15 +17,15 @@ export function shapeOf({ name = "", type, components = [] }) {
   if (fixed) return { kind: "fixed", name, length: checked(Number(fixed[1]), 1, 32) };
   if (type === "function") return { kind: "fixed", name, length: 24 };
   if (["address", "bool", "string", "bytes"].includes(type)) return { kind: type, name };
-  throw new Error(`${type || "an empty text"} is not a type of a contract's values`);
+  throw new Error(`${type || "an empty string"} is not a valid ABI type`);
 }
 
 function checked(number, least, most) {
-  if (number < least || number > most) throw new Error(`a type with the size ${number} does not exist`);
+  if (number < least || number > most) throw new Error(`${number} is not a valid size for this ABI type`);
   return number;
 }
 
-/** The type as signatures name it. */
+/** The canonical type name, as used in signatures. */
 export function typeName(shape) {
   switch (shape.kind) {
     case "array":
@@ -41,7 +42,7 @@ export function typeName(shape) {
   }
 }
 
-/** Whether its place holds only the distance to the value. */
+/** Whether a type is dynamic, so that its head holds only an offset to the value. */
 export function isDynamic(shape) {
   switch (shape.kind) {
     case "string":
@@ -56,7 +57,7 @@ export function isDynamic(shape) {
   }
 }
 
-/** The bytes of its place. */
+/** The size of a type's head, in bytes. */
 export function placeLength(shape) {
   if (isDynamic(shape)) return 32;
   if (shape.kind === "array") return shape.length * placeLength(shape.of);

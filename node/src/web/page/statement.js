@@ -1,7 +1,7 @@
-// An account's statement, as `synod wallet history --csv` writes it: oldest first, with the balance after each row.
+// Builds the same account statement as `synod wallet history --csv`: oldest first, with the balance after each row.
 //
-// The coins are counted back from the present ones. They must end at zero, or there is no statement. A token's contract
-// is asked before and after each block with a transfer, and each difference that no transfer explains gets one row.
+// SYN balances are calculated backwards from the current balance, and must reach zero. Token balances are queried
+// before and after each block with a transfer. Any difference that the transfers do not explain gets its own row.
 
 import { givenNames, localNames } from "./contacts.js";
 import { download } from "./dom.js";
@@ -18,12 +18,12 @@ const PAGE = 1000;
 /** Reads the whole history, and offers it as a file. `progress` gets the number of items so far. */
 export async function saveStatement(address, progress) {
   const text = await statement(address, progress);
-  // Excel needs the byte order mark for text beyond ASCII, and many scripts stumble over it.
+  // Excel needs a byte order mark for non-ASCII text, but many scripts mishandle it, so it is added only when needed.
   const mark = /\P{ASCII}/u.test(text) ? "\ufeff" : "";
   download(`${address}.csv`, new Blob([mark, text], { type: "text/csv" }));
 }
 
-/** The statement's text. Throws with a sentence if the history does not add up. */
+/** The statement as CSV. Throws if the history does not add up to the balance. */
 export async function statement(holder, progress = () => {}) {
   let page = await node.call("synod_history", holder, null, PAGE, "all");
   const { height, base_height: base } = page;
@@ -41,9 +41,11 @@ export async function statement(holder, progress = () => {}) {
     page = await node.call("synod_history", holder, page.next_cursor, PAGE, "all");
   }
   if (rest !== 0n)
-    throw new Error("the node's history does not add up to the balance, so there is no statement; try again");
+    throw new Error(
+      "the node's history does not add up to the balance, so the statement was not created; try again",
+    );
   rows.reverse();
-  // A wrapped coin may be held without any transfer, so every address with a name is asked, too.
+  // A wrapped coin can be held without any transfer, so every named address is queried too.
   const tokens = new Map([...givenNames(), ...localNames()].map(([, named]) => [named.toLowerCase(), []]));
   for (const row of rows.filter(({ token }) => token)) {
     const key = row.token.toLowerCase();
@@ -60,7 +62,7 @@ export async function statement(holder, progress = () => {}) {
   return `${lines.join("\n")}\n`;
 }
 
-/** Gives the transfers of one token their balances, and returns the rows of its differences. */
+/** Sets the balance after each transfer of one token, and returns rows for the unexplained differences. */
 async function differences(address, transfers, holder, [base, tip]) {
   const { token = address, height: first = Infinity } = transfers[0] ?? {};
   const heights = [...new Set([base, ...transfers.flatMap(({ height }) => [height - 1, height]), tip])];
@@ -79,7 +81,7 @@ async function differences(address, transfers, holder, [base, tip]) {
     const place = isOpened ? { height, after } : { height: base, after: balances[heights.indexOf(base)] };
     const kind = place.height === base ? "opening" : "adjustment";
     isOpened = true;
-    // Nobody knows where in the block a difference arose, so the block's transfers then get no balances.
+    // The position of a difference within its block is unknown, so that block's transfers get no balances.
     if (after !== sum) rows.push({ kind, token, succeeded: true, amount: after - sum, fee: 0n, ...place });
     else for (const [row, balance] of block) row.after = balance < 0n ? null : balance;
     sum = after;
@@ -126,7 +128,7 @@ async function otherSide({ kind, id, sender, to, succeeded }, holder) {
   return isCreation ? (await lookUp(id)).receipt?.created : to;
 }
 
-/** A token's own words never come first. */
+/** The asset column. A token's symbol is untrusted, so it follows the assigned name or the address. */
 function asset({ kind, value }, { address, symbol }) {
   const name = nameOf(address) ?? address;
   return kind === "nft" ? `${name} #${value}` : `${name} (${plain(symbol, 50) || "token"})`;
@@ -136,7 +138,7 @@ function number(integer, places) {
   return shifted(integer, places).replaceAll(",", "").replace("−", "-");
 }
 
-/** A text that a spreadsheet takes neither for a formula nor for a number, and splits at no separator. */
+/** Escapes a CSV cell, so that a spreadsheet neither splits it nor reads it as a formula or a number. */
 export function cell(raw) {
   const text = plain(raw);
   const isComputed = /^\s*[=+\-@＝＋－＠]/.test(text) || (/\d/.test(text) && !/[^\P{L}eE]/u.test(text));

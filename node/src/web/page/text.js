@@ -1,9 +1,9 @@
-// Shows text that a user, a member or a contract chose.
+// Makes untrusted text safe to display.
 //
-// Characters that move or hide others are written as escapes. Some of them are ordinary writing in the right place:
-// the joiners of Persian, of Indic scripts and of emoji, the word breaks of Thai, the marks of direction in Hebrew.
+// Characters that reorder or hide other characters are escaped, except where a script needs them: joiners in Persian,
+// Indic scripts and emoji, word breaks in Thai, and direction marks in Hebrew.
 
-/** Controls, and characters that show nothing. */
+/** Control characters and invisible characters. */
 const HIDDEN = String.raw`[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]`;
 const scripts = (names) => `[${names.replace(/(\w+) ?/g, "\\p{scx=$1}")}]`;
 const JOINING = scripts(
@@ -39,7 +39,7 @@ export function plain(text, limit = 400) {
   );
 }
 
-/** What the reader typed, for a sentence about it. */
+/** Quotes untrusted text for use in a message. */
 export function quoted(text) {
   return `“${plain(text, 80)}”`;
 }

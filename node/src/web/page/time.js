@@ -1,10 +1,10 @@
-// Times that stay true while the page is open: "3 s ago". They follow the node's clock, not the reader's.
+// Dates, and relative times such as "3 s ago" that update every second. Relative times use the node's clock.
 
 import { make } from "./dom.js";
 
 let ahead = 0;
 
-/** Tells how late it is at the node. */
+/** Records the node's current time. */
 export function setClock(millis) {
   ahead = millis - Date.now();
 }
@@ -37,7 +37,7 @@ export function date(millis) {
   return new Intl.DateTimeFormat(undefined, { ...style, hour12: false }).format(millis);
 }
 
-/** An element that says how long ago it was, and keeps saying it. */
+/** An element that shows a relative time and keeps it up to date. */
 export function since(millis) {
   return make(
     "time",

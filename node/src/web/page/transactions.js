@@ -9,15 +9,21 @@ import { plain } from "./text.js";
 import { since } from "./time.js";
 import { tokenAmount } from "./tokens.js";
 
-/** The source of each kind of item in a history that has no sender. */
-const SOURCES = { reward: "mining reward", tips: "tips", minted: "minted", genesis: "the genesis", opening: "opening balance" };
+/** The label shown in place of the sender, for history items that have none. */
+const SOURCES = {
+  reward: "mining reward",
+  tips: "tips",
+  minted: "minted",
+  genesis: "genesis",
+  opening: "opening balance",
+};
 
-/** What these transactions are and what became of them, in the same order. */
+/** Fetches the transactions and their receipts, in the order of `ids`. */
 export function look(ids) {
   return Promise.all(ids.map(lookUp));
 }
 
-/** The record of a row, from what `synod_transaction` says. */
+/** Converts a result of `synod_transaction` to the record that `row` displays. */
 export function record({ id, status, transaction, receipt, height }, time) {
   const { sender, to, value, data } = transaction ?? {};
   return {
@@ -34,27 +40,27 @@ export function record({ id, status, transaction, receipt, height }, time) {
   };
 }
 
-/** The name of what a transaction does, if it is more than a payment. */
+/** The name of the function that a transaction calls, "new contract", or `null` for a plain payment. */
 export function deed({ to, data }) {
   if (to === null) return "new contract";
   if (!data || data === "0x") return null;
   return plain(readCall(to, data)?.name ?? `call ${data.slice(0, 10)}`, 40);
 }
 
-/** A row. `of` is the account whose history this is: its payments carry a sign, and may be of other kinds. */
+/** One row of a list. In an account's history, `of` is that account, and amounts are signed from its point of view. */
 export function row(transaction, of) {
   const { id, sender, to, created, value, failed, waits, reason, height, time } = transaction;
   const { kind, token, mark } = transaction;
   if (value === undefined) {
     const named = make("span", { class: "code", title: id }, short(id));
-    return make("li", { class: "row" }, named, make("span", { class: "quiet" }, "cannot be shown here"));
+    return make("li", { class: "row" }, named, make("span", { class: "quiet" }, "details unavailable"));
   }
   const isOut = of && sender && isSame(sender, of);
   const isNothing = kind !== "nft" && BigInt(value) === 0n;
   const sign = !of || isNothing || (isOut && to && isSame(to, of)) ? "" : isOut ? "−" : "+";
   const target = to ?? created;
-  const doing = kind === "contract" ? "inside a transaction" : !kind && deed(transaction);
-  // A call without money says more with its name than with 0 SYN.
+  const doing = kind === "contract" ? "internal transfer" : !kind && deed(transaction);
+  // For a call without value, the function name is more useful than "0 SYN".
   const isCall = doing && value === "0";
   return make(
     "li",
@@ -64,7 +70,7 @@ export function row(transaction, of) {
       { class: "parties" },
       sender ? party(sender, token && "minted") : (SOURCES[kind] ?? "unknown"),
       make("span", { class: "quiet", "aria-label": "to" }, " → "),
-      target ? party(target, token && "burned") : kind ? "unknown" : "new contract",
+      target ? party(target, token && "burnt") : kind ? "unknown" : "new contract",
     ),
     make(
       "span",
@@ -81,7 +87,7 @@ export function row(transaction, of) {
     make(
       "span",
       { class: "quiet when" },
-      height ? ["block ", block(height)] : waits && "waiting",
+      height ? ["block ", block(height)] : waits && "pending",
       time && [" · ", since(time)],
     ),
     mark && make("span", { class: "bad reason" }, mark),
@@ -89,7 +95,7 @@ export function row(transaction, of) {
   );
 }
 
-/** Tokens come from the zero address when they are made, and go there when they are destroyed. */
+/** A link to a sender or recipient. For tokens, the zero address is shown as "minted" or "burnt". */
 function party(address, instead) {
   return instead && BigInt(address) === 0n ? instead : account(address);
 }

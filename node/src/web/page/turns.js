@@ -1,8 +1,8 @@
-// Work that is asked for more often than it can be done.
+// Coalesces updates that are requested faster than they complete.
 
 /**
- * A function that does `act`, one at a time: requests that come meanwhile are one more. A failure waits for
- * the next.
+ * Wraps `act` so that only one run is active. Requests during a run cause one further run. Errors are ignored, and
+ * the next request tries again.
  */
 export function inTurns(act) {
   let [isBusy, isAsked] = [false, false];

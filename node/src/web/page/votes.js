@@ -1,20 +1,19 @@
-// Which member led each of the last blocks, and which members signed it.
+// Tracks which member proposed each recent block, and which members signed it.
 //
-// A certificate has as many signatures as it needs. Members whose signatures came later are missing in it,
-// and may still have voted.
+// A certificate holds only a quorum of signatures, so a member that is missing from it may still have voted.
 
 import { chain, node } from "./live.js";
 
 /** How many blocks are shown. */
 export const SHOWN = 24;
-/** A busy committee makes more blocks than anybody can read: then the newest ones are taken. */
+/** The pause between updates. On a busy chain, only the newest blocks are sampled. */
 const PAUSE_MS = 400;
 
 /** `{ height, leader, signers }`, the newest first. Leaders and signers are members' indexes. */
 let columns = [];
 let epoch = null;
 
-/** Calls `tell` with the columns, now and after each change, until the signal. */
+/** Calls `tell` with the columns now and after each change, until `signal` aborts. */
 export function followVotes(signal, tell) {
   let isBusy = false;
   const update = async () => {
@@ -36,7 +35,7 @@ function isBehind() {
   return chain.committee !== null && chain.settled > (columns[0]?.height ?? 0);
 }
 
-/** Adds the newest certified blocks; whether there were any. */
+/** Adds the newest certified blocks, and returns whether there were any. */
 async function extend() {
   const { committee, status } = chain;
   if (!committee || !status) return false;

@@ -1,4 +1,4 @@
-// The transactions that are in no block yet, and why.
+// The Mempool view: pending transactions, and why each is still pending.
 
 import { make } from "./dom.js";
 import { bytes, counted, grouped, gwei } from "./format.js";
@@ -11,7 +11,7 @@ const SHOWN = 200;
 export async function show(view, _, signal) {
   await chain.known();
   const content = make("div");
-  view.append(make("h1", null, "Waiting"), content);
+  view.append(make("h1", null, "Mempool"), content);
   let seen = null;
   const update = async () => {
     const pool = await node.call("synod_pool");
@@ -24,19 +24,16 @@ export async function show(view, _, signal) {
 }
 
 function list({ transactions, bytes: size, bytes_limit: limit, senders, fee_to_enter: fee, entries }) {
-  if (transactions === 0)
-    return [
-      make("p", { class: "empty" }, "Nothing waits: every transaction that this node knows is in a block."),
-    ];
-  const room = `${bytes(size)} of ${bytes(limit)}`;
-  const summary = `${counted(transactions, "transaction")} of ${counted(senders, "account")}, ${room}.`;
+  if (transactions === 0) return [make("p", { class: "empty" }, "This node has no pending transactions.")];
+  const usage = `${bytes(size)} of ${bytes(limit)}`;
+  const summary = `${counted(transactions, "pending transaction")} from ${counted(senders, "account")}, using ${usage}.`;
   const rest = transactions - Math.min(entries.length, SHOWN);
   return [
     make(
       "p",
       { class: "quiet" },
       summary,
-      fee !== "0" && ` The pool is full, and takes fees from ${gwei(fee)} on.`,
+      fee !== "0" && ` The mempool is full, so a new transaction must offer at least ${gwei(fee)}.`,
     ),
     make(
       "ul",

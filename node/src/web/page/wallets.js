@@ -1,14 +1,14 @@
-// Adds the network to MetaMask and other wallets in the browser.
+// Adds the network to MetaMask and other browser wallets.
 //
-// Wallets announce themselves (EIP-6963). Where there is none, or where it could not reach the node's RPC,
-// nothing is shown.
+// Wallets announce themselves (EIP-6963). No button is shown if there is no wallet, or if a wallet could not reach
+// the node's RPC.
 
 import { make, sentence } from "./dom.js";
 import { chain } from "./live.js";
 import { settings } from "./settings.js";
 import { plain } from "./text.js";
 
-/** More wallets than anybody has in one browser. */
+/** The maximum number of wallet buttons. */
 const MOST = 8;
 
 /** A button for each wallet. */
@@ -36,21 +36,21 @@ addEventListener("eip6963:announceProvider", async ({ detail }) => {
       await provider.request({ method: "wallet_addEthereumChain", params: [await description(rpc)] });
       answer.textContent = "✓ added";
     } catch (error) {
-      answer.textContent = sentence(plain(error?.message ?? "the wallet refused"));
+      answer.textContent = sentence(plain(error?.message ?? "the wallet rejected the request"));
     }
   }
 });
 dispatchEvent(new Event("eip6963:requestProvider"));
 
-/** The same values as those of `synod testnet status`. */
+/** The network parameters for a wallet, which match those of `synod testnet status`. */
 async function description(rpc) {
   const { chain_id: id } = await chain.known();
   return {
     chainId: `0x${id.toString(16)}`,
     chainName: `Synod ${id}`,
     nativeCurrency: { name: "SYN", symbol: "SYN", decimals: 18 },
-    // MetaMask takes each address once, and every reset of a test network makes another chain. Nodes ignore
-    // the path.
+    // MetaMask accepts each RPC URL only once, and every reset of a test network creates a new chain. The path makes
+    // the URL unique, and nodes ignore it.
     rpcUrls: [`${rpc}/${id}`],
     blockExplorerUrls: [location.origin],
   };

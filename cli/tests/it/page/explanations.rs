@@ -1,0 +1,231 @@
+//! `chain tx`, `contract trace` and the explorer explain the same transactions and contracts alike.
+
+use alloy_primitives::keccak256;
+use serde_json::{Value, json};
+use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::ethereum::{Authorization, EthereumKey};
+use synod_types::{Address, U256};
+use synod_vm::bench::assembler::assemble;
+
+use crate::support::ask;
+use crate::support::browser::Browser;
+use crate::support::net::Net;
+
+const CHAIN_ID: u64 = 31_337;
+
+/// A network of one node, and its explorer if Chromium is installed.
+struct Fixture {
+    browser: Option<Browser>,
+    net: Net,
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let chain_id = CHAIN_ID.to_string();
+        let (net, _) =
+            Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync", "--chain-id", &chain_id]);
+        Self { browser: Browser::open(&super::web(&net, 0)), net }
+    }
+
+    fn rpc(&self, method: &str, parameters: Value) -> Value {
+        ask(&self.net.rpc(0), method, parameters).unwrap()
+    }
+
+    /// Sends a transaction without a dry run, and returns its hash once it has a receipt.
+    fn send(&self, mut request: Value) -> String {
+        request["from"] = json!(WELL_KNOWN[0]);
+        request["gas"] = json!(format!("{:#x}", 400_000));
+        let hash = self.rpc("eth_sendTransaction", json!([request]));
+        self.net.until("the receipt", || !self.rpc("eth_getTransactionReceipt", json!([hash])).is_null());
+        hash.as_str().unwrap().to_owned()
+    }
+
+    fn deploy(&self, source: &str) -> String {
+        let code = assemble(source);
+        let constructor = assemble(&format!("{} DUP1 9 0 CODECOPY 0 RETURN", code.len()));
+        let hash = self.send(json!({ "data": format!("{constructor}{}", &code.to_string()[2..]) }));
+        self.rpc("synod_transaction", json!([hash]))["receipt"]["created"].as_str().unwrap().to_owned()
+    }
+
+    /// Deploys an example contract under its lowercase name. Returns its address and the creation's hash.
+    fn deploy_example(&self, name: &str, arguments: &[&str]) -> [String; 2] {
+        let artifact = format!("{}/../vm/contracts/out/{name}.json", env!("CARGO_MANIFEST_DIR"));
+        let command = ["contract", "deploy", &artifact, "--from", "dev0", "--args"];
+        let deployed = self.net.json(&[&command[..], arguments].concat());
+        ["contract", "id"].map(|field| deployed[field].as_str().unwrap().to_owned())
+    }
+
+    fn stdout(&self, command: &[&str]) -> String {
+        String::from_utf8(self.net.synod(command).stdout).unwrap()
+    }
+
+    /// Asserts that `chain tx` and the explorer both show each text, and returns the CLI's output.
+    #[track_caller]
+    fn both_show(&mut self, hash: &str, texts: &[&str]) -> String {
+        let printed = self.stdout(&["chain", "tx", hash]);
+        for text in texts {
+            assert!(printed.contains(text), "{text}: {printed}");
+        }
+        self.explorer_shows("tx", hash, texts);
+        printed
+    }
+
+    #[track_caller]
+    fn explorer_shows(&mut self, view: &str, subject: &str, texts: &[&str]) {
+        let Some(browser) = &mut self.browser else { return };
+        browser.look(&format!(
+            "document.querySelector('main').replaceChildren(); location.hash = '#/{view}/{subject}'"
+        ));
+        browser.until_text(subject);
+        for text in texts {
+            browser.until_text(text);
+        }
+        assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+    }
+}
+
+/// An address or hash as the explorer abbreviates it.
+fn short(hex: &str) -> String {
+    format!("{}…{}", &hex[..6], &hex[hex.len() - 4..])
+}
+
+#[test]
+fn a_failure_names_its_innermost_cause() {
+    let mut fixture = Fixture::new();
+    let endless = fixture.deploy("again: @again JUMP");
+    let [proxy, _] = fixture.deploy_example("Proxy", &[&endless, "dev9"]);
+    let hash = fixture.send(json!({ "to": proxy }));
+    let printed = fixture.both_show(&hash, &["out of gas", "raise the gas limit", "used of a limit of 400"]);
+    assert!(printed.starts_with("✗ FAILED"), "{printed}");
+    assert!(printed.contains(&format!("in {endless} (for {proxy})")), "{printed}");
+    let time = fixture.rpc("synod_transaction", json!([hash]))["block_time"].take();
+    assert!(printed.contains(&synod_wallet::text::date::exact(serde_json::from_value(time).unwrap())));
+    let trace = fixture.stdout(&["contract", "trace", &hash]);
+    assert!(trace.contains(&format!("delegate call {endless}")), "{trace}");
+    if let Some(browser) = &mut fixture.browser {
+        assert_eq!(browser.look("document.querySelector('.state').innerText"), "✗ failed");
+        assert_eq!(browser.look("document.querySelectorAll('.state.sure').length"), 0);
+        browser.until("document.querySelector('main time')");
+        browser.click("summary", "Show the call tree");
+        browser.until_text(&format!("delegate call {} (for proxy)", short(&endless)));
+        assert_eq!(browser.look("document.querySelector('.calls').nextSibling === null"), true);
+    }
+
+    // This caller replaces the inner failure with a custom error of its own.
+    let wrapper = fixture.deploy(&format!(
+        "0 0 0 0 0 {proxy} GAS CALL  0xdeadbeef 224 SHL 0 MSTORE  7 68 MSTORE  100 0 REVERT"
+    ));
+    let hash = fixture.send(json!({ "to": wrapper }));
+    fixture.both_show(&hash, &["0xdeadbeef", &format!("{:064x}", 7), "out of gas"]);
+
+    let limiter = fixture.deploy(&format!("0 0 0 0 0 {proxy} 50000 CALL  0 0 REVERT"));
+    let hash = fixture.send(json!({ "to": limiter }));
+    fixture.both_show(&hash, &["out of gas: a calling contract limited the gas"]);
+
+    let catcher =
+        fixture.deploy(&format!("0 0 0 0 0 {endless} 999 CALL  0 0 0 0 0 CALLER 0 CALL  0 0 REVERT"));
+    let hash = fixture.send(json!({ "to": catcher }));
+    assert!(!fixture.both_show(&hash, &["no reason"]).contains("out of gas"));
+}
+
+#[test]
+fn token_events_are_summarised() {
+    let mut fixture = Fixture::new();
+    let [token, creation] = fixture.deploy_example("Token", &["Gold", "GLD", "900"]);
+    let printed = fixture.both_show(&creation, &["900 GLD", "minted to"]);
+    assert!(printed.starts_with("✓ succeeded"), "{printed}");
+    let maximum = U256::MAX.to_string();
+    let calls: [(&[&str], &str); 3] = [
+        (&["burn", "1.5e18"], "burnt from"),
+        (&["approve", "dev1", &maximum], "unlimited"),
+        (&["approve", "dev1", "3e18"], "3 GLD"),
+    ];
+    for (call, text) in calls {
+        let sent = fixture.net.json(&[&["contract", "send", "token"], call, &["--from", "dev0"]].concat());
+        fixture.both_show(sent["id"].as_str().unwrap(), &[text]);
+    }
+
+    let topic = keccak256("Transfer(address,address,uint256)");
+    let recipient = Address::repeat_byte(0xab).to_checksum(None);
+    let airdrop = fixture
+        .deploy(&format!("27 again: {recipient} CALLER {topic} 32 0 LOG3  1 SWAP1 SUB DUP1 @again JUMPI"));
+    let hash = fixture.send(json!({ "to": airdrop }));
+    fixture.both_show(&hash, &["and 7 more transfers", &format!("to {}", &recipient[..6])]);
+    fixture.explorer_shows("account", &airdrop, &["Show older"]);
+    if let Some(browser) = &mut fixture.browser {
+        browser.click("button", "Show older");
+        browser.until(&format!("document.querySelectorAll('.events a[href$=\"{hash}\"]').length === 27"));
+    }
+
+    let texts = ["“Gold” (claimed by the token)", "898.5 GLD", "1.5 GLD of token burnt from dev0"];
+    fixture.explorer_shows("account", &token, &texts);
+    let Some(browser) = &mut fixture.browser else { return };
+    browser.click("summary", "totalSupply");
+    browser.click(".function[open] button", "Read");
+    browser.until_text("(898.5 GLD)");
+    fixture.net.json(&["contract", "send", "token", "burn", "2e18", "--from", "dev0"]);
+    browser.until_text("2 GLD of token burnt");
+    browser.until_text("896.5 GLD");
+}
+
+#[test]
+fn authorisations_are_listed_and_a_delegated_account_is_not_a_contract() {
+    let mut fixture = Fixture::new();
+    let delegate = fixture.deploy("STOP");
+    let key = EthereumKey::from_bytes(&[8; 32]).unwrap();
+    let account = key.address().to_checksum(None);
+    let valid = Authorization::signed(CHAIN_ID, delegate.parse().unwrap(), 0, &key);
+    let wrong_nonce = Authorization::signed(0, Address::ZERO, 9, &key);
+    let unsigned = Authorization { r: U256::ZERO, ..valid };
+    let hash = fixture.send(json!({ "to": account, "authorizationList": [valid, wrong_nonce, unsigned] }));
+
+    let listed = fixture.rpc("synod_authorizations", json!([hash]));
+    assert_eq!(listed[0]["authority"], account);
+    assert_eq!([0, 1, 2].map(|index| listed[index]["in_effect"].clone()), [true, false, false]);
+    let shown = fixture.net.json(&["chain", "tx", &hash]);
+    assert_eq!(shown["authorizations"], listed);
+    assert_eq!(shown["delegate"], delegate);
+    let delegates = format!("delegates to {}", &delegate[..6]);
+    fixture.both_show(&hash, &[&delegates, "nonce 9, any chain", "not in effect", "an invalid signature"]);
+    fixture.explorer_shows("account", &account, &["Account", "delegated (EIP-7702)", &delegate]);
+}
+
+#[test]
+fn a_proxy_shows_its_origin_and_uses_the_abi_of_its_implementation() {
+    let mut fixture = Fixture::new();
+    let implementation = fixture.deploy("42 0 MSTORE 32 0 RETURN");
+    let [proxy, creation] = fixture.deploy_example("Proxy", &[&implementation, "dev9"]);
+    fixture.explorer_shows("account", &implementation, &["Contract", "hardhat0 in transaction"]);
+    let Some(browser) = &mut fixture.browser else { return };
+    assert_eq!(browser.look("document.querySelectorAll('main details[open]').length"), 0);
+    browser.click("summary", "Add an ABI");
+    browser.click("textarea", "");
+    browser.write("function answer() view returns (uint256 result)");
+    browser.click("button", "Save the ABI");
+    browser.until_text("answer()");
+
+    let origin = format!("dev0 in transaction {}", short(&creation));
+    fixture.explorer_shows("account", &proxy, &[&origin, &implementation]);
+    let browser = fixture.browser.as_mut().unwrap();
+    browser.click("summary", "answer");
+    browser.click(".function button", "Read");
+    browser.until_text("result 42");
+}
+
+#[test]
+fn the_search_accepts_every_spelling_of_a_block() {
+    let mut fixture = Fixture::new();
+    fixture.deploy("STOP");
+    let hash = fixture.rpc("synod_block", json!([1]))["hash"].take();
+    let ethereum_hash = fixture.rpc("eth_getBlockByNumber", json!(["0x1", false]))["hash"].take();
+    fixture.explorer_shows("block", ethereum_hash.as_str().unwrap(), &["Block 1", hash.as_str().unwrap()]);
+    let Some(browser) = &mut fixture.browser else { return };
+    let mut find =
+        |text: &Value| browser.look(&format!("import('/page/search.js').then(({{ find }}) => find({text}))"));
+    for text in ["45", "#45", "0x2d", " 0X2D "] {
+        assert_eq!(find(&json!(text)), "#/block/45");
+    }
+    for text in [&hash, &ethereum_hash] {
+        assert_eq!(find(text), format!("#/block/{}", hash.as_str().unwrap()));
+    }
+}

@@ -1,0 +1,120 @@
+// Displays contract events: a single event, and a contract's paged list that follows the chain.
+
+import { folded, make, problem, refill } from "./dom.js";
+import { grouped, short } from "./format.js";
+import { readEvent } from "./interfaces.js";
+import { chain, node } from "./live.js";
+import { block, reading, transaction } from "./names.js";
+import { plain } from "./text.js";
+
+/** How many blocks one `synod_logs` request may cover. */
+const BLOCKS_PER_REQUEST = 1000;
+/** How many block ranges are searched before the user must ask for more. */
+const MAX_RANGES = 10;
+const PAGE = 25;
+/** After this many new events, a list starts again from the newest page. */
+const MAX_NEW_ROWS = 500;
+
+/** A decoded event, or its folded topics and data if no known ABI declares it. */
+export function event(log) {
+  const decoded = readEvent(log);
+  if (decoded) return reading(decoded);
+  const lines = [
+    ...log.topics.map((topic, index) => `topic ${index}: ${topic}`),
+    `data: ${plain(log.data, 20_000)}`,
+  ];
+  const rows = lines.map((line) => make("div", null, line));
+  return folded(`Unknown event ${short(log.topics[0] ?? "")}`, make("div", { class: "code raw" }, rows));
+}
+
+/** The logs that match `filter`, newest first. `describe` renders one log, and `empty` is shown if there are none. */
+export function eventList({ filter, describe, empty }, signal) {
+  const list = make("ol", { class: "events" });
+  const note = make("div", { class: "quiet" });
+  const more = make("button", { type: "button", hidden: true, onclick: () => enqueue(older) }, "Show older");
+  /** Logs that were fetched but are not shown yet, newest first. */
+  let fetched = [];
+  /** The highest block that has not been searched. */
+  let nextHeight = 0;
+  /** The highest block whose logs the list covers. */
+  let newestHeight = 0;
+  let newRows = 0;
+  let queue = Promise.resolve();
+
+  /** Runs the list's updates one at a time, so that rows stay in order. */
+  function enqueue(update) {
+    queue = queue.then(() => signal.aborted || update()).catch((error) => refill(note, problem(error)));
+  }
+
+  async function row(log) {
+    const place = make(
+      "div",
+      { class: "quiet place" },
+      transaction(log.transaction),
+      " · block ",
+      block(log.height),
+    );
+    return make("li", null, await describe(log), place);
+  }
+
+  async function older() {
+    // A node that started from a snapshot has no blocks up to its base height.
+    const lowest = chain.status.base_height + 1;
+    for (let range = 0; range < MAX_RANGES && fetched.length < PAGE && nextHeight >= lowest; range += 1) {
+      const { logs, from } = await newestLogs(
+        filter,
+        Math.max(nextHeight - BLOCKS_PER_REQUEST + 1, lowest),
+        nextHeight,
+      );
+      fetched = fetched.concat(logs.reverse());
+      nextHeight = from - 1;
+    }
+    list.append(...(await Promise.all(fetched.slice(0, PAGE).map(row))));
+    fetched = fetched.slice(PAGE);
+    more.hidden = fetched.length === 0 && nextHeight < lowest;
+    if (fetched.length > 0) refill(note);
+    else if (!more.hidden) refill(note, `Searched back to block ${grouped(nextHeight + 1)}.`);
+    else if (lowest > 1) refill(note, `This node has no events before block ${grouped(lowest)}.`);
+    else refill(note, !list.hasChildNodes() && empty);
+  }
+
+  async function restart() {
+    newestHeight = (await node.call("synod_status")).head.height;
+    nextHeight = newestHeight;
+    fetched = [];
+    newRows = 0;
+    list.replaceChildren();
+    await older();
+  }
+
+  async function receive({ kind, logs }) {
+    if (kind !== "block") return restart();
+    const added = logs.filter((log) => log.height > newestHeight);
+    newRows += added.length;
+    if (newRows > MAX_NEW_ROWS) return restart();
+    if (added.length > 0 && note.textContent === empty) refill(note);
+    list.prepend(...(await Promise.all(added.reverse().map(row))));
+  }
+
+  function subscribe() {
+    if (signal.aborted) return;
+    node.follow("logs", { filter }, (update) => enqueue(() => receive(update)), subscribe, signal);
+    enqueue(restart);
+  }
+
+  subscribe();
+  return make("div", null, list, note, more);
+}
+
+/** Fetches the logs of a block range. A range with more than one page of logs is narrowed to its newest blocks. */
+async function newestLogs(filter, from, to) {
+  const request = { filter, from_height: from, to_height: to };
+  let page = await node.call("synod_logs", request);
+  if (page.next_cursor !== null && from < to) return newestLogs(filter, Math.ceil((from + to) / 2), to);
+  const logs = page.logs;
+  while (page.next_cursor !== null) {
+    page = await node.call("synod_logs", { ...request, cursor: page.next_cursor });
+    logs.push(...page.logs);
+  }
+  return { logs, from };
+}

@@ -1,0 +1,59 @@
+// Explains why a transaction or a call failed. The node selects the call in which the failure began (`cause` in
+// `synod_trace`), with the same function as `synod chain tx`.
+
+import { make } from "./dom.js";
+import { readError } from "./interfaces.js";
+import { node } from "./live.js";
+import { account, reading } from "./names.js";
+import { plain } from "./text.js";
+
+/** How many hex digits of an unknown error's data are shown. A receipt holds no more. */
+const MAX_DIGITS = 2048;
+
+/** The summary rows that explain a failed transaction. */
+export async function failureFacts({ id, transaction, receipt }) {
+  const reasonRow = (...reason) => ["Reason", make("span", { class: "bad" }, reason)];
+  const hasRevertData = receipt.output !== "0x";
+  let trace;
+  try {
+    trace = await node.call("synod_trace", id);
+  } catch (error) {
+    return [
+      reasonRow(hasRevertData ? failureReason(transaction.to, receipt) : `unknown: ${plain(error.message)}`),
+    ];
+  }
+  const cause = trace.calls[trace.cause];
+  if (!cause || cause.depth === 0)
+    return [reasonRow(failureReason(transaction.to, { output: receipt.output, reason: trace.reason }))];
+
+  const innerReason = failureReason(cause.code_address, cause);
+  // A receipt holds only the beginning of long revert data.
+  if (cause.output.startsWith(receipt.output))
+    return [reasonRow(innerReason), ["Failed in", callTarget(cause)]];
+  return [
+    reasonRow(failureReason(transaction.to, receipt)),
+    ["Inner failure", callTarget(cause), ": ", make("span", { class: "bad" }, innerReason)],
+  ];
+}
+
+/** Describes the failure of a call to `address`, given the node's reason and the revert data. */
+export function failureReason(address, { reason, output }) {
+  if (reason) return make("bdi", null, plain(reason));
+  if (output === "0x") return "the contract gives no reason";
+  const decoded = readError(address, output);
+  if (decoded) return reading(decoded);
+  const data = output.slice(10);
+  return make(
+    "span",
+    null,
+    "unknown error ",
+    make("span", { class: "code" }, output.slice(0, 10)),
+    data && [" with data ", make("span", { class: "code raw" }, `0x${plain(data, MAX_DIGITS)}`)],
+  );
+}
+
+/** The contract whose code a call ran and, for a delegate call, the account whose storage it used. */
+export function callTarget({ address, code_address: code }) {
+  if (code === address) return account(address);
+  return [account(code), make("span", { class: "quiet" }, " (for ", account(address), ")")];
+}

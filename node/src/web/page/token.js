@@ -1,0 +1,68 @@
+// Recognises a token contract, and shows the name, symbol, decimals and supply that it reports.
+
+import { make } from "./dom.js";
+import { grouped, shifted } from "./format.js";
+import { commonFunctions } from "./interfaces.js";
+import { chain } from "./live.js";
+import { quoted } from "./text.js";
+import { callContract, numberIn, textIn, tokenAt, unitOf } from "./tokens.js";
+import { inTurns } from "./turns.js";
+
+const NAME = "0x06fdde03";
+const TOTAL_SUPPLY = "0x18160ddd";
+/** The call `supportsInterface(0x80ac58cd)`, which asks for ERC-721. */
+const SUPPORTS_ERC721 = `0x01ffc9a7${"80ac58cd".padEnd(64, "0")}`;
+const UNUSED_SELECTOR = "0xffffffff";
+
+/** Returns `{ address, name, symbol, decimals, hasDecimals, supply, isNft }`, or `null` if the contract is not a token. */
+export async function describeToken(address) {
+  const calls = [NAME, TOTAL_SUPPLY, SUPPORTS_ERC721, UNUSED_SELECTOR].map((data) =>
+    callContract(address, data),
+  );
+  const [basics, name, supply, erc721, fallback] = await Promise.all([tokenAt(address), ...calls]);
+  // A contract that returns the same data for every selector only looks like a token.
+  if (fallback?.length > 2 && fallback === name) return null;
+  const token = {
+    ...basics,
+    name: textIn(name ?? "0x"),
+    supply: numberIn(supply),
+    isNft: numberIn(erc721) === 1n,
+  };
+  return token.symbol || token.supply !== null || token.isNft ? token : null;
+}
+
+/** The summary rows of a token. The supply follows the chain until `signal` aborts. */
+export function tokenSummary(token, signal) {
+  const claim = (text) => [
+    make("bdi", null, quoted(text)),
+    make("span", { class: "quiet" }, " (claimed by the token)"),
+  ];
+  const supply = make("span", null, token.supply !== null && wholeTokens(token, token.supply));
+  const refresh = inTurns(async () => {
+    const latest = numberIn(await callContract(token.address, TOTAL_SUPPLY));
+    if (latest !== null) supply.textContent = wholeTokens(token, latest);
+  });
+  if (token.supply !== null) chain.addEventListener("blocks", refresh, { signal });
+  return [
+    token.name && ["Name", claim(token.name)],
+    token.symbol && ["Symbol", claim(token.symbol)],
+    !token.isNft && [
+      "Decimals",
+      token.hasDecimals ? grouped(token.decimals) : "not reported; amounts are in the smallest unit",
+    ],
+    token.supply !== null && ["Total supply", supply],
+  ];
+}
+
+/** An amount in whole tokens: "12.5 GLD". */
+export function wholeTokens({ symbol, decimals }, value) {
+  return `${shifted(value, decimals)} ${unitOf(symbol)}`;
+}
+
+/** The ABI entries of the read functions in the token's standard. */
+export function standardReads({ isNft }) {
+  const specific = isNft
+    ? ["ownerOf", "tokenURI", "getApproved", "isApprovedForAll"]
+    : ["decimals", "totalSupply", "allowance"];
+  return commonFunctions(["name", "symbol", "balanceOf", ...specific]);
+}
