@@ -23,7 +23,7 @@ pub(crate) const RULES: &str = "\
   block_transactions=10000           a block's transactions
   transaction_gas=16777216|none      one transaction's gas
   fork=osaka                         the fork of the virtual machine; it only goes forwards
-  ethereum_transactions=true|false   whether transactions of Ethereum's tools are taken
+  ethereum_transactions=true|false   whether Ethereum transactions are accepted
   code_bytes=64KiB                   the maximum size of a contract, from 24KiB to 64KiB; it can only be raised";
 
 /// Parses a chain rule given as `KEY=VALUE`. The value is validated independently of the other rules.

@@ -107,7 +107,7 @@ pub enum Rejection {
         cap: Gas,
     },
     /// The transaction is too long.
-    #[error("the transaction or its code is too long ({bytes} bytes): at most {limit} are allowed")]
+    #[error("the transaction is too long ({bytes} bytes): at most {limit} are allowed")]
     TooLarge {
         /// The actual length in bytes.
         bytes: usize,
