@@ -54,7 +54,7 @@ pub(crate) fn running_node() -> Option<String> {
 
 /// Returns the configuration file of the local node that joined the wallet's network.
 pub(crate) fn joined_config() -> Option<PathBuf> {
-    Some(joined_node()?.folder.join(super::init::CONFIG_FILE)).filter(|file| file.exists())
+    Some(joined_node()?.folder.join(super::init::nodes::CONFIG_FILE)).filter(|file| file.exists())
 }
 
 /// Replaces a generic "start a node" hint with the command that restarts the user's own joined node.

@@ -250,7 +250,7 @@ impl<R: Kept> MemberNode<R> {
     fn push(&mut self, block: &Block) {
         self.hashes.push(block.hash());
         if block.commitment.next_committee != B256::ZERO {
-            self.ends.push(block.height().0);
+            self.ends.insert(block.height().0);
         }
     }
 

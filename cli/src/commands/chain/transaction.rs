@@ -160,7 +160,7 @@ impl fmt::Display for Shown {
                 };
                 row!(formatter, "{outcome} in block {height}, {how_deep}")?;
             }
-            _ => row!(formatter, "pending: {}", view.reason.as_deref().unwrap_or("in the pool"))?,
+            _ => row!(formatter, "pending: {}", view.reason.as_deref().unwrap_or("in the mempool"))?,
         }
         if let Some(explanation) = failure {
             write!(formatter, "{explanation}")?;
@@ -181,7 +181,7 @@ impl fmt::Display for Shown {
             let limit = transaction.gas_limit;
             match &view.receipt {
                 Some(receipt) => {
-                    row!(formatter, "  gas      {} used of a limit of {limit}", receipt.gas_used)?
+                    row!(formatter, "  gas      {} used of a limit of {limit}", receipt.gas_used)?;
                 }
                 None => row!(formatter, "  gas      a limit of {limit}")?,
             }

@@ -6,10 +6,8 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use synod_api::types::{CommitteeView, ErrorCode, RulesView};
 use synod_client::check::{Check, Checked, epoch_record, not_checked};
-use synod_consensus::epaxos;
 use synod_node::identity::{self, Password};
 use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange};
-use synod_types::genesis::Ordering;
 use synod_types::{Address, B256, PublicKey, SecretKey};
 
 use crate::client::{CallError, Settle};

@@ -35,7 +35,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use synod_types::committee::{CommitteeChange, SignedChange};
-use synod_types::{B256, PublicKey};
+use synod_types::{ PublicKey};
 
 pub(crate) use self::amend::admit_local_node;
 use self::change::{Approvers, CurrentCommittee};

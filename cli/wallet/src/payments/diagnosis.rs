@@ -126,7 +126,7 @@ impl Queue {
         }
         let too_low = |fee: u128| {
             format!(
-                "offers at most {} gwei for each gas, below the base fee of {} gwei",
+                "offers at most {} gwei per gas, below the base fee of {} gwei",
                 gwei(fee),
                 gwei(self.base_fee)
             )

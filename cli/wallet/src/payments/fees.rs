@@ -181,7 +181,7 @@ pub fn suggested(node: &Node) -> Outcome<FeesView> {
     let cap = proven_base_fee(node)?.max(GWEI).saturating_mul(CAP);
     if highest > cap {
         let [highest, cap] = [highest, cap].map(|wei| format_gwei(U256::from(wei)));
-        node.warn(format!("the node at {url} suggests {highest} gwei for each gas, which is capped at {cap} gwei; set the fees yourself to pay another price"));
+        node.warn(format!("the node at {url} suggests {highest} gwei per gas, which is capped at {cap} gwei; set the fees yourself to pay another price"));
     }
     Ok(FeesView {
         suggested_tip: said.suggested_tip.min(cap),

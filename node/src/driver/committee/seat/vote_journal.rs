@@ -217,7 +217,7 @@ mod tests {
         let mut journal = open().begin(OWNER).unwrap();
         let number = journal.durable_through().next();
         let frame = Frame { number, records: (1..=5).map(body).collect(), restates: true };
-        let before = vec![Kept::Owner(OWNER), Kept::Said(body(9))];
+        let before = [Kept::Owner(OWNER), Kept::Said(body(9))];
         let written = journal.records_of(&frame);
         for cut in 1..written.len() {
             let torn = [&before[..], &written[..cut], &[Kept::Said(body(10))]].concat();
