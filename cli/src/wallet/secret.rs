@@ -20,10 +20,11 @@ const SEED_DIGITS: usize = 64;
 
 /// An account secret, parsed from the user's input.
 pub(crate) enum Secret {
-    /// A private key whose account kind is known.
+    /// A private key that is known to be either a native (ed25519) or an Ethereum key, so that no guess is
+    /// needed.
     Key(AccountKey),
-    /// A recovery phrase or hex key of unspecified kind. Holds the native key, and the address that Ethereum
-    /// tools derive from the same secret.
+    /// A recovery phrase or hex key that could belong to either a native (ed25519) or an Ethereum account.
+    /// Holds the native key, and the address that Ethereum tools derive from the same secret.
     Either(AccountKey, Option<Address>),
     /// A Synod key file, still encrypted with its password.
     File(KeyFile),
@@ -84,7 +85,8 @@ fn digits(text: &str) -> Option<usize> {
     }
 }
 
-/// Extracts the seed from `wallet export` output that was copied together with its warning.
+/// Returns the only line of `text` that consists of 64 hex digits. This finds the seed when the user has
+/// pasted the output of `wallet export` together with its warning message.
 fn seed_line(text: &str) -> Option<&str> {
     let mut seeds = text.lines().filter(|line| digits(line) == Some(SEED_DIGITS));
     let seed = seeds.next()?;

@@ -30,7 +30,7 @@ const LENGTH_LIMIT: usize = 16 * 1024;
 pub(crate) enum Next {
     /// Stop reading, because the input is complete or cannot become valid.
     End,
-    /// Show this prompt and keep reading.
+    /// The secret is incomplete: show this prompt and keep reading from the terminal.
     More(String),
 }
 

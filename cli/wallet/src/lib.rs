@@ -56,7 +56,7 @@ pub use self::payments::journal::Decision;
 pub use self::payments::unresolved::{PaymentState, UnresolvedPayment};
 pub use self::wallet::{Key, Receipt, Wallet};
 
-/// The text of an official vector file.
+/// Reads a file of official test vectors from the `wallet` directory under `$SYNOD_VECTORS`.
 #[cfg(test)]
 fn vectors(file: &str) -> String {
     let folder = std::env::var_os("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");

@@ -45,7 +45,8 @@ struct Audited {
     /// The first height at which nodes have different blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     parted: Option<Height>,
-    /// The conflicting blocks that are certified for the same consensus slot.
+    /// The conflicting blocks that a quorum certified for the same consensus slot (position in the agreed
+    /// order). Empty if the audit found no fork.
     fork: Vec<Certified>,
     /// The members that signed two different blocks for the same consensus slot.
     liars: Vec<Named>,

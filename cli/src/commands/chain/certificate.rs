@@ -30,7 +30,8 @@ pub(crate) struct Certificate {
 struct Shown {
     #[serde(flatten)]
     view: CertificateView,
-    /// The assumption about the committee members' behaviour under which the certificate is safe.
+    /// The fault assumption that must hold for the certificate to prove finality, such as a limit on the
+    /// number of Byzantine validators.
     #[serde(skip_serializing_if = "Option::is_none")]
     assumes: Option<String>,
     #[serde(skip)]

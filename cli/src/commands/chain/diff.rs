@@ -82,8 +82,8 @@ struct DifferentAccount {
 struct Holding {
     nonce: u64,
     balance: Wei,
-    /// Mining rewards that are excluded from the balance until they mature. Competing branches differ in
-    /// these rewards first.
+    /// The account's mining rewards that cannot be spent yet and are excluded from its balance. After a fork,
+    /// these rewards are the first amounts to differ between the branches.
     immature: Wei,
     code_hash: Option<B256>,
 }

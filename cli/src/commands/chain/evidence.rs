@@ -48,11 +48,11 @@ struct Finding {
     statements: Vec<Statement>,
 }
 
-/// A member's signed statement, decoded for display.
+/// A consensus message that a validator signed, decoded for display.
 #[derive(Debug, Serialize)]
 struct Statement {
     kind: String,
-    /// The statement's fields, as pairs of name and value.
+    /// The fields of the signed consensus message, as pairs of name and value.
     #[serde(serialize_with = "as_object")]
     fields: Vec<(String, String)>,
     signature: String,
@@ -80,7 +80,8 @@ impl Finding {
     }
 }
 
-/// Decodes both conflicting statements. Returns `None` if this release does not know their message type.
+/// Decodes the two conflicting messages that a validator signed. Returns `None` if this release does not know
+/// their message type.
 fn statements(view: &ContradictionView) -> Option<Vec<Statement>> {
     const LIMIT: usize = 2 * STATEMENT_LIMIT + 1024;
     let Statements { first, second, .. } = codec::decode::<_, LIMIT>(&view.evidence).ok()?;
@@ -159,7 +160,8 @@ fn side_by_side(first: &Statement, second: &Statement, formatter: &mut fmt::Form
 }
 
 impl Statement {
-    /// Returns the value of the named field, or an empty string if the statement has no such field.
+    /// Returns the value of the field `name` in this signed consensus message, or an empty string if it has
+    /// no such field.
     fn value(&self, name: &str) -> &str {
         self.fields.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)
     }

@@ -65,7 +65,8 @@ enum State {
     Connected,
     /// The member is reachable only through other members.
     Elsewhere,
-    /// No member that the queried node can reach reports a connection to this member.
+    /// The member appears to be offline: neither the queried node nor any member that it can reach reports a
+    /// connection to this member.
     NotHeard,
 }
 
@@ -328,7 +329,8 @@ mod tests {
         assert!(apart[0].starts_with("oslo and rome are not connected"), "{apart:?}");
     }
 
-    /// At the start of an epoch no member has reported yet, which must not be taken as full connectivity.
+    /// At the start of an epoch, no member has reported its connections yet. The lack of reports must not be
+    /// taken to mean that all members are connected.
     #[test]
     fn members_that_have_not_reported_are_waited_for() {
         let mut asked = 0;

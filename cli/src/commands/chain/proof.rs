@@ -43,7 +43,8 @@ struct Written {
     subject: Subject,
     height: Height,
     block_hash: String,
-    /// The `synod chain verify` flag that specifies the trusted genesis or block for this proof.
+    /// The flag to suggest for verifying this proof with `synod chain verify`: `--genesis FILE` or `--block
+    /// HASH`.
     #[serde(skip)]
     trust: String,
 }

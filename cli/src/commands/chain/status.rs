@@ -199,8 +199,9 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
     row!(formatter, "  waits    for {}", status.waits_for)
 }
 
-/// Summarises the node's own EPaxos proposals: the share decided on the fast path, and the share that touched
-/// the same accounts as another member's undecided payload.
+/// Summarises the transaction batches that this node has proposed under EPaxos. Reports the percentage
+/// decided on the fast path, and the percentage that touched the same accounts as another member's undecided
+/// batch.
 fn exchanges(facts: &BTreeMap<String, String>) -> String {
     let number = |name: &str| facts.get(name).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
     let fast = number("fast_commits");
@@ -217,7 +218,8 @@ fn exchanges(facts: &BTreeMap<String, String>) -> String {
     )
 }
 
-/// Formats the age of a block, on a network whose clock has been moved forward by `ahead_ms`.
+/// Formats the age of a block, such as `5 min ago`. A development network's clock can be moved forward, so
+/// its offset `ahead_ms` is first subtracted from the block's timestamp.
 pub(super) fn block_age(time: UnixMillis, ahead_ms: u64) -> String {
     ago(UnixMillis(time.0.saturating_sub(ahead_ms)))
 }

@@ -31,7 +31,8 @@ impl Validators {
     }
 }
 
-/// Returns the assumption about member behaviour that the protocol `ordering` needs for safety, if any.
+/// Returns the assumption about validator behaviour that the consensus protocol named `ordering` needs for
+/// safety. Returns `None` if the protocol tolerates Byzantine validators.
 pub(super) fn assumption(ordering: &str) -> Option<&'static str> {
     Ordering::from_name(ordering).and_then(fault_model)?.assumption()
 }

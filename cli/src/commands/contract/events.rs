@@ -26,7 +26,8 @@ use crate::reader::end_with_reader;
 const RECENT: u64 = 1_000;
 /// The interval at which `--follow` polls the node for new events.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// The number of recent blocks that each poll reads again, to detect events removed by a reorganisation.
+/// The number of recent blocks that `--follow` reads again on each poll, to detect events removed by a chain
+/// reorganisation.
 const AGAIN: u64 = 24;
 /// The number of consecutive failed polls that `--follow` tolerates before it exits.
 const RETRY_LIMIT: u32 = 120;

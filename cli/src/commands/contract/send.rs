@@ -103,8 +103,8 @@ impl SendCommand {
         verdict
     }
 
-    /// Returns a warning if an ERC-20 amount is a plain integer worth less than one token, because the user
-    /// probably meant whole tokens.
+    /// Returns a warning if the user probably meant whole tokens. ERC-20 functions take amounts in the
+    /// token's smallest unit, so a plain integer that is worth less than one token is suspicious.
     fn remark(&self, call: &Call, contract: &Account, contracts: &ContractSession) -> Option<String> {
         let typed = self.arguments.last()?;
         let (amount, _) = call.arguments.last()?.as_uint()?;

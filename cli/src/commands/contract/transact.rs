@@ -58,18 +58,19 @@ pub(super) struct Done<'a> {
     pub(super) reason: Option<Reason>,
 }
 
-/// Prints a transaction's result and marks it as reported, so that repeating the command sends a new
-/// transaction.
+/// Prints a contract transaction's result, and records in the payment journal that the user has seen it.
+/// Until then, repeating the command resumes this transaction; afterwards, it sends a new one.
 pub(super) struct Reporter<'a> {
     payment: Payment<'a>,
     sent: Sent<'a>,
 }
 
 impl<'a> Transact<'a> {
-    /// Simulates the transaction, sends it and waits for the outcome.
+    /// Simulates the contract transaction, sends it and waits for the outcome.
     ///
-    /// `check` can reject a new transaction, and is skipped for a resumed one. `submitted` is called with the
-    /// payment before the wait begins.
+    /// `check` runs before a new transaction is signed, and can reject it. It is skipped if the command
+    /// resumes a transaction that was signed earlier. `submitted` is called after submission, before the wait
+    /// begins.
     ///
     /// # Errors
     /// Fails if the simulation fails or the payment cannot be completed. A transaction that fails during
@@ -175,7 +176,7 @@ impl<'a> Transact<'a> {
 }
 
 impl Reporter<'_> {
-    /// Prints the command's result, and marks the payment as reported.
+    /// Prints the command's result, and records in the payment journal that the user has seen it.
     ///
     /// # Errors
     /// Fails if [`Payment::report`] fails.

@@ -123,8 +123,9 @@ fn against(view: &CommitteeView, liar: &str) -> String {
     }
 }
 
-/// Returns true if some members are disconnected but all of them responded to the doctor. The problem is then
-/// connectivity, and advice to start them would not help.
+/// Returns true if some validators appear disconnected from the queried node, although each of them responded
+/// to a direct status request. They are then running, so `synod doctor` should advise repairing the
+/// connections instead of starting them.
 fn missing_ones_run(view: &CommitteeView, witnesses: &[Witness]) -> bool {
     let runs = |member: &&MemberView| {
         let is_it =

@@ -54,8 +54,8 @@ fn own_seconds(mining: &MiningView) -> Option<u64> {
     Some(mining.difficulty.checked_div(U256::from(mining.hash_rate))?.saturating_to())
 }
 
-/// Estimates the seconds until the next block. The node's own average mining time is an upper bound, because
-/// other miners only add hash power.
+/// Estimates the seconds until the next block from the recent block intervals. The estimate is capped at the
+/// time that this node's miner would need alone, because other miners only add hash power.
 fn next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
     match status.mining.as_ref().and_then(own_seconds) {
         Some(own) if status.peers == 0 => Some(own),

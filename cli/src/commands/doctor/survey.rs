@@ -14,7 +14,8 @@ use crate::client::{CallError, Node};
 use crate::context::{Answering, Context};
 use crate::failure::Outcome;
 
-/// The timeout for a status request. A suspended process accepts connections but never responds.
+/// The timeout for a node's status request. Without it, `synod doctor` would hang on a suspended node, which
+/// accepts connections but never responds.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The grace period in which newly started nodes may connect before they are reported as disconnected.
 const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(3);

@@ -24,12 +24,13 @@ pub(super) struct Allocation<'a> {
     balances: BTreeMap<Address, U256>,
     /// The contracts imported from a geth or Besu genesis file.
     pub(super) contracts: BTreeMap<Address, Contract>,
-    /// A warning about the first amount whose decimal point may have been meant as a thousands separator.
+    /// A warning about the first ambiguous initial balance, such as `1.000`, whose decimal point may have
+    /// been meant as a thousands separator.
     doubt: Option<String>,
 }
 
 impl<'a> Allocation<'a> {
-    /// Creates an empty allocation.
+    /// Creates a builder with no genesis balances or contracts.
     pub(super) fn new(context: &'a Context) -> Self {
         Self { context, balances: BTreeMap::new(), contracts: BTreeMap::new(), doubt: None }
     }

@@ -113,9 +113,10 @@ fn check(members: usize, ordering: Ordering, model: FaultModel) -> Outcome<()> {
     }
 }
 
-/// Checks a Fast Paxos committee size. The protocol tolerates some failures overall, and fewer on the fast
-/// path. A size must improve at least one of these limits over the next smaller size, and the fast path must
-/// tolerate a failure.
+/// Checks that a committee size makes sense for Fast Paxos.
+///
+/// The fast path must still work with one failed member. The committee must also tolerate more failures than
+/// it would with one member fewer, either on the fast path or on the classic path.
 fn check_fast(members: usize) -> Result<(), String> {
     let tolerates = |members: usize| {
         let quorums = fast_paxos::Quorums::new(members, (members - 1) / 2);

@@ -63,10 +63,12 @@ fn listed_node(text: &str) -> Result<(String, NodeId), String> {
 }
 
 impl RuleOptions {
-    /// Applies the rule flags to a new genesis, whose ordering and fork must already be set.
+    /// Applies the flags for allowlists, fees and block limits to a new genesis. The genesis must already
+    /// specify its consensus protocol and EVM fork.
     ///
     /// # Errors
-    /// Fails if an account is unknown, or if a rule is incompatible with the ordering or the fork.
+    /// Fails if an account is unknown, or if the consensus protocol or the fork does not support a requested
+    /// rule.
     pub(super) fn apply(&self, context: &Context, genesis: &mut Genesis) -> Outcome<()> {
         let mut settings = Settings::of(genesis);
         let fees = [self.base_fee_floor, self.target_gas_per_second, self.fee_period_ms];
@@ -126,8 +128,8 @@ impl RuleOptions {
     }
 }
 
-/// Returns warnings about easily missed effects of the rules: funded accounts that may not send, and the
-/// unprotected RPC of a closed network.
+/// Returns warnings about easily missed effects of the genesis allowlists. A funded account may lack
+/// permission to send, and restricting which nodes may connect does not restrict RPC access.
 pub(super) fn warnings(genesis: &Genesis) -> Vec<String> {
     let consortium = &genesis.consortium;
     let is_stuck =

@@ -105,8 +105,8 @@ fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem
     failure.details(serde_json::json!({ "tried": tried }))
 }
 
-/// Returns true if a peer accepted the connection and then closed it. A node that has reached a connection
-/// limit gives no other signal.
+/// Returns true if a peer accepted the connection and then closed it. This usually means that the peer has
+/// reached its connection limit, which it does not report in any other way.
 fn is_turned_away(problem: &PeerProblem) -> bool {
     let PeerProblem::Unreachable(cause) = problem else { return false };
     cause.contains("closed the connection") || cause.contains("reset")

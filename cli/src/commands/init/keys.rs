@@ -23,7 +23,8 @@ use crate::wallet::password::{Password, PasswordSource};
 
 /// The name of the directory that holds a member's vote journal.
 const VOTES: &str = "votes";
-/// The entries of a data directory that only [`NodeKeys::write`] creates.
+/// The names of the two key files and the vote journal in a node's data directory. [`NodeKeys::write`]
+/// creates them.
 pub(crate) const KEY_FILES: [&str; 3] = [NODE_KEY_FILE, VALIDATOR_KEY_FILE, VOTES];
 
 /// A node's network and validator keys. Either all of them are already on disk, or all are newly generated.
@@ -79,7 +80,8 @@ impl NodeKeys {
         }))
     }
 
-    /// Checks that the vote journal stored with reused keys holds no votes from another network.
+    /// When existing validator keys are reused, checks that their vote journal (the record of votes cast)
+    /// holds no votes from a network other than `genesis`.
     pub(crate) fn check_journal(&self, folder: &Path, genesis: &Genesis) -> Outcome<()> {
         if self.are_fresh() {
             return Ok(());

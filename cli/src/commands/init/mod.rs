@@ -246,8 +246,8 @@ impl Init {
         Ok(())
     }
 
-    /// Reads the exported state given with `--state` or `--alloc-file`, if any. The old network's ordering
-    /// becomes the default for the new one.
+    /// Reads the state exported from an old network, if `--state` or `--alloc-file` names such a file. The
+    /// new network then defaults to the old network's consensus protocol.
     fn state(&mut self) -> Outcome<Option<StateFile>> {
         let path =
             self.state.take().or_else(|| self.network.alloc_file.take_if(|path| StateFile::is_at(path)));

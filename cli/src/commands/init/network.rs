@@ -84,12 +84,12 @@ pub(super) struct NetworkOptions {
 }
 
 impl NetworkOptions {
-    /// Builds the genesis. If the initial difficulty was calibrated on this machine, also returns a
+    /// Builds the genesis. If the initial mining difficulty was calibrated on this machine, also returns a
     /// description of the measurement.
     ///
     /// # Errors
-    /// Fails if an allocation is invalid, a flag does not apply to the ordering, or the system's random
-    /// number generator is unavailable.
+    /// Fails if an initial balance is invalid, a flag does not apply to the chosen consensus protocol, or the
+    /// system's random number generator is unavailable.
     pub(super) fn build(
         &self,
         context: &Context,

@@ -46,8 +46,8 @@ impl FromStr for NodeAddress {
     }
 }
 
-/// The nodes that `synod init` will create, after their directories are chosen and before they are
-/// configured.
+/// The nodes that `synod init` will create, with their names, directories and addresses. Their configurations
+/// have not been built yet.
 pub(crate) struct Nodes {
     root: PathBuf,
     planned: Vec<Planned>,
@@ -224,7 +224,7 @@ impl Planned {
 }
 
 impl Configured {
-    /// Checks that writing the nodes would not overwrite anything.
+    /// Checks that creating the nodes' data directories would not overwrite any file.
     ///
     /// # Errors
     /// Fails if any file to be written already exists.

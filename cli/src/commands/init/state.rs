@@ -32,8 +32,8 @@ impl StateFile {
         Self { synod_state: VERSION, height, block_hash: block_hash.0, checksum: state.hash(), state }
     }
 
-    /// Serialises the state file as JSON. The file is indented more deeply than a genesis, so if the file
-    /// fits the genesis size limit, the resulting genesis does too.
+    /// Serialises the exported state as JSON, and checks it against the size limit for a genesis file. A
+    /// genesis built from this state has less indentation, so it will also fit the limit.
     ///
     /// # Errors
     /// Fails if the text exceeds the genesis size limit.

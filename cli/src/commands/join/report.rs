@@ -50,7 +50,8 @@ pub(super) struct Joined {
     pub(super) log: String,
     rpc: String,
     page: String,
-    /// The command that switches the wallet to this network, if the wallet is pinned to a different one.
+    /// The command that switches the wallet to the joined network, if the wallet currently uses a different
+    /// network.
     pub(super) switch_wallet: Option<String>,
     /// The account whose mining rewards are shown.
     #[serde(skip)]

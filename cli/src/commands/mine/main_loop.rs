@@ -28,8 +28,8 @@ use crate::wallet::draft::Wei;
 const TICK: Duration = Duration::from_millis(500);
 /// The interval between progress objects in the `--json` output.
 const LINES: Duration = Duration::from_secs(5);
-/// The number of extra nonces reserved for each mining job. Each allows 2^32 hashes, so no machine exhausts
-/// them.
+/// The number of extra-nonce values reserved for each mining job. Each value gives a new block header with
+/// 2^32 nonces to try, so no machine exhausts the range.
 const EXTRA_NONCES: u64 = 1 << 32;
 
 /// The state of the miner's main loop: the current block template and the statistics of the run.
@@ -48,8 +48,8 @@ pub(super) struct MiningLoop<'a> {
     template: Option<(usize, Box<TemplateView>)>,
     /// The index of the node that provided the latest block template.
     node: Option<usize>,
-    /// The last reported reason why each node provides no template. Digits are removed, so that changing
-    /// numbers do not trigger a new report.
+    /// For each node, the last error shown for a failed block template request, kept to avoid printing it
+    /// again. Digits are removed, so that errors that differ only in a number count as the same.
     reported: Vec<String>,
     network_rate: Option<u64>,
     earnings: Option<Earnings>,
@@ -186,8 +186,8 @@ impl<'a> MiningLoop<'a> {
         self.renew()
     }
 
-    /// Fetches a new template immediately. The long poll would not return until another miner's block changed
-    /// the template.
+    /// Fetches a new block template immediately, after the current one is solved or exhausted. Waiting for
+    /// the background long poll could leave the miner idle until someone else finds a block.
     fn renew(&mut self) -> Outcome<()> {
         let Some(node) = self.node else { return Ok(()) };
         match self.nodes[node].template(self.reward_to, None) {
@@ -223,7 +223,8 @@ impl<'a> MiningLoop<'a> {
         }
     }
 
-    /// Reports whether the node is isolated, and what reorganisations have undone since mining started.
+    /// Warns the miner if the node has lost all its peers, or if a chain reorganisation has dropped blocks,
+    /// rewards or payments since mining started.
     pub(super) fn note_status(&mut self, node: &Node, status: &StatusView) {
         let since = *self.since.get_or_insert(status.clock);
         let isolation = self.notices.of_isolation(status);

@@ -56,7 +56,8 @@ pub(super) struct Found {
     pub(super) node: String,
 }
 
-/// The event printed when a solution arrives too late or cannot be submitted.
+/// The event printed when a mined block is not accepted, because it was found too late or could not be
+/// submitted.
 #[derive(Debug, Serialize)]
 pub(super) struct Stale {
     pub(super) event: &'static str,

@@ -25,7 +25,7 @@ use crate::output::{count, shell_word};
 use crate::ownership::keeping_owner;
 use crate::wallet::draft::Wei;
 
-/// The hint shown when a directory holds no readable certified balances.
+/// The hint shown when the account balances cannot be read from the directory that the user named.
 const FOLDER: &str = "pass the data directory of a stopped member or follower; `synod testnet stop NODE` stops a \
      local node";
 
@@ -69,7 +69,8 @@ struct Written {
     /// the file.
     public_accounts: usize,
     total: Wei,
-    /// The number of trailing blocks that were decided but have no certificate in this data directory.
+    /// The number of blocks at the end of the exported chain that consensus decided, but whose finality
+    /// certificate the node had not stored when it stopped.
     uncertified_blocks: u64,
     /// The contracts whose balances were not exported.
     contracts: Vec<Held>,

@@ -17,7 +17,8 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{in_quotes, quoted, shown};
 use crate::wallet::password::PasswordSource;
 
-/// The maximum time to wait for a new epoch to start, or for a verifiable committee.
+/// The maximum time to wait for the next validator committee to take over, or for the node to prove the
+/// current one.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The polling interval while waiting for a new epoch to start.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -29,8 +30,8 @@ pub(super) struct CurrentCommittee {
     pub(super) quorum: usize,
 }
 
-/// The hint shown when the password of a member's key is missing. The wallet's own password uses a different
-/// flag.
+/// The hint shown when the password of a validator key is missing. It names `--member-password-file`, because
+/// the usual `--password-file` applies only to wallet accounts.
 const MEMBERS_PASSWORD: &str = "pass a file with the password of the members' keys in --member-password-file FILE, or in \
      SYNOD_MEMBER_PASSWORD_FILE";
 
@@ -64,8 +65,8 @@ impl CurrentCommittee {
         }
     }
 
-    /// Fetches and verifies the current committee. A change lists all members of the next epoch, so an
-    /// unverified response would let the node insert a member of its own.
+    /// Fetches the current committee, and verifies it with the light client. Committee changes are built from
+    /// this member list, so without verification a malicious node could get its own validator added.
     fn committee(session: &Session) -> Outcome<CommitteeView> {
         let begun = Instant::now();
         loop {
@@ -135,13 +136,14 @@ impl CurrentCommittee {
         find(&self.record.members, name)
     }
 
-    /// Builds a change to the given `members` under the current ordering. Fails if they do not form a valid
-    /// committee.
+    /// Builds a committee change that makes `members` the validator set, and keeps the current consensus
+    /// protocol. Fails if the members do not form a valid committee.
     pub(super) fn change(&self, members: Vec<Member>) -> Outcome<CommitteeChange> {
         self.change_to(&self.record.ordering, members)
     }
 
-    /// Builds a change to the given `members` and `ordering`. Fails if they do not form a valid committee.
+    /// Builds a committee change that makes `members` the validator set, and `ordering` the consensus
+    /// protocol. Fails if the members do not form a valid committee for that protocol.
     pub(super) fn change_to(&self, ordering: &str, members: Vec<Member>) -> Outcome<CommitteeChange> {
         if let Some(problem) = too_many(ordering, members.len()) {
             return Err(Failure::usage("bad_committee", problem));

@@ -19,26 +19,29 @@ use crate::wallet::effect::change_made_by;
 /// The outcome of a signed committee change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ChangeStatus {
-    /// The change's epoch is still current, so the change can still be submitted.
+    /// The committee change can still be submitted, because the epoch for which it was signed has not ended.
     Pending,
-    /// The change took effect in the block at this height.
+    /// The committee change took effect in the block at this height.
     Made(Height),
-    /// A different change ended the epoch, in block `at`. `repeated` is the block in which another change
-    /// made the same amendments, if any did.
+    /// The committee change can no longer take effect: it was valid for one epoch, which a different change
+    /// ended in block `at`. If another change has since made the same amendments, `repeated` is the height of
+    /// its block.
     Void { at: Height, repeated: Option<Height> },
-    /// The change's epoch has ended, but the node has pruned the block that shows which change ended it.
+    /// It is unknown whether the committee change took effect. The epoch for which it was signed has ended,
+    /// but the node has pruned that epoch's last block.
     Pruned,
-    /// The change is void, but the node lags behind epochs that the wallet has seen, so a later change may
-    /// have repeated it.
+    /// This committee change did not take effect, but an identical one may have done so later. The node
+    /// cannot tell, because it has not reached the latest epoch that the wallet has seen.
     Stale,
-    /// The change is for a future epoch. The value is the node's current epoch.
+    /// The committee change was signed for an epoch that the node has not reached. The value is the node's
+    /// current epoch.
     Ahead(Epoch),
-    /// The change was signed for a different network.
+    /// The committee change was signed for a different network.
     Foreign,
 }
 
-/// Returns `None` if the change is still pending, and otherwise an error value that explains its outcome and
-/// the next step.
+/// Returns `None` if the signed committee change can still be submitted. Otherwise returns a `Failure` that
+/// tells the user what became of the change, and what to do next.
 ///
 /// # Errors
 /// Fails if the node does not respond.
@@ -46,8 +49,8 @@ pub(super) fn unless_pending(current: &CurrentCommittee, signed: &SignedChange) 
     Ok(failure(ask(current, signed)?, signed.change.epoch))
 }
 
-/// Returns `None` if the change has certainly had no effect: it is pending, or it is void and no other change
-/// repeated it. Otherwise returns an error value that explains the outcome.
+/// Returns `None` if it is certain that neither this committee change nor an identical one has taken effect.
+/// Otherwise returns a `Failure` that explains what is known about the outcome.
 pub(super) fn unless_without_effect(
     current: &CurrentCommittee,
     signed: &SignedChange,
@@ -125,10 +128,11 @@ fn failure(change_status: ChangeStatus, epoch: Epoch) -> Option<Failure> {
     Some(failure.details(json!({"state": state, "height": height})))
 }
 
-/// Returns true if the change has approvals but none is valid on this network.
+/// Returns true if the committee change appears to be for another network: it has signatures, but none is
+/// valid on this one.
 ///
-/// The members of the change's epoch are no longer known, so each signature is checked against the current
-/// members and the members that the change lists.
+/// The committee that signed the change may have been replaced since. Each signature is therefore tried
+/// against the keys of the current members, and of the members that the change proposes.
 pub(super) fn is_foreign(current: &CurrentCommittee, signed: &SignedChange) -> bool {
     let is_for_this = |approval: &Approval| {
         let alone = SignedChange {

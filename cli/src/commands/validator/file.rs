@@ -70,7 +70,8 @@ impl Sign {
 }
 
 impl Submit {
-    /// Resumes an earlier, unreported submission of the same change file. See [`SubmissionOptions::resume`].
+    /// Resumes an earlier submission of the same change file that ended before showing its result. Returns
+    /// true if there was one. See [`SubmissionOptions::resume`].
     pub(super) fn resume(&mut self, context: &Context) -> Outcome<bool> {
         let change = codec::encode(&parse(&self.file)?.change);
         self.submission.resume(context, format!("submit {}", sha256(&[&change])))
@@ -85,7 +86,8 @@ impl Submit {
     }
 }
 
-/// Describes the change for the members who approve it.
+/// Describes how the proposed change differs from the current committee and chain rules, so that validators
+/// can review it before signing.
 fn difference(current: &CurrentCommittee, signed: &SignedChange) -> Outcome<String> {
     let before = &current.record.members;
     let after = &signed.change.members;
@@ -142,12 +144,12 @@ fn read(path: &Path, current: &CurrentCommittee) -> Outcome<SignedChange> {
     Ok(signed)
 }
 
-/// Returns the signed change to write to `path`. If the file already contains the same change, its approvals
-/// are kept.
+/// Prepares a committee change for writing to `path`. If the file already contains the same change, the
+/// signatures collected there are kept.
 ///
 /// # Errors
-/// Fails if writing would destroy a signed change whose epoch has not ended, or a file of another kind, such
-/// as a key.
+/// Fails if writing would destroy a different signed change that may still be valid, or a file of another
+/// kind, such as a key.
 pub(super) fn in_place_of(
     path: &Path,
     current: &CurrentCommittee,

@@ -27,11 +27,12 @@ pub(super) fn mints(signed: &SignedChange) -> bool {
     signed.change.amendments().iter().any(|one| matches!(one, Amendment::Mint(..)))
 }
 
-/// The file that records one command's mint until the mint has been reported.
+/// A file that records a submitted request to mint coins until the user has seen its result. It keeps a
+/// repeated command from minting twice.
 pub(super) struct SentMint {
     path: PathBuf,
-    /// True if the mint has a `--reference`. The record is then kept after reporting, so that the reference
-    /// never mints twice.
+    /// True if the mint has an idempotency key (`--reference`). Its record is then kept permanently, so that
+    /// reusing the key never mints again.
     has_reference: bool,
 }
 
@@ -73,8 +74,8 @@ impl SentMint {
             .map_err(|error| Failure::file(&self.path, &error))
     }
 
-    /// Deletes the record of a mint without a reference if `outcome` shows that the mint took effect. Returns
-    /// `outcome` unchanged.
+    /// Deletes the mint's record once `outcome` tells the user that the coins were minted. The record is kept
+    /// if the mint has an idempotency key. Returns `outcome` unchanged.
     pub(super) fn reported(&self, outcome: Outcome<()>) -> Outcome<()> {
         if !self.has_reference && outcome.as_ref().err().is_none_or(is_made) {
             // If the deletion fails, the next command merely reports the mint again.

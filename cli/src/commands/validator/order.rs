@@ -38,8 +38,8 @@ pub(crate) struct Order {
 }
 
 impl Order {
-    /// Returns the canonical form of the arguments, which identifies a repeated command, and the shared
-    /// change options.
+    /// Returns the command's arguments as a canonical string, together with its `ChangeOptions`. The wallet
+    /// uses the string to recognise and resume an interrupted command.
     pub(super) fn request(&mut self) -> (String, &mut ChangeOptions) {
         let add = self.add.join(",");
         let remove = self.remove.join(",");

@@ -24,8 +24,8 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shell_word, shown};
 
-/// The number of blocks by which a member may lag and still count as up to date. The chain keeps advancing
-/// while the members respond.
+/// The number of blocks by which a validator may lag and still count as up to date. Some tolerance is needed,
+/// because the chain keeps growing while the validators are queried.
 const NEAR: u64 = 64;
 /// The time allowed for members to start an epoch, connect or load a new key before they count as not ready.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -39,8 +39,9 @@ pub(super) struct Force {
     force: bool,
 }
 
-/// Rejects a change after which the committee would have no quorum, or would have to trust a Byzantine
-/// member. If `is_binding` is false, those two problems are only warnings.
+/// Checks that the validators are ready for a committee change. Enough of the new committee must be online to
+/// form a quorum, and a proven Byzantine member must not stay if the new protocol tolerates only crashes. If
+/// `is_binding` is false, these two problems cause only warnings.
 ///
 /// # Errors
 /// Fails with an error that describes the problem and the members involved.
@@ -108,8 +109,9 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Builds the committee entry for a member that joins with `key`. A returning member gets the incarnation
-/// number of the vote journal that it still has.
+/// Builds the committee entry for a validator that joins with `key`. The entry's incarnation number must
+/// match the validator's vote journal (its on-disk record of votes). It is 0 for a new validator, and is
+/// taken from the existing journal for a returning one.
 pub(super) fn newcomer(
     context: &Context,
     current: &CurrentCommittee,
@@ -148,8 +150,8 @@ fn readiness(context: &Context, current: &CurrentCommittee) -> Result<ReadinessV
     told
 }
 
-/// Queries the members' readiness through the node. Returns `None` if the node's release does not support the
-/// query and the change does not switch protocols.
+/// Asks the node whether each validator is ready for a committee change. If the node's release is too old for
+/// this query, returns `None`, or fails if the change switches the consensus protocol (`is_switch`).
 fn ask(context: &Context, current: &CurrentCommittee, is_switch: bool) -> Outcome<Option<ReadinessView>> {
     let node = &current.session.node;
     match readiness(context, current) {
@@ -179,8 +181,8 @@ impl Next<'_> {
         self.told.members.iter().find(|member| member.key == *key)
     }
 
-    /// Returns a message naming the members whose release does not support the next ordering. Such a release
-    /// would stop at the change, or treat it as a failed transaction.
+    /// Returns a message naming the validators whose Synod release does not support the proposed consensus
+    /// protocol. Their nodes would stop at the protocol switch, or treat it as a failed transaction.
     fn outdated(&self) -> Option<String> {
         let ordering = &self.change.ordering;
         let lacks = |member: &&ReadyMemberView| match member.answer {
@@ -199,7 +201,8 @@ impl Next<'_> {
         }
     }
 
-    /// Returns the names of the next committee's members that did not report which orderings they support.
+    /// Returns the names of the proposed committee's members that did not report which consensus protocols
+    /// they support.
     fn unasked(&self) -> Vec<String> {
         let has_answered = |member: &&Member| {
             self.answer(&member.key).is_some_and(|told| told.answer == MemberAnswer::Answered)
@@ -212,7 +215,8 @@ impl Next<'_> {
         self.present.members.iter().any(|old| (old.key, old.incarnation) == (member.key, member.incarnation))
     }
 
-    /// Returns the members that enter the next committee with a new key or incarnation.
+    /// Returns the members of the proposed committee that are new, have a new key, or rejoin after losing
+    /// their record of past votes.
     fn joining(&self) -> impl Iterator<Item = &Member> {
         self.change.members.iter().filter(|member| !self.stays(member))
     }
@@ -243,8 +247,9 @@ impl Next<'_> {
         }
     }
 
-    /// Returns warnings about joining members that may be unable to vote. If there is no quorum, absent
-    /// members are omitted, because the quorum error lists them.
+    /// Returns warnings about joining validators that may be unable to vote. If `has_quorum` is false,
+    /// validators that are not ready get no warning, because the error about the missing quorum already lists
+    /// them.
     fn doubts(&self, has_quorum: bool) -> Vec<String> {
         let doubt = |member: &Member| match self.absence(member) {
             Some(absence) => {
@@ -303,8 +308,8 @@ impl Next<'_> {
         }))
     }
 
-    /// Returns a message naming the proven Byzantine members of the next committee, if the next ordering
-    /// cannot tolerate them.
+    /// Returns a message naming the proposed committee's members that are proven to be Byzantine, if the
+    /// proposed consensus protocol tolerates only crashes.
     fn liars(&self) -> Option<String> {
         self.model.assumption()?;
         let staying: BTreeSet<&PublicKey> = self.change.members.iter().map(|member| &member.key).collect();

@@ -96,8 +96,8 @@ impl Replace {
     }
 }
 
-/// Returns the replacement key of a local node. If the node has lost its vote journal, also creates a journal
-/// for that key, as a rejoin does.
+/// Returns the new validator public key for a node of the local test network, generating the key if needed. A
+/// validator cannot vote without a vote journal, so a journal is also created if the node has lost its own.
 fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
     let key = next_key(folder, &PasswordSource::from_file(None))?;
     if !has_votes(folder) {

@@ -46,7 +46,8 @@ struct Written {
     chain_id: u64,
     height: Height,
     block_hash: B256,
-    /// The number of trailing blocks that were decided but have no certificate in this data directory.
+    /// The number of blocks at the end of the exported chain that consensus decided, but whose finality
+    /// certificate the node had not stored when it stopped.
     uncertified_blocks: u64,
     ordering: String,
     accounts: u64,

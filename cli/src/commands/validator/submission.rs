@@ -44,15 +44,15 @@ pub(super) struct SubmissionOptions {
     from: Option<String>,
     #[command(flatten)]
     send: SendOptions,
-    /// The canonical form of the command's arguments, which lets a repeated command find its earlier
-    /// transaction.
+    /// The command's arguments as a canonical string. The wallet stores it with the transaction, so that
+    /// repeating an interrupted command resumes that transaction.
     #[arg(skip)]
     request: Option<String>,
     /// The idempotency key given with `validator mint --reference`.
     #[arg(skip)]
     pub(super) reference: Reference,
-    /// The signed changes from earlier rejected transactions for the same request. A node that saw such a
-    /// change may have submitted it in its own transaction.
+    /// The signed committee changes from earlier attempts at this command whose transactions were rejected.
+    /// Anyone can submit a signed change, so a node may have made one of them take effect anyway.
     #[arg(skip)]
     rejected: Vec<SignedChange>,
 }
@@ -76,11 +76,11 @@ struct Changed {
 }
 
 impl SubmissionOptions {
-    /// Resumes a change that an earlier command with the same `request` submitted but did not report. Returns
-    /// true if there was such a change.
+    /// Resumes a committee change that an earlier command with the same arguments (`request`) submitted, if
+    /// that command ended before showing the result. Returns true if there was such a change.
     ///
-    /// Call this before building the change, because a change that has already taken effect cannot be built
-    /// again.
+    /// Call this before building the change. Building fails if the change has already taken effect, for
+    /// example because the member to add is now in the committee.
     pub(super) fn resume(&mut self, context: &Context, request: String) -> Outcome<bool> {
         self.request = Some(request.clone());
         // Always wait for the receipt. Nothing else shows that this change, and not a competing one, started
@@ -130,7 +130,8 @@ impl SubmissionOptions {
         )
     }
 
-    /// Submits a change that a quorum has approved, and waits until its epoch begins.
+    /// Submits a committee change that a quorum of validators has signed, and waits until it takes effect in
+    /// the next epoch.
     pub(super) fn submit_change(
         &self,
         context: &Context,
@@ -296,8 +297,8 @@ impl SubmissionOptions {
     }
 }
 
-/// Improves the error for a rejected change whose epoch has since ended, by saying whether it took effect or
-/// was superseded.
+/// Improves the error for a rejected committee change. If the epoch for which the change was signed has
+/// ended, the new error says whether this change or a competing one took effect.
 fn explained(context: &Context, signed: &SignedChange, failure: Failure) -> Failure {
     if failure.exit() != Exit::Refused {
         return failure;
@@ -306,7 +307,8 @@ fn explained(context: &Context, signed: &SignedChange, failure: Failure) -> Fail
     change_status.ok().flatten().unwrap_or(failure)
 }
 
-/// Returns true if the change adds a new member or a new incarnation of an existing member.
+/// Returns true if the committee change adds a validator, replaces a key, or readmits a validator that lost
+/// its record of past votes.
 fn brings_votes(record: &EpochRecord, change: &CommitteeChange) -> bool {
     let votes_now = |member: &Member| {
         record.members.iter().any(|old| (old.key, old.incarnation) == (member.key, member.incarnation))

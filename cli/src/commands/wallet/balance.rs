@@ -21,7 +21,8 @@ use crate::wallet::maturity::Maturity;
 use crate::wallet::names::Account;
 use crate::wallet::tokens::{Holdings, Token, TokenAmount};
 
-/// The maximum number of unnamed tokens whose addresses are listed for an account.
+/// The maximum number of token addresses listed under an account's balance, for tokens that the user has not
+/// saved under a name.
 const LISTED: usize = 3;
 
 /// Show account balances: spendable, immature, pending, and tokens
@@ -49,7 +50,8 @@ pub(crate) struct Balance {
 struct Balances {
     accounts: Vec<Held>,
     height: u64,
-    /// The weakest verification result among the accounts' balances.
+    /// The light client's verification result for all listed balances. It is "unproven" if any balance could
+    /// not be verified.
     #[serde(flatten)]
     check: Check,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -72,7 +74,8 @@ struct Held {
     checked: bool,
     /// The account's balances in the tokens that have a name in this wallet.
     tokens: Vec<TokenAmount>,
-    /// The contract addresses of the account's unnamed tokens, or `null` if the node does not report them.
+    /// The contract addresses of tokens that the account holds but the user has not saved under a name.
+    /// `null` if the node does not report them.
     other_tokens: Option<Vec<String>>,
     #[serde(skip)]
     token_lines: Vec<String>,

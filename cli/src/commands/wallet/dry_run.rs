@@ -257,8 +257,8 @@ fn is_call(session: &Session, transaction: &Unsigned) -> Outcome<bool> {
     transaction.to.map_or(Ok(true), |to| runs_code(session, to))
 }
 
-/// Builds the simulation request for a signed transaction. The request includes the nonce, so the node first
-/// applies only those of the sender's pending transactions that precede it.
+/// Builds the request to simulate a signed transaction. The request includes the nonce, so that the node
+/// first applies the sender's pending transactions with lower nonces, and no others.
 fn request_of(transaction: &Unsigned) -> CallRequest {
     CallRequest {
         from: Some(transaction.sender),

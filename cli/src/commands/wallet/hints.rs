@@ -7,7 +7,8 @@ use synod_types::{TransactionId, U256};
 use crate::failure::Failure;
 use crate::wallet::payments::error::{PaymentError, Remedy};
 
-/// The effect of repeating a paying command after a timeout or Ctrl-C.
+/// What happens if the user repeats a payment command after a timeout or Ctrl-C. This determines the advice
+/// in error messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rerun {
     /// Repeating the command resumes the same payment.

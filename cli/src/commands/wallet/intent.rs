@@ -54,7 +54,8 @@ pub(crate) struct SendOptions {
 }
 
 impl SendOptions {
-    /// Returns default options for a command that pays from a test network's prefunded account.
+    /// Returns the default send options for a command that pays from a test network's prefunded account, such
+    /// as the faucet.
     pub(crate) fn of_testnet(waiting: WaitOptions, again: bool) -> Self {
         let fees = FeeOptions::default();
         let password = PasswordSource::from_file(None);
@@ -93,10 +94,12 @@ pub(crate) struct Intent<'a> {
     pub(crate) data: &'a Bytes,
     /// A human-readable description of the contract call or committee change.
     pub(crate) action: Option<&'a str>,
-    /// A key that identifies the command when it is repeated. Needed if the same command would build
-    /// different call data after this transaction executes.
+    /// A canonical form of the command's arguments, by which a repeated command finds and resumes this
+    /// payment. Needed when the repeat would build a different transaction, as "send all" does once the
+    /// balance has changed.
     pub(crate) request: Option<&'a str>,
-    /// The exact fees to use, already salted. Set when the amount was calculated from the fees.
+    /// The exact fees to sign with, including the random adjustment that makes the transaction unique. Set
+    /// when the amount depends on the fees, as when sending the whole balance.
     pub(crate) fees: Option<Fees>,
     /// The confirmation prompt, which is shown only on production networks.
     pub(crate) question: &'a str,
@@ -130,8 +133,8 @@ impl<'a> Payment<'a> {
         Ok(Sent { payer, key })
     }
 
-    /// Resumes the payment of an earlier command with the same `request`, without rebuilding its call data.
-    /// Returns `None` if there is no such payment.
+    /// Resumes a payment that an earlier command with the same arguments (`request`) started, without
+    /// rebuilding the transaction. Returns `None` if there is no such payment.
     pub(crate) fn resume(&self, request: &str) -> Outcome<Option<Sent<'a>>> {
         let mut payer = self.payer()?;
         let purpose = Purpose { request: request.to_owned(), action: String::new() };

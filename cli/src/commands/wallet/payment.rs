@@ -56,7 +56,7 @@ pub(crate) struct Payment<'a> {
     options: &'a WaitOptions,
 }
 
-/// A submitted payment, with the payer that tracks it.
+/// A submitted payment: its key in the payment journal, and the `Payer` that polls the nodes for its outcome.
 pub(crate) struct Sent<'a> {
     pub(super) payer: Payer<'a>,
     pub(crate) key: PaymentKey,
@@ -73,13 +73,14 @@ impl Sent<'_> {
         self.payer.journal().id(self.key)
     }
 
-    /// Records that the user has seen the result. Repeating the command afterwards makes a new payment.
+    /// Records that the user has seen the payment's result. Repeating the command afterwards makes a new
+    /// payment instead of resuming this one.
     pub(crate) fn mark_reported(&mut self) -> Outcome<()> {
         self.payer.mark_reported([self.key])
     }
 
-    /// Returns the call of the transaction in `view`, or the journal's call if the node has not returned the
-    /// transaction.
+    /// Returns the payment's recipient, value and data. They come from the node's response `view` if it
+    /// includes the transaction, and otherwise from the wallet's journal.
     fn call(&self, view: &TransactionStatusView) -> Call {
         match &view.transaction {
             Some(executed) => Call { to: executed.to, value: executed.value, data: executed.data.clone() },
@@ -105,7 +106,8 @@ impl<'a> Payment<'a> {
         Ok(Self { context, session, sender, options, rerun, reference: None })
     }
 
-    /// Locks the sender's account, and returns a payer with its payment journal open.
+    /// Locks the sender's account, opens its payment journal, and returns the `Payer` that makes payments
+    /// from it.
     pub(crate) fn payer(&self) -> Outcome<Payer<'a>> {
         let mut payer =
             Payer::open(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
@@ -113,7 +115,8 @@ impl<'a> Payment<'a> {
         Ok(payer)
     }
 
-    /// Returns a read-only payer, which never writes to the payment journal.
+    /// Returns a `Payer` that reads the sender's payment journal, but neither locks the account nor writes to
+    /// disk.
     pub(super) fn reader(&self) -> Outcome<Payer<'a>> {
         let store = Store::read(&self.context.wallet()?, &self.session.network, self.sender)?;
         let mut payer = Payer::reader(self.session, store, self.sender, &self.context.output);
@@ -126,8 +129,8 @@ impl<'a> Payment<'a> {
         self.session.node.warn(warning);
     }
 
-    /// Submits a signed transaction. If `key` is given, the wallet also fills any nonce gaps that it left
-    /// before this transaction.
+    /// Submits a signed transaction. If the signing `key` is given, the wallet also sends empty transactions
+    /// to fill any nonce gaps that its earlier payments have left below this one.
     pub(super) fn submit(
         &self,
         payer: &mut Payer<'_>,
@@ -376,8 +379,8 @@ impl Paid {
         })
     }
 
-    /// Removes the trust assumption from the verification result, for output that states the assumption
-    /// separately.
+    /// Removes the note that finality depends on honest validators from the payment's receipt. Used by
+    /// commands that print this assumption themselves.
     pub(crate) fn without_assumption(self) -> Self {
         if self.check.is_proven() { Self { check: Check::Proven(None), ..self } } else { self }
     }

@@ -47,7 +47,8 @@ struct Row {
     nonce: u64,
     reference: Option<String>,
     created_at: UnixMillis,
-    /// For an ambiguous payment, the id of the equal transaction, signed elsewhere, that used its nonce.
+    /// For an ambiguous payment, the id of the transaction that used its nonce. That transaction has the same
+    /// recipient, value and data, but was signed outside this wallet.
     other: Option<String>,
     #[serde(skip)]
     title: String,

@@ -167,7 +167,8 @@ impl Replacement {
             .hint("wait for that payment; once it is final, this one can no longer execute"))
     }
 
-    /// Reports the outcome of the original payment after its cancellation has ended with `failure`.
+    /// Tells the user what became of a payment whose cancellation failed. For example, prints the payment's
+    /// receipt if it was executed first.
     fn explain_loss(&self, payment: &Payment<'_>, mut sent: Sent<'_>, failure: Failure) -> Outcome<()> {
         let journal = sent.payer.journal();
         let Some(original) = journal.find(self.id).filter(|original| *original != sent.key) else {
@@ -211,8 +212,10 @@ fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Sig
     Err(failure)
 }
 
-/// Reconstructs a transaction from the payment journal. The journal stores no signed bytes for the rows of a
-/// payment list, so `raw` may be empty; the engine does not need them for a transaction that it knows.
+/// Reconstructs a transaction from the payment journal, so that it can be replaced.
+///
+/// The journal stores no signed bytes for the rows of a payment list, so the result's `raw` field may be
+/// empty. Replacing a recorded transaction does not need those bytes.
 fn stored(session: &Session, sender: Address, slot: &Slot, attempt: &Attempt) -> Outcome<(Signed, Unsigned)> {
     if let Some(raw) = &attempt.raw {
         return signing::verify(raw, &session.network);

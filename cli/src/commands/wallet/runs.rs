@@ -36,7 +36,7 @@ pub(crate) struct Runs {
 
 #[derive(Serialize)]
 struct Listing {
-    /// The payment runs, oldest first.
+    /// The runs (named batches of payments made with `wallet pay`), oldest first.
     runs: Vec<Run>,
 }
 
@@ -45,9 +45,9 @@ struct Run {
     name: String,
     from: String,
     began: Option<UnixMillis>,
-    /// The number of the run's rows with each result, such as `paid` or `pending`.
+    /// The number of payments in this batch with each status, such as `paid` or `pending`.
     results: BTreeMap<String, usize>,
-    /// The total of the run's paid rows, for each asset.
+    /// The total amount that this batch has paid in each asset.
     totals: Vec<Total>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     rows: Vec<Row>,

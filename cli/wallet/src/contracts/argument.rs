@@ -11,8 +11,7 @@
 //! ```
 //!
 //! A value may be in quotes of any kind, as JSON, Python and word processors write them. Only a string
-//! outside of
-//! brackets keeps its quotes: it is used exactly as the shell passes it.
+//! outside brackets keeps its quotes: it is used exactly as the shell passes it.
 
 use std::cell::RefCell;
 

@@ -27,7 +27,7 @@ pub(super) type Links = BTreeMap<String, BTreeMap<String, Vec<Place>>>;
 /// A position in the bytecode at which a library's address must be inserted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 pub(super) struct Place {
-    /// The offset in bytes from the beginning of the code.
+    /// The byte offset of a library address placeholder, from the start of the contract's bytecode.
     pub(super) start: usize,
 }
 
@@ -91,8 +91,8 @@ struct Document {
     source_name: Value,
     abi: Value,
     bytecode: Loose<Bytecode>,
-    /// The library positions in a Hardhat artifact, which lists them next to the bytecode instead of inside
-    /// it.
+    /// The bytecode offsets at which library addresses must be inserted. A Hardhat artifact lists them in
+    /// this top-level field, instead of inside the `bytecode` object.
     link_references: Loose<Links>,
     /// The bytecode in solc's standard JSON output.
     evm: Loose<Machine>,

@@ -152,8 +152,8 @@ pub fn functions(abi: &JsonAbi) -> String {
     if abi.functions.is_empty() { " it has none".to_owned() } else { abi.functions().map(line).collect() }
 }
 
-/// Joins each number with a following unit, as in `1 SYN`, but only if that is needed for the argument count
-/// to satisfy `fits`.
+/// Merges a number and a following unit, such as `1` and `SYN`, into one argument. The merge happens only if
+/// `fits` rejects the original number of arguments and accepts the new one.
 fn with_units(words: &[String], fits: impl Fn(usize) -> bool) -> Vec<String> {
     let joined = amount::join_units(words, |_| true);
     if !fits(words.len()) && fits(joined.len()) { joined } else { words.to_vec() }

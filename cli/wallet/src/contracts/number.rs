@@ -16,7 +16,7 @@ pub enum NumberError {
     /// The text is not in any supported number format.
     #[error("is not a number: write 42, 12e18, 1.5syn, 5gwei or 0x2a")]
     Form,
-    /// The point could be a decimal point or a thousands separator, as in `1.000`.
+    /// The `.` in the number could be either a decimal point or a thousands separator, as in `1.000`.
     #[error("can mean {0} or {0}000: write one of them")]
     Point(String),
     /// The number has a fractional part.

@@ -126,13 +126,13 @@ pub(super) fn unquote(text: &str) -> Result<String, String> {
     }
 }
 
-/// Rejects a list of numbers whose commas may be thousands separators. The signs are inconsistent spacing, as
-/// in `1,000, 2,500`, or a group with a leading zero, as in `1,000`.
+/// Checks a comma-separated list of numbers for commas that may be thousands separators.
 ///
-/// Returns a warning for a list such as `2,500e18`, which is parsed as several numbers but looks like one.
+/// Returns a warning for input such as `2,500e18`, which is parsed as two numbers but looks like one.
 ///
 /// # Errors
-/// Fails if an item may be a continuation of the number before it.
+/// Fails if a comma is probably a thousands separator: the spacing is inconsistent, as in `1,000, 2,500`, or
+/// a group has a leading zero, as in `1,000`.
 pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<Option<String>, String> {
     let mut runs: Vec<Vec<&str>> = Vec::new();
     for part in parts {

@@ -58,7 +58,8 @@ impl Reason {
         self.arguments.as_str().filter(|data| data.len() > "0x".len() + 2 * SHOWN_BYTES)
     }
 
-    /// Decodes revert data that was produced by the ledger instead of a contract.
+    /// Decodes the revert data of a transaction that the node executes natively instead of in a contract,
+    /// such as a committee change.
     pub fn of_ledger(output: &[u8]) -> Self {
         built_in(output).unwrap_or_else(|| unknown(output))
     }

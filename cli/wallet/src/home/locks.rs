@@ -51,8 +51,8 @@ pub fn lock(
     }
 }
 
-/// A lock that marks a payment or payment list as owned by a running command, which will report its result.
-/// The operating system releases the lock if the process is killed.
+/// A file lock that tells other wallet commands that a running command is working on a payment or a payment
+/// list. The operating system releases the lock if the process is killed.
 #[derive(Debug)]
 pub struct Claim {
     _locked: File,
@@ -60,7 +60,8 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// Takes the claim called `name`. Returns `None` if another command holds it.
+    /// Tries to take the payment lock called `name`, without waiting. Returns `None` if another wallet
+    /// command holds it.
     ///
     /// # Errors
     /// Fails if the lock file cannot be created.
@@ -84,8 +85,8 @@ impl Drop for Claim {
     }
 }
 
-/// Builds the error for a command that duplicates one still running. `what` describes the payment in
-/// progress.
+/// Builds the error for a payment that another running wallet command is already making. `what` describes
+/// that payment.
 pub fn in_progress(what: &str) -> Failure {
     Failure::failed(
         "payment_in_progress",
@@ -105,7 +106,7 @@ pub(crate) fn lock_file(wallet: &Path, name: &str) -> Outcome<(File, PathBuf)> {
     Ok((opened.map_err(|error| Failure::file(&path, &error))?, path))
 }
 
-/// Returns a placeholder nonce lock for a test that does not share its home directory.
+/// Returns a dummy `NonceLock` for tests in which no other process uses the wallet directory.
 #[cfg(test)]
 pub(crate) fn unshared_lock(wallet: &Path) -> NonceLock {
     NonceLock(lock_file(wallet, "unshared").expect("the directory is writable").0)

@@ -47,7 +47,8 @@ impl Home {
         self.0.as_os_str().as_encoded_bytes().starts_with(b"~")
     }
 
-    /// Returns a warning if an earlier release created the home directory under a literal `~` directory.
+    /// Returns a warning if `SYNOD_HOME` refers to an existing directory that is literally named `~`. Older
+    /// releases created such directories, because they did not expand the tilde.
     pub fn warning() -> Option<String> {
         let folder = std::path::absolute(Self::locate().ok().filter(Self::has_tilde)?.0).ok()?;
         Some(format!(

@@ -58,7 +58,8 @@ pub fn proven_folder(home: &Home, genesis_hash: B256) -> PathBuf {
     home.wallet().join("proven").join(genesis_hash.to_string())
 }
 
-/// The file that records which network the wallet is pinned to.
+/// The file that pins the wallet to one network by recording its genesis hash. The wallet rejects nodes of
+/// any other network.
 #[derive(Debug, Clone)]
 pub struct Pin(PathBuf);
 
@@ -74,7 +75,8 @@ pub enum Pinned {
 }
 
 impl Pin {
-    /// Returns the pin file in the directory `wallet`.
+    /// Returns a handle to `network.json` in the directory `wallet`. That file records which network the
+    /// wallet uses.
     pub fn new(wallet: &Path) -> Self {
         Self(wallet.join("network.json"))
     }
@@ -108,8 +110,9 @@ impl Pin {
             .map_err(|error| Failure::file(&self.0, &error))
     }
 
-    /// Compares a node's network with the pinned network, and updates the pin on first use or after a reset.
-    /// `local` is the genesis hash of the local test network.
+    /// Checks that a node is on the network that the wallet has recorded (pinned). The node's network is
+    /// recorded instead if the wallet has none yet, or if the local test network was reset. `local` is the
+    /// genesis hash of the local test network.
     ///
     /// # Errors
     /// Fails if the node is on a different network.

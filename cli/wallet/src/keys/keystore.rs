@@ -180,7 +180,8 @@ impl Keystore {
         deleted.map_err(|error| Failure::file(&path, &error))
     }
 
-    /// Checks that no key is called `name`. Call this before prompting the user for anything.
+    /// Checks that no key is called `name`. Call this early, so that the user is not prompted for a password
+    /// only to learn that the name is taken.
     ///
     /// # Errors
     /// Fails if the name is taken.

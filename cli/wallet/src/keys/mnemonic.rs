@@ -51,10 +51,11 @@ pub enum WordsError {
         /// The BIP-39 word that is most similar to the unknown word.
         nearest: Option<&'static str>,
     },
-    /// Most words are not on the English list, so the phrase is probably in another language.
+    /// Most words of the recovery phrase are not on the English BIP-39 list, so the phrase is probably in
+    /// another language.
     #[error("these are not English BIP-39 words; only English ones are supported")]
     Language,
-    /// The words are numbered, but the numbers have gaps or duplicates.
+    /// The recovery phrase was entered as a numbered list, but the numbers have gaps or duplicates.
     #[error(
         "there are {0} words, but the numbers beside them are not 1 to {0}: some words are missing or copied twice"
     )]

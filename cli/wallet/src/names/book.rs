@@ -106,16 +106,16 @@ impl Book {
         self.entries.iter().find(|entry| entry.name == name)
     }
 
-    /// Moves the contract called `text` to the front. If its address has several names, output then shows the
-    /// name that the user typed.
+    /// Makes `text` the preferred name of its contract. An address can have several names in the address
+    /// book, and output should show the one that the user typed.
     pub fn prefer(&mut self, text: &str) {
         let named = self.named(text).map(|entry| entry.name.clone());
         let rank = |entry: &Entry| Some(&entry.name) != named.as_ref();
         self.entries.sort_by(|a, b| (rank(a), &a.name).cmp(&(rank(b), &b.name)));
     }
 
-    /// Returns the contract at `address`, if known. If the address has several names, returns the preferred
-    /// entry, or otherwise the first.
+    /// Returns the address book's entry for the contract at `address`. If there are several, returns the one
+    /// selected with `prefer`, or otherwise the first.
     pub fn at(&self, address: Address) -> Option<&Entry> {
         self.entries.iter().find(|entry| entry.address == address)
     }
@@ -187,8 +187,8 @@ fn read(path: &std::path::Path) -> Outcome<Entry> {
     Ok(Entry { name, address, abi: file.abi, transaction: file.transaction })
 }
 
-/// Deserialises an ABI, dropping it if its types are nested too deeply. Earlier releases stored such ABIs,
-/// and those contracts must keep their names.
+/// Deserialises a contract's ABI, and returns `None` if its types are nested too deeply. Older releases saved
+/// such ABIs, and an error here would make the contract's saved name unusable.
 fn bounded<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<JsonAbi>, D::Error> {
     let abi = serde_json::Value::deserialize(deserializer)?;
     if nesting::of_json(&abi) > nesting::DEEPEST {

@@ -31,7 +31,8 @@ pub use crate::text::name::{Name, NameError, as_meant};
 use crate::text::suggest;
 use crate::text::{in_quotes, shown};
 
-/// The maximum number of addresses that a hint lists for one label.
+/// The maximum number of matching addresses shown in the error when the user types a label instead of an
+/// account name.
 const LISTED: usize = 3;
 
 /// An account's address, with its name in the wallet.
@@ -135,8 +136,8 @@ impl Names {
         Self { network: Some(network.clone()), ..Self::new(home, network.testnet) }
     }
 
-    /// Creates a resolver for commands that neither contact a node nor pay. It also resolves the `devN`
-    /// accounts and the contracts of the pinned network.
+    /// Creates a name resolver for commands that neither contact a node nor pay. Besides keys and contacts,
+    /// it resolves the test accounts `dev0` to `dev9`, and the contracts saved for the wallet's network.
     pub fn offline(home: Home) -> Self {
         Self { network: Pin::new(&home.wallet()).read().ok().flatten(), ..Self::new(home, true) }
     }

@@ -1,4 +1,5 @@
-//! Warnings about earlier payments, which any command may show. Finding them changes no file and needs no lock.
+//! Produces warnings about earlier payments, which any wallet command may show. The checks change no file and
+//! need no lock.
 
 use std::path::Path;
 
@@ -16,10 +17,12 @@ use super::record::{PaymentKey, Slot};
 use super::store::Store;
 use crate::home::network::Network;
 
-/// The most transactions of one account that are looked up.
+/// The maximum number of transactions per account that are looked up when checking earlier payments for
+/// unexpected outcomes.
 const MOST_CHECKED: usize = 20;
 
-/// A warning for each rejected transaction that has executed anyway.
+/// Returns a warning for each of the wallet's transactions that the nodes rejected, but that was later
+/// executed anyway.
 pub fn executed_rejections(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut ids = Vec::new();
     for (_, store) in stores(wallet, network)? {
@@ -37,7 +40,8 @@ pub fn executed_rejections(node: &Node, wallet: &Path, network: &Network) -> Out
         .collect())
 }
 
-/// A warning for each payment that the wallet has seen in a block, and that a reorganisation has dropped since.
+/// Returns a warning for each payment that the wallet saw in a block, but that a chain reorganisation has
+/// since removed.
 pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
     let mut warnings = Vec::new();
     for (sender, mut store) in stores(wallet, network)? {
@@ -63,7 +67,8 @@ pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcom
     Ok(warnings)
 }
 
-/// The transaction that has used a nonce in the place of the transaction `id`, if the node shows one.
+/// Returns the transaction that was executed instead of `id`, with the same sender and nonce, if the node
+/// knows one.
 pub fn replacement(
     node: &Node,
     sender: Address,
@@ -85,7 +90,8 @@ pub(super) fn dropped_message(journal: &Journal, key: PaymentKey) -> String {
     )
 }
 
-/// The journals of all accounts. A damaged journal stops only its own account's payments, so it is left out.
+/// Opens the payment journals of all accounts, read-only. Damaged journals are skipped, so that they do not
+/// block commands for other accounts.
 fn stores(wallet: &Path, network: &Network) -> Outcome<impl Iterator<Item = (Address, Store)>> {
     let accounts = Store::accounts(wallet, network)?.into_iter();
     Ok(accounts.filter_map(|sender| Some((sender, Store::read_quickly(wallet, network, sender).ok()?))))

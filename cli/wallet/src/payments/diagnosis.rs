@@ -1,4 +1,5 @@
-//! Finds out why a payment is stuck, and what helps. A higher fee helps in only some cases.
+//! Determines why a payment is stuck, and what the user can do about it. Raising the fee fixes only some
+//! causes.
 
 use std::time::Duration;
 
@@ -11,31 +12,34 @@ use crate::payments::draft::Unsigned;
 use crate::payments::error::Remedy;
 use crate::session::has_committee;
 
-/// How long the node may take to say whether it is there at all.
+/// The timeout for the status request that tests whether the node is reachable.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Why a payment is stuck.
+/// The reason why a payment is stuck, with a suggested remedy.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Diagnosis {
-    /// The stable name for programs.
+    /// A stable, machine-readable code for the cause of the delay, such as `fee_too_low`.
     pub(super) code: String,
-    /// The reason, in one sentence.
+    /// A sentence that tells the user why the payment is stuck.
     pub(super) reason: String,
-    /// What helps.
+    /// The action that the user should take to unblock the payment.
     pub(super) remedy: Remedy,
 }
 
-/// What the node knows about a sender.
+/// A sender's account state and pending transactions, as reported by the node.
 struct Queue {
     account: AccountView,
-    /// The sender's waiting transactions, by nonce.
+    /// The sender's other transactions in the mempool, in nonce order.
     waiting: Vec<PoolEntry>,
     /// The next block's base fee, in wei.
     base_fee: u128,
 }
 
 impl Diagnosis {
-    /// Asks the node. `ids` are the payment's own. `has_grown` tells whether blocks came while the payment waited.
+    /// Queries the node to find out why `transaction` is stuck.
+    ///
+    /// `ids` lists all transactions that the wallet has recorded for the same nonce. `has_grown` is true if
+    /// new blocks arrived while the payment was waiting.
     pub(super) fn ask(
         node: &Node,
         transaction: &Unsigned,
@@ -80,7 +84,8 @@ impl Diagnosis {
         Self { code: code.to_owned(), reason: reason.into(), remedy }
     }
 
-    /// A problem that stops every payment.
+    /// Looks in the node's status for a problem that delays all payments, such as a lost quorum or an
+    /// unfinished sync.
     fn of_network(status: &StatusView) -> Option<Self> {
         if let Some(concern) = status.concerns.iter().find(|concern| concern.stops) {
             let start = if concern.code == "no_quorum" { "the committee has no quorum; " } else { "" };
@@ -97,7 +102,7 @@ impl Diagnosis {
         Some(Self::new("syncing", reason, Remedy::Wait))
     }
 
-    /// Neither the payment nor the node shows a problem.
+    /// Returns a generic diagnosis, for use when no specific problem was found with the payment or the node.
     fn of_last_resort(status: &StatusView, is_passed_over: bool) -> Self {
         if has_committee(status) {
             let reason = format!(
@@ -114,7 +119,8 @@ impl Diagnosis {
 }
 
 impl Queue {
-    /// Finds why no block takes a transaction: a missing nonce, or the fee or cost of it or of an earlier one.
+    /// Finds the reason why the transaction `own` cannot be included in a block. Checks for a nonce gap, a
+    /// fee cap below the base fee (also in the sender's earlier transactions), and an insufficient balance.
     fn diagnose(&self, own: &Unsigned) -> Option<Diagnosis> {
         let sender = own.sender;
         let gwei = |wei: u128| format_gwei(U256::from(wei));
@@ -148,7 +154,8 @@ impl Queue {
         let needed = earlier()
             .map(cost)
             .fold(own.value.saturating_add(own.fees().most_at(self.base_fee)), U256::saturating_add);
-        // A block may have included it just now.
+        // Check the nonce too: if the payment has just been executed, it is already deducted from the
+        // balance.
         (self.account.nonce <= own.nonce && needed > self.account.balance).then(|| {
             let has = format_syn(self.account.balance);
             let reason = format!("the account has {has} SYN, too little for it and its earlier payments");
@@ -171,7 +178,8 @@ mod tests {
     use crate::payments::fees::Fees;
     use crate::payments::record::Call;
 
-    /// The diagnosis of a payment of 1 SYN with nonce 1, behind one of 1 SYN with nonce 0, at a base fee of 2 gwei.
+    /// Diagnoses a payment of 1 SYN with nonce 1, at a base fee of 2 gwei. If `earlier_fee` is given, the
+    /// mempool also holds a payment of 1 SYN with nonce 0.
     fn diagnose(earlier_fee: Option<u128>, own_fee: u128, balance: u128) -> Option<Diagnosis> {
         let sender = Address::repeat_byte(1);
         let value = U256::from(SYN);

@@ -16,33 +16,34 @@ use crate::home::network::Network;
 use crate::names::Account;
 use crate::text::count;
 
-/// A transaction before it is signed, with the names of its accounts.
+/// An unsigned transaction with the names of its accounts, for display before the user confirms it.
 #[derive(Debug, Clone)]
 pub struct Draft<'a> {
-    /// The network.
+    /// The network for which the transaction will be signed.
     pub network: &'a Network,
-    /// The payer.
+    /// The account that sends the transaction and pays its fee.
     pub from: &'a Account,
     /// The recipient; `None` creates a contract.
     pub to: Option<&'a Account>,
-    /// The call that it makes, as text.
+    /// A human-readable description of the contract call, such as `transfer(bob, 12)`.
     pub action: Option<&'a str>,
     /// The transaction to sign.
     pub transaction: &'a Unsigned,
 }
 
-/// A transaction before it is signed, for keys of both kinds.
+/// The fields of an unsigned transaction, which can be signed with either a native (ed25519) or an Ethereum
+/// (secp256k1) key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unsigned {
-    /// The account that pays.
+    /// The address that sends the transaction and pays its fee.
     pub sender: Address,
-    /// The number of the sender's earlier transactions.
+    /// The transaction's sequence number within the sender's account.
     pub nonce: u64,
     /// The highest price for a unit of gas, in wei, including the tip.
     pub max_fee: u128,
     /// The highest tip for a unit of gas, in wei.
     pub max_tip: u128,
-    /// The most gas that the transaction may use.
+    /// The maximum amount of gas that the transaction may use.
     pub gas_limit: Gas,
     /// The recipient; `None` creates a contract.
     pub to: Option<Address>,
@@ -50,20 +51,21 @@ pub struct Unsigned {
     pub value: U256,
     /// The input of a call, or the code that creates a contract.
     pub data: Bytes,
-    /// The declared accesses.
+    /// The addresses and storage keys that the transaction declares in advance (EIP-2930).
     pub access_list: Vec<AccessListItem>,
-    /// The last height at which a block may include it. Ethereum transactions have none.
+    /// The height of the last block that may include the transaction. Must be `None` for Ethereum
+    /// transactions, which cannot expire.
     pub valid_until: Option<Height>,
 }
 
-/// The failure for `--valid-until` with an Ethereum account.
+/// Returns the error for using `--valid-until` with an Ethereum account, whose transactions cannot expire.
 pub fn no_expiry() -> Failure {
     Failure::usage("no_expiry", "transactions of Ethereum accounts cannot expire")
         .hint("leave out --valid-until")
 }
 
 impl Unsigned {
-    /// A transaction from the account of `sender`.
+    /// Builds an unsigned transaction from `sender`, with an empty access list.
     pub fn new(sender: Address, nonce: u64, call: Call, fees: &Fees) -> Self {
         let Call { to, value, data } = call;
         let Fees { max_fee, max_tip, gas_limit, valid_until } = *fees;
@@ -81,12 +83,12 @@ impl Unsigned {
         }
     }
 
-    /// What the transaction does.
+    /// Returns the transaction's recipient, value and call data.
     pub fn call(&self) -> Call {
         Call { to: self.to, value: self.value, data: self.data.clone() }
     }
 
-    /// What the transaction offers.
+    /// Returns the transaction's fee cap, tip, gas limit and expiry height.
     pub fn fees(&self) -> Fees {
         Fees {
             max_fee: self.max_fee,
@@ -96,7 +98,7 @@ impl Unsigned {
         }
     }
 
-    /// The content of a signed transaction.
+    /// Copies the fields of a signed transaction, without its signature.
     pub fn of(transaction: &VerifiedTransaction) -> Self {
         let body = transaction.body();
         Self {
@@ -113,10 +115,11 @@ impl Unsigned {
         }
     }
 
-    /// Signs it for `network`.
+    /// Signs the transaction for `network`.
     ///
     /// # Errors
-    /// When it has a last height and the key is of Ethereum's kind, whose transactions cannot expire.
+    /// Fails if `valid_until` is set and `key` is an Ethereum key, because Ethereum transactions cannot
+    /// expire.
     pub fn sign(self, network: &Network, key: &AccountKey) -> Outcome<Transaction> {
         let Self { nonce, max_fee, max_tip, gas_limit, to, value, data, access_list, valid_until, .. } = self;
         let chain_id = network.chain_id;
@@ -192,12 +195,12 @@ impl fmt::Display for Draft<'_> {
     }
 }
 
-/// An amount in both forms: `12.5 SYN (12500000000000000000 wei)`.
+/// Formats an amount in both SYN and wei: `12.5 SYN (12500000000000000000 wei)`.
 pub fn both(wei: U256) -> String {
     format!("{} SYN ({wei} wei)", format_syn(wei))
 }
 
-/// An amount; in JSON a decimal string of wei.
+/// An amount of the native coin. It is displayed in SYN, and serialised as a decimal string of wei.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Wei(pub U256);
 

@@ -1,4 +1,4 @@
-//! The errors of payments. Each names its remedy as a value, which the CLI turns into a hint.
+//! Defines payment errors. Each error carries a `Remedy`, which the CLI turns into a hint for the user.
 
 use serde_json::json;
 use synod_api::types::Refusal;
@@ -9,49 +9,55 @@ use synod_types::{Address, TransactionId, U256};
 use super::journal::Journal;
 use super::record::{Ending, PaymentKey, Status};
 
-/// Why a payment has no result, and what the user can do.
+/// An error that prevented a payment from completing, with a suggested remedy.
 #[derive(Debug, Clone)]
 pub struct PaymentError {
     pub failure: Failure,
     pub remedy: Box<Remedy>,
-    /// The payment's transaction, if it may still execute and repeating the request waits for it.
+    /// The id of the payment's transaction, if it may still be executed. Repeating the request then waits for
+    /// this transaction instead of paying again.
     pub pending: Option<TransactionId>,
 }
 
-/// What helps a payment.
+/// The action that the user should take after a payment error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Remedy {
-    /// The hint of the failure.
+    /// No payment-specific remedy applies. The user should follow the hint attached to the underlying
+    /// `Failure`.
     AsHinted,
-    /// Wait for the command that is making this payment.
+    /// Wait for the other wallet command that is already making this payment.
     AwaitCommand(TransactionId),
-    /// Repeat the request, which then gets a new nonce.
+    /// Repeat the payment request. The old transaction can no longer execute, so the payment gets a new
+    /// nonce.
     SendAgain,
-    /// Decide whether the `other` transaction made the payment.
+    /// Tell the wallet whether `other`, an identical transaction that was signed elsewhere with the same
+    /// nonce, counts as the payment `id`.
     Resolve { id: TransactionId, other: TransactionId },
-    /// Query a node that has all blocks.
+    /// Look up the transaction on an archive node, which has not pruned any blocks.
     UseArchiveNode(TransactionId),
-    /// Cancel this earlier payment, or make it acceptable.
+    /// Cancel this earlier pending payment, which blocks the new one, or fix the cause of the rejection.
     CancelEarlier(TransactionId),
-    /// Give up this payment, whose nonce is out of reach.
+    /// Abandon this payment. Its nonce is so far above the account's next nonce that nodes will not accept
+    /// it.
     Withdraw(TransactionId),
     /// Raise the payment's fee.
     Bump,
-    /// Raise the fee of this earlier payment.
+    /// Raise the fee of this earlier transaction, which is holding up the payment.
     BumpEarlier(TransactionId),
-    /// Submit a transaction with a missing nonce.
+    /// Submit a transaction with `nonce`, to fill the nonce gap that blocks the payment.
     FillGap { sender: Address, nonce: u64, max_fee: u128 },
-    /// Pay at least this amount into the account.
+    /// Transfer at least `amount` wei to the sender, so that it can afford its pending payments.
     Fund { sender: Address, amount: U256 },
-    /// Have the committee list the account.
+    /// Ask the validators to add the sender to the chain's allowlist. `deploys` is true if the sender needs
+    /// permission to deploy contracts.
     AllowAccount { sender: Address, deploys: bool },
     /// Start the node, or use another one.
     StartNode,
     /// Find out why the network or the node makes no progress.
     CheckNetwork,
-    /// Mine a block.
+    /// Mine a block, so that the pending payment can be confirmed.
     Mine,
-    /// Only wait.
+    /// Wait: the delay should end without any action by the user.
     Wait,
 }
 
@@ -60,7 +66,8 @@ impl PaymentError {
         Self { failure, remedy: Box::new(remedy), pending: None }
     }
 
-    /// The error for a payment whose status is neither a result nor pending.
+    /// Returns the error for a payment that was not made or whose outcome cannot be determined. Returns
+    /// `None` otherwise, for example if the payment is pending or has a receipt.
     pub fn of_status(journal: &Journal, key: PaymentKey) -> Option<Self> {
         let id = journal.id(key);
         let nonce = key.nonce;
@@ -108,7 +115,8 @@ impl PaymentError {
         })
     }
 
-    /// The error when the command must stop while the transaction `id` may be pending.
+    /// Builds the error for a command that `cause` has stopped while the transaction `id` may still be
+    /// pending.
     pub(super) fn while_pending(cause: Failure, id: TransactionId) -> Self {
         let failure = match cause.exit() {
             Exit::Interrupted => {
@@ -122,7 +130,8 @@ impl PaymentError {
         Self { pending: Some(id), ..failure.into() }
     }
 
-    /// The error when the nodes reject the earlier transaction `id`, which must execute first.
+    /// Builds the error for a payment that cannot be sent because the nodes reject the account's earlier
+    /// transaction `id`, which must execute first.
     pub(super) fn blocked(id: TransactionId, refusal: &Refusal) -> Self {
         let cause = refused(refusal);
         let message = format!(

@@ -1,8 +1,8 @@
-//! The fees of a transaction: sensible defaults, and flags to change them.
+//! Chooses a transaction's fees from the node's suggestions and the user's overrides.
 //!
-//! The default tip is the one that the node suggests. The default maximum fee leaves room for the base fee to double
-//! before a block includes the transaction; only the actual fee is charged. Under a committee the node's figures are capped,
-//! because the tip goes to a member.
+//! The default tip is the one that the node suggests. The default maximum fee allows the base fee to double
+//! before a block includes the transaction; only the actual fee is charged. On a committee network, the
+//! node's suggestions are capped, because validators receive the tips and could profit from inflating them.
 
 use serde::{Deserialize, Serialize};
 use synod_api::types::{BlockReference, BlockTransactions, FeesView, text};
@@ -16,15 +16,20 @@ use synod_types::{Gas, Height, U256};
 use super::mutants::{Mutant, is_broken};
 use crate::tokens::effect::change_made_by;
 
-/// The gas of a plain transfer.
+/// The gas used by a plain coin transfer.
 pub const TRANSFER_GAS: u64 = 21_000;
-/// A higher fee per unit of gas is refused as a mistake: a transfer would cost more than 21 SYN.
+/// The highest fee that the user may set, in wei per gas. Anything higher is rejected as a mistake, because a
+/// plain transfer would cost more than 21 SYN.
 const MOST_SENSIBLE_FEE: u128 = 1_000_000_000_000_000;
-/// The suggested tip and next base fee are each at most this many times the proven base fee, or one gwei if that is more.
+/// Limits the tip and the next base fee that an untrusted node may suggest. Each is capped at `CAP *
+/// max(verified base fee, 1 gwei)`.
 const CAP: u128 = 4;
-/// No chain reaches this height, so a `valid_until` from here on is a salt. Twice this value is still exact in JavaScript.
+/// A block height that no chain will reach. A `valid_until` at or above it is not a real expiry, but a random
+/// salt that makes the transaction unique. Salted values stay below 2^53, so JavaScript represents them
+/// exactly.
 const UNREACHABLE_HEIGHT: u64 = 1 << 52;
-/// A salt changes a price by less than this many wei, which is a thousandth of a gwei.
+/// The bound, in wei, on the random adjustment to a gas price that makes a transaction unique. It equals
+/// 0.001 gwei.
 const PRICE_SALT: u128 = 1_000_000;
 
 /// The parts of [`Fees`] that the user has set.
@@ -39,23 +44,25 @@ pub struct FeeChoice {
 /// The fees that a transaction will carry.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fees {
-    /// The most to pay per unit of gas, in wei, tip included.
+    /// The maximum price per unit of gas, in wei, including the tip.
     #[serde(with = "text")]
     pub max_fee: u128,
     /// The tip per unit of gas, in wei.
     #[serde(with = "text")]
     pub max_tip: u128,
-    /// The most gas.
+    /// The maximum amount of gas that the transaction may use.
     pub gas_limit: Gas,
-    /// The last height at which a block may include it.
+    /// The height of the last block that may include the transaction.
     pub valid_until: Option<Height>,
 }
 
 impl Fees {
-    /// Makes the transactions with these fees differ from all that another command signs.
+    /// Mixes a random `salt` into the fees, so that two commands that make identical payments sign
+    /// transactions with different ids.
     ///
-    /// The salt goes into an unreachable `valid_until`. If that field is in use, or the account's transactions cannot expire, the
-    /// salt lowers the last digits of a price. It raises the fee cap only if neither price can be lowered.
+    /// The salt is normally stored as a `valid_until` height that the chain will never reach. If that field
+    /// is in use, or the account's transactions cannot expire, the salt slightly lowers the fee cap or the
+    /// tip. It raises the fee cap only if neither can be lowered.
     #[must_use]
     pub fn salted(mut self, salt: u64, can_expire: bool, base_fee: u128) -> Self {
         if is_broken(Mutant::NoSalt) {
@@ -75,34 +82,39 @@ impl Fees {
         self
     }
 
-    /// The last height at which a block may include the transaction, unless that height is only a salt.
+    /// Returns the height of the last block that may include the transaction. Returns `None` if `valid_until`
+    /// is unset, or holds an unreachable height that only serves to make the transaction unique.
     pub fn expiry(&self) -> Option<Height> {
         self.valid_until.filter(|height| height.0 < UNREACHABLE_HEIGHT)
     }
 
-    /// Whether no block above `height` may include the transaction.
+    /// Returns true if no block above `height` may include the transaction.
     pub fn has_expired_at(&self, height: Height) -> bool {
         self.expiry().is_some_and(|last| last <= height)
     }
 
-    /// Whether both make the same offer, and have a salt in `valid_until`.
+    /// Returns true if both sets of fees have a random salt in `valid_until` instead of a real expiry, and
+    /// are equal in all other fields.
     pub(super) fn differs_only_in_salt(&self, other: &Self) -> bool {
         let is_salted = |fees: &Self| fees.valid_until != fees.expiry();
         is_salted(self) && is_salted(other) && *self == Self { valid_until: self.valid_until, ..*other }
     }
 
-    /// The most that the whole transaction can cost in fees, in wei.
+    /// Returns the transaction's maximum total fee, in wei: the fee cap times the gas limit.
     pub fn most(&self) -> U256 {
         U256::from(self.max_fee).saturating_mul(U256::from(self.gas_limit.0))
     }
 
-    /// As [`Self::most`], but 0 on a network without fees, where a fee cap is only a salt.
+    /// Returns the transaction's maximum total fee in wei, or 0 on a network without fees. On such a network,
+    /// a tiny fee cap only makes the transaction unique, and is not charged.
     pub fn most_at(&self, base_fee: u128) -> U256 {
         if base_fee == 0 && self.max_fee < PRICE_SALT { U256::ZERO } else { self.most() }
     }
 
-    /// The lowest fees that replace a transaction with these: an eighth more (pools demand a tenth), and at least as
-    /// much as a new transaction would offer now. On a network without fees, that is 0 again.
+    /// Returns the fees for a transaction that replaces a pending one with the fees `self`.
+    ///
+    /// The fee cap and the tip rise by an eighth (mempools require a tenth), and at least to the current
+    /// prices in `offer`. On a network without fees, both are 0.
     pub fn raised(&self, offer: &Self) -> Self {
         if offer.max_fee == 0 {
             return Self { max_fee: 0, max_tip: 0, ..*self };
@@ -115,11 +127,11 @@ impl Fees {
 }
 
 impl FeeChoice {
-    /// The fees to offer, from the flags and from the node's figures (`seen`), for `needed` gas unless a flag sets
-    /// another limit. Without a node, the flags must give both fees.
+    /// Chooses a transaction's fees. The user's settings take precedence over the node's suggestions (`seen`)
+    /// and the gas estimate (`needed`). Without a node, the user must set both the fee cap and the tip.
     ///
     /// # Errors
-    /// When the flags contradict each other or look like a mistake.
+    /// Fails if the user's settings are incomplete, contradictory or implausible.
     pub fn decide(&self, seen: Option<&FeesView>, needed: u64) -> Outcome<Fees> {
         let missing = || {
             Failure::usage("fee_needed", "the fees are missing, and there is no node to ask")
@@ -158,19 +170,20 @@ impl FeeChoice {
     }
 }
 
-/// A new salt for [`Fees::salted`].
+/// Generates the random number with which [`Fees::salted`] makes a transaction unique.
 ///
 /// # Errors
-/// When the system has no randomness.
+/// Fails if the operating system cannot supply random numbers.
 pub fn random_salt() -> Outcome<u64> {
     getrandom::u64()
         .map_err(|error| Failure::failed("randomness", format!("the system has no random numbers: {error}")))
 }
 
-/// The node's figures, capped.
+/// Fetches the node's fee suggestions. If the light client is active, they are capped at a multiple of the
+/// verified base fee, so that the node cannot inflate them.
 ///
 /// # Errors
-/// When the node does not answer.
+/// Fails if the node does not respond.
 pub fn suggested(node: &Node) -> Outcome<FeesView> {
     let url = node.url();
     let said = node.fees()?;
@@ -190,7 +203,8 @@ pub fn suggested(node: &Node) -> Outcome<FeesView> {
     })
 }
 
-/// The base fee of the newest certified block. If that ends an epoch, a higher floor may hold from the next block on.
+/// Returns the verified base fee of the newest certified block. A block that ends an epoch can raise the
+/// chain's minimum base fee, in which case the result is at least the new minimum.
 fn proven_base_fee(node: &Node) -> Outcome<u128> {
     let Some(commitment) = node.proven_commitment()? else {
         return Ok(node.first_base_fee().unwrap_or_default());
@@ -215,7 +229,8 @@ fn proven_base_fee(node: &Node) -> Outcome<u128> {
     Ok(fee)
 }
 
-/// Reads a fee per unit of gas. A number without a unit would be SYN, which cannot be meant here.
+/// Parses a fee per unit of gas, such as `3gwei`. The unit is required, because a bare number would mean
+/// whole SYN, which is far too much for a gas price.
 pub fn parse_fee(text: &str) -> Result<u128, String> {
     if text.ends_with(|last: char| last.is_ascii_digit()) {
         return Err(format!("the unit is missing: write {text}gwei or {text}wei, per unit of gas"));

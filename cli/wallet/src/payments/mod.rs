@@ -1,17 +1,18 @@
-//! Payments that are made exactly once.
+//! Makes payments exactly once, despite crashes, retries and faulty nodes.
 //!
-//! The decisions are in a pure state machine, which a model checker explores:
+//! All decisions are made by a pure state machine, which a model checker explores:
 //!
 //! - [`record`] and [`journal`]: what the wallet knows about each nonce of an account.
 //! - [`engine`]: takes requests, node responses and timers, and returns the next action.
 //!
-//! The I/O is around it:
+//! The other modules perform I/O and prepare input and output:
 //!
-//! - [`payer`]: runs the engine. [`store`]: the journal on disk. `nodes` and `observe`: the requests to the nodes.
-//! - [`error`] and `diagnosis`: why a payment stopped, and what helps.
-//! - [`alerts`] and [`unresolved`]: what became of earlier payments.
-//! - [`list`]: matches the rows of a file with the payments of its run.
-//! - [`draft`], [`fees`] and [`recipients`]: a transaction before it is signed.
+//! - [`payer`]: runs the engine. [`store`]: the journal on disk. `nodes` and `observe`: the requests to the
+//!   nodes.
+//! - [`error`] and `diagnosis`: why a payment stopped, and what the user can do.
+//! - [`alerts`] and [`unresolved`]: the outcomes of earlier payments.
+//! - [`list`]: matches the rows of a payment list with earlier payments.
+//! - [`draft`], [`fees`] and [`recipients`]: prepare and check a transaction before it is signed.
 
 pub mod alerts;
 mod diagnosis;

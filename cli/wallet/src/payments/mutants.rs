@@ -1,37 +1,48 @@
-//! Deliberately broken rules, which the model checker must catch. They exist only in this crate's tests.
+//! Defines mutants: deliberate bugs in the payment engine that the model checker must detect. They can be
+//! activated only in this crate's tests. The rule numbers refer to the list in the `engine` module.
 
-/// A way to break one rule of the payment engine.
+/// A deliberate bug in the payment engine, used to test that the model checker detects it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mutant {
-    /// Rule 1: another transaction frees the nonce before its block is settled.
+    /// Treats a payment as not made as soon as another transaction uses its nonce, although a reorganisation
+    /// could still undo that transaction. Breaks engine rule 1.
     UnsettledBlockFreesNonce,
-    /// Rule 1: a failed transaction is tried again before its block is settled.
+    /// Retries a failed payment with a new nonce, although a reorganisation could still make the original
+    /// succeed. Breaks engine rule 1.
     UnsettledFailureFreesNonce,
-    /// Rule 1: a payment expires although its nonce is used.
+    /// Declares a payment expired without checking that its nonce is unused, so the payment may in fact have
+    /// executed. Breaks engine rule 1.
     ExpiryIgnoresNonce,
-    /// Rule 1: a transaction is submitted without a record of its nonce.
+    /// Submits a transaction without first saving it in the payment journal. Breaks engine rule 1.
     SubmitWithoutRecord,
-    /// Rule 2: a rejection ends a payment under a committee.
+    /// Treats a rejected payment as not made, although a Byzantine validator could keep the transaction and
+    /// execute it later. Breaks engine rule 2.
     RejectionEndsPayment,
-    /// Rule 2: an equal request does not take over a rejected payment.
+    /// Creates a new payment when the user repeats a rejected one, instead of reusing the rejected payment
+    /// and its nonce. Breaks engine rule 2.
     NoTakeover,
-    /// Rule 2: gaps below a payment's nonce stay unfilled.
+    /// Leaves nonce gaps below a payment unfilled, so that the payment cannot execute. Breaks engine rule 2.
     NoGapFilling,
-    /// Rule 3: transactions have no salt.
+    /// Omits the random salt from transactions, so that two separate payments can have the same transaction
+    /// id. Breaks engine rule 3.
     NoSalt,
-    /// Rule 3: any equal transaction counts as the payment's own.
+    /// Counts a payment as made if any transaction with the same nonce, recipient, value and data succeeds,
+    /// even one signed elsewhere. Breaks engine rule 3.
     EqualTransactionIsOwn,
-    /// Rule 4: an unknown equal transaction frees the nonce.
+    /// Treats a payment as not made when an identical transaction signed elsewhere uses its nonce, although
+    /// that transaction may be a fee bump of the payment. Breaks engine rule 4.
     EqualTransactionFreesNonce,
-    /// Rule 5: only the first node's response to a submission counts.
+    /// Uses only the first node's response to a submitted transaction, and ignores the other nodes. Breaks
+    /// engine rule 5.
     FirstNodeDecides,
-    /// Rule 6: a node's explanation that the nonce is used is believed.
+    /// Abandons a payment when a node claims, without proof, that its nonce is already used. Breaks engine
+    /// rule 6.
     NodeIsBelieved,
 }
 
 #[cfg(test)]
 thread_local! {
-    /// The mutant that is active on this thread.
+    /// The deliberate bug that a test has enabled on this thread, if any.
     pub(super) static ACTIVE: std::cell::Cell<Option<Mutant>> = const { std::cell::Cell::new(None) };
 }
 

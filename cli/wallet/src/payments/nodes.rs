@@ -9,19 +9,21 @@ use synod_client::failure::{Exit, Failure};
 use synod_client::node::{CallError, Node};
 use synod_types::B256;
 
-/// How long the other nodes may take once one node has given a sufficient response.
+/// The time to keep waiting for slower nodes after the first usable response to a request that was sent to
+/// all nodes.
 const GRACE: Duration = Duration::from_millis(300);
 
-/// One node's response.
+/// One node's response to a request that was sent to all nodes.
 pub(super) struct Reply<T> {
-    /// The node's position in the list of nodes.
+    /// The index of the responding node in the wallet's list of nodes.
     pub(super) node: usize,
-    /// False for a late response to an earlier request.
+    /// True if this reply belongs to the current request, and false if it is a late reply to an earlier one.
     pub(super) is_current: bool,
     pub(super) result: Result<T, CallError>,
 }
 
-/// The nodes of a command. Each has at most one request of this kind outstanding.
+/// Sends a request to all of the wallet's nodes in parallel. A node is skipped while its previous request
+/// from this `Broadcast` is outstanding.
 pub(super) struct Broadcast<T> {
     peers: Vec<Arc<Peer>>,
     is_busy: Vec<bool>,
@@ -29,14 +31,15 @@ pub(super) struct Broadcast<T> {
     receiver: Receiver<(usize, Result<T, CallError>)>,
 }
 
-/// A node that must belong to the wallet's network.
+/// A connection to a node, whose genesis hash is checked against the wallet's network before first use.
 pub(super) struct Peer {
     pub(super) node: Node,
     genesis_hash: B256,
     is_verified: AtomicBool,
 }
 
-/// The nodes that payments go through. The first is `current`, whose network is known.
+/// Returns a `Peer` for each node that the wallet is configured to use. The currently connected node comes
+/// first, and needs no further check of its genesis hash.
 pub(super) fn peers(current: &Node, genesis_hash: B256) -> Vec<Arc<Peer>> {
     let peer = |node: Node| {
         let is_verified = AtomicBool::new(node.url() == current.url());
@@ -46,7 +49,9 @@ pub(super) fn peers(current: &Node, genesis_hash: B256) -> Vec<Arc<Peer>> {
 }
 
 impl Peer {
-    /// An Ethereum transaction is valid on any network with the same chain id, so no request goes to another network's node.
+    /// Returns the node's client, after checking once that the node has the wallet's genesis hash. An
+    /// Ethereum transaction is valid on any network with the same chain id, so it must never be sent to
+    /// another network's node.
     fn verified(&self) -> Result<&Node, CallError> {
         if !self.is_verified.load(Ordering::Relaxed) {
             let status = self.node.status().map_err(|error| match error {
@@ -116,7 +121,7 @@ impl<T: Send + 'static> Broadcast<T> {
         replies
     }
 
-    /// Whether each node has one of these replies.
+    /// Returns true if `replies` contains a reply from every node.
     pub(super) fn is_complete(&self, replies: &[Reply<T>]) -> bool {
         (0..self.peers.len()).all(|node| replies.iter().any(|reply| reply.node == node))
     }

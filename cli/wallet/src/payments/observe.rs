@@ -1,7 +1,7 @@
 //! Turns one node's responses into an [`Observation`] for the payment engine.
 //!
-//! Under a committee, only what the light client has proven goes into the observation's facts. This module draws no conclusion
-//! about any payment.
+//! On a committee network, used nonces and executed transactions are reported only once the light client has
+//! verified them. Deciding what they mean for a payment is left to the engine.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -19,25 +19,31 @@ use crate::session::has_committee;
 use crate::session::pages::{PAGE, Pages};
 use crate::tokens::effect;
 
-/// The size and the greatest number of the history pages in which a nonce is searched.
+/// The number of entries per page when searching an account's history for the transaction that used a nonce.
+/// At most `SEARCHED_PAGES` pages are read.
 const SEARCH_PAGE: u32 = 200;
 const SEARCHED_PAGES: usize = 500;
-/// How many transactions are fetched and proven at once.
+/// The maximum number of transactions that are fetched and verified in one batch.
 const GROUP: usize = 5_000;
-/// Up to this many transactions are looked up one by one, and their receipts are kept.
+/// The maximum number of transactions in a small lookup. A small lookup fetches the transactions by id
+/// instead of scanning the account's history, and keeps their receipts for display.
 const FEW: usize = 8;
-/// No mempool holds more transactions of one account.
+/// An upper bound on one account's pending transactions in any mempool. A node's claim to hold more is capped
+/// at this number.
 const MOST_PENDING: u64 = 100_000;
 
-/// An observation, with the details that only messages need.
+/// The result of querying one node about the paying account: the `Observation` for the payment engine, and
+/// further details for messages to the user.
 #[derive(Debug, Default)]
 pub(super) struct Report {
     pub(super) observation: Observation,
-    /// Some of the transactions that the observation has found in blocks.
+    /// The executed transactions that the query found, with their receipts. They are kept only for lookups of
+    /// at most `FEW` transactions.
     pub(super) receipts: Vec<Checked<TransactionStatusView>>,
-    /// Why a claim of the node is not proven.
+    /// The reason why part of the node's response could not be verified, if any.
     pub(super) unproven: Option<String>,
-    /// True if the node is isolated or has only just reconnected, so that none of its blocks counts as settled.
+    /// True if a proof-of-work node has no peers or has only just reconnected. It may be on a private fork,
+    /// so none of its blocks is treated as irreversible.
     pub(super) is_isolated: bool,
 }
 
@@ -47,12 +53,12 @@ struct Observer<'a> {
     query: &'a Query,
     account: AccountView,
     status: Option<StatusView>,
-    /// The used nonces whose transactions are not found yet.
+    /// The queried nonces that are used on the chain, but whose transactions have not been found yet.
     missing: BTreeSet<u64>,
     report: Report,
 }
 
-/// Queries one node.
+/// Queries one node for the nonces of `sender`, and for the transactions that used the nonces in `query`.
 pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Report, CallError> {
     loop {
         let url = node.url();
@@ -111,7 +117,8 @@ impl Observer<'_> {
         Ok(())
     }
 
-    /// Finds many coin transfers in the newest items of the account's history. The node then reads each block only once.
+    /// Looks for the wallet's plain coin transfers in the newest entries of the account's history. For many
+    /// transfers, this is cheaper than a lookup by id, because the node reads each block only once.
     fn skim_history(&mut self) -> Result<(), CallError> {
         let plain = self
             .missing
@@ -153,7 +160,8 @@ impl Observer<'_> {
         places.chunks(GROUP).try_for_each(|group| self.record(self.node.proven_at(group)?))
     }
 
-    /// Looks for unknown transactions with the missing nonces, from the account's newest transaction down.
+    /// Searches the account's history, newest first, for the transactions that used the nonces in
+    /// `self.missing`. This finds transactions that were signed outside this wallet.
     fn search_history(&mut self) -> Result<(), CallError> {
         let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
         for _ in 0..SEARCHED_PAGES {
@@ -172,7 +180,8 @@ impl Observer<'_> {
         Ok(())
     }
 
-    /// Adds those of `views` that are in blocks and have missing nonces.
+    /// Adds each executed transaction in `views` to the report, if its nonce is still being searched for.
+    /// Transactions that could not be verified are left out.
     fn record(&mut self, mut views: Vec<Checked<TransactionStatusView>>) -> Result<(), CallError> {
         if views.iter().any(|view| view.value.settled) && !self.can_settle()? {
             views.iter_mut().for_each(|view| view.value.settled = false);
@@ -232,7 +241,8 @@ impl Observer<'_> {
         Ok(())
     }
 
-    /// Reads the account in a settled block, if that may show that a transaction has expired.
+    /// Reads the account's nonce at an irreversible block, if a pending transaction may have expired. That
+    /// nonce can prove that the transaction was not executed before its expiry.
     fn read_settled_account(&mut self) -> Result<(), CallError> {
         let mut unused = self.query.nonces.range(self.account.nonce..);
         let may_have_expired =
@@ -268,7 +278,8 @@ impl Observer<'_> {
         Ok(())
     }
 
-    /// Reads which nonces are used or pending. Proofs are fetched only for claims that the journal does not explain.
+    /// Determines which of the account's nonces are used or pending. Proofs are fetched only if the node
+    /// reports nonces that the wallet's payment journal does not account for.
     fn read_nonces(&mut self) -> Result<(), CallError> {
         let AccountView { height, nonce, pending_nonce, .. } = self.account;
         self.report.observation.height = height;
@@ -294,7 +305,8 @@ impl Observer<'_> {
         })
     }
 
-    /// Verifies the account's pending transactions and its nonce. Returns false if there may be more transactions.
+    /// Fetches and verifies the account's pending transactions and its nonce. Returns false if the result may
+    /// be incomplete, because the node truncated its mempool listing or could not prove the nonce.
     fn read_mempool(&mut self) -> Result<bool, CallError> {
         // The mempool is read first, so that the account's proof covers what has left it.
         let mempool = self.node.pool(Some(self.sender))?;
@@ -329,7 +341,8 @@ impl Observer<'_> {
         Ok(Some(account))
     }
 
-    /// Whether the node's settled blocks count. An isolated node may be mining a branch that the network will drop.
+    /// Returns true if the wallet may believe this node when it reports a block as irreversible. An isolated
+    /// proof-of-work node is not believed, because it may be mining a branch that the network will drop.
     fn can_settle(&mut self) -> Result<bool, CallError> {
         if self.node.checks_answers() {
             return Ok(true);
@@ -343,7 +356,8 @@ impl Observer<'_> {
         Ok(self.status.insert(status))
     }
 
-    /// The account's own transactions on the next page of its history.
+    /// Reads the next page of the account's history, and returns the ids of the transactions that the account
+    /// sent. Returns `None` after the last page.
     fn sent_ids(&self, pages: &mut Pages<'_>) -> Result<Option<Vec<TransactionId>>, CallError> {
         let Some(page) = pages.next(SEARCH_PAGE)? else { return Ok(None) };
         let sent = page.items.iter().filter(|item| item.sender == Some(self.sender));

@@ -1,7 +1,9 @@
-//! Warns of recipients at which money gets lost.
+//! Warns about recipient addresses at which funds would probably be lost.
 //!
-//! People compare the ends of an address. So thieves make one with the same ends as a real recipient's, and plant it in
-//! the history. Only transactions that the account has signed count as its payments, since any token can report one.
+//! People often compare only the first and last digits of an address. In address poisoning, a thief creates
+//! an address that matches a real recipient in those digits, and plants it in the account's history. Any
+//! token contract can emit a fake transfer event, so only transactions that the account signed establish a
+//! known recipient.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -15,20 +17,24 @@ use super::list::RunPayment;
 use super::store::{Key, Store};
 use crate::session::pages::{PAGE, Pages};
 
-/// The sizes of the pages of the history that are searched. Most recipients are among the newest.
+/// The sizes of the successive pages of account history that are searched for earlier recipients. The first
+/// page is small, because most recipients appear in the newest entries.
 const SEARCHED: [u32; 3] = [50, PAGE - 50, PAGE];
-/// How many finished rows are loaded for each recipient and its look-alikes.
+/// The maximum number of earlier payments to load from the journal when checking one recipient for lookalike
+/// addresses.
 const NEWEST_ROWS: usize = 8;
 
-/// The addresses that an account has paid, each after its first and last four digits.
+/// The addresses that an account has paid before. They are sorted by their first and last four hex digits, so
+/// that lookalike addresses can be found.
 #[derive(Debug, Default)]
 pub struct Recipients(BTreeSet<([u8; 4], Address)>);
 
 impl Recipients {
-    /// Those of the account's lists, and of its newest history. The search ends when it has all that are `wanted`.
+    /// Collects the addresses that `sender` has paid before, from its recorded payment lists and its recent
+    /// history on the chain. The search stops early once all `wanted` addresses are found.
     ///
     /// # Errors
-    /// When the node does not answer.
+    /// Fails if the node cannot be reached.
     pub fn ask(node: &Node, sender: Address, store: &mut Store, wanted: &[Address]) -> Outcome<Self> {
         if store.has_index() {
             let keys: BTreeSet<_> = wanted.iter().map(|to| Key::recipient(*to)).collect();
@@ -66,7 +72,8 @@ impl Recipients {
         Ok(known)
     }
 
-    /// The warning for a payment of a token, or of the coin, to `to`.
+    /// Returns a warning if the recipient `to` is probably a mistake: the zero address, the token's own
+    /// contract, or a lookalike of an address that was paid before.
     pub fn warning(&self, token: Option<Address>, to: Address) -> Option<String> {
         if to.is_zero() {
             return Some("the recipient is the zero address, where money is lost".to_owned());

@@ -19,30 +19,34 @@ use crate::tokens::effect::Effect;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Slot {
     pub nonce: u64,
-    /// The payments that compete for the nonce. At most one of them executes.
+    /// The payments that were signed with this nonce, such as a payment and its cancellation. At most one of
+    /// them can execute.
     pub payments: Vec<Payment>,
-    /// The transactions of these payments, oldest first.
+    /// All transactions recorded for this nonce, including fee bumps, oldest first.
     pub attempts: Vec<Attempt>,
-    /// The transaction that used the nonce, which need not be one of the attempts.
+    /// The transaction that the chain executed with this nonce, if known. It may have been signed outside
+    /// this wallet.
     #[serde(default, skip_serializing_if = "is_default")]
     pub inclusion: Option<Inclusion>,
 }
 
-/// Identifies a payment by its slot and its position there.
+/// Identifies a payment in the journal by its nonce and its index among the payments with that nonce.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PaymentKey {
     pub nonce: u64,
     pub index: usize,
 }
 
-/// A request of the user that is bound to a nonce.
+/// The journal's record of a payment that the user requested. A payment always keeps the same nonce, but can
+/// have several transactions, such as fee bumps.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Payment {
     pub call: Call,
-    /// The other calls that were signed for the same purpose before, such as another amount for "send all".
+    /// Earlier versions of this payment that were signed with a different recipient, value or data. For
+    /// example, repeating a "send all" command changes the amount if the balance has changed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub earlier_calls: Vec<Call>,
-    /// The run or the reference that the payment belongs to.
+    /// The payment list or idempotency key under which the payment was made, if any.
     #[serde(default, skip_serializing_if = "is_default")]
     pub origin: Option<Origin>,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -54,24 +58,28 @@ pub struct Payment {
     pub reporting: Reporting,
     #[serde(default, skip_serializing_if = "is_default")]
     pub ending: Option<Ending>,
-    /// An equal transaction that, by the user's decision, is a separate payment.
+    /// The id of an identical transaction that was signed elsewhere and used this payment's nonce. Set when
+    /// the user declares that it was a separate payment, so this one is still owed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub disowned: Option<TransactionId>,
-    /// True once the user has asked to pay this row's list once more.
+    /// True if the user has asked to pay this list row again (`--again`). This payment then no longer causes
+    /// the row to be skipped as already paid.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_repeated: bool,
-    /// True if the payment was not made, and a later payment stands for the same row.
+    /// True if this payment did not succeed, and the same list row was retried as a later payment.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_superseded: bool,
-    /// True for a row that was pending under an earlier release, which did not record rejections.
+    /// True for a pending list payment that was imported from an older Synod release. Those releases did not
+    /// record rejections, so the nodes may have rejected the payment.
     #[serde(default, skip_serializing_if = "is_default")]
     pub may_be_rejected: bool,
-    /// True if the user has bumped or submitted the payment after its rejection. An equal request still takes it over.
+    /// True if the nodes rejected the payment, and the user then resubmitted it or raised its fee. As with
+    /// any rejected payment, a request for an identical payment reuses this one instead of paying twice.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_revived: bool,
 }
 
-/// What a transaction does. Two payments are equal if their calls are.
+/// A transaction's recipient, value and call data. Two payments count as equal if these three fields match.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Call {
     /// The recipient; `None` creates a contract.
@@ -82,63 +90,73 @@ pub struct Call {
     pub data: Bytes,
 }
 
-/// The run that a payment belongs to. A reference is a run with one row.
+/// Identifies the run (named execution of a payment list) and the row that a payment comes from. A single
+/// payment with an idempotency key is stored as a one-row run that is named after the key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Origin {
-    /// The name of the run.
+    /// The name of this execution of the payment list, or the idempotency key of a single payment.
     pub run: String,
-    /// A digest of the file's name and rows.
+    /// A digest of the payment list's file name and rows. Empty for a single payment.
     pub list: String,
-    /// The payment's row in the file.
+    /// The payment's row number in the payment list's file.
     pub row: Option<usize>,
-    /// When the command began.
+    /// The start time of the wallet command that created the payment.
     pub time: Option<UnixMillis>,
 }
 
-/// Identifies a request that cannot build the same call again once it has taken effect.
+/// Identifies a payment by the command that requested it, so that a repeated command is recognised even if it
+/// would build a different transaction. For example, "send all" computes a different amount once the first
+/// transaction has executed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Purpose {
-    /// The command's arguments, in a fixed form.
+    /// The arguments of the command that requested the payment, in a canonical form for comparison.
     pub request: String,
-    /// A description of the transaction.
+    /// A human-readable description of what the transaction does.
     pub action: String,
 }
 
-/// Whether the user has seen a payment's result, and which request resumes the payment until then.
+/// Tracks whether the user has been shown a payment's result. This determines whether a repeated command
+/// resumes the payment or makes a new one.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reporting {
-    /// Only the payment's run or reference resumes it.
+    /// The payment is resumed only through its payment list or its idempotency key, and not by a plain
+    /// request for an identical payment.
     #[default]
     ByName,
-    /// An equal request without a reference resumes the payment.
+    /// The user has not seen the payment's result yet. A request for an identical payment, without an
+    /// idempotency key, resumes this one.
     Awaited,
-    /// The first releases did not record reports. Their payments count as reported once they are in a block.
+    /// The payment was imported from an older release that did not record whether the user saw the result. A
+    /// repeated command resumes the payment only until it is in a block.
     AwaitedWhilePending,
-    /// A command has reported the payment.
+    /// A wallet command has shown the payment's result to the user.
     Reported,
 }
 
-/// How a payment ended without a known transaction for its nonce.
+/// The reason why the wallet closed a payment without seeing which transaction, if any, used its nonce.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
-    /// All its transactions expired while the nonce was unused.
+    /// All transactions signed for the payment expired while its nonce was still unused.
     Expired,
-    /// The user, or the user's own nodes under proof of work, ruled the payment out.
+    /// The wallet has given up the payment, and does not submit it again. For example, the user declared it
+    /// unpaid, or the user's trusted proof-of-work nodes rejected it.
     Withdrawn,
-    /// The nonce is used in a pruned block, and the payment counts as made.
+    /// The payment is assumed to have been made: its nonce is used, but the block that would prove it has
+    /// been pruned.
     AssumedPaid,
 }
 
 /// A transaction that was signed for a payment.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Attempt {
-    /// The payment's position in the slot.
+    /// The index in `Slot::payments` of the payment for which this transaction was signed.
     pub payment: usize,
     pub id: TransactionId,
     pub fees: Fees,
-    /// The signed bytes, if any later command should submit them again. A row has none, because it may be deleted from its list.
+    /// The signed transaction's bytes, kept so that later commands can resubmit it. They are not kept for a
+    /// row of a payment list, because the user may delete the row and then no longer wants it paid.
     #[serde(default, skip_serializing_if = "is_default")]
     pub raw: Option<Bytes>,
     /// True if the nodes rejected the transaction. It can still execute, because a node may have kept the bytes.
@@ -146,11 +164,11 @@ pub struct Attempt {
     pub is_rejected: bool,
 }
 
-/// A transaction in a block.
+/// The journal's record of an executed transaction: its block, fee and result.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Inclusion {
     pub id: TransactionId,
-    /// The digest of the transaction's call.
+    /// A hash of the transaction's recipient, value and call data.
     pub call: B256,
     pub height: Height,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -160,40 +178,48 @@ pub struct Inclusion {
     #[serde(default, skip_serializing_if = "is_default")]
     pub gas_used: Option<u64>,
     pub succeeded: bool,
-    /// True if the block is final, or settled under proof of work.
+    /// True if the transaction's block is irreversible: certified by the committee or, under proof of work,
+    /// buried deeply enough.
     pub settled: bool,
-    /// What a token transfer moved.
+    /// For a token transfer, whether tokens reached the recipient, and how many.
     #[serde(default, skip_serializing_if = "is_default")]
     pub effect: Option<Effect>,
-    /// True if a certificate has proven the transaction and its receipt.
+    /// True if the light client has verified the transaction and its receipt against a finality certificate.
     pub checked: bool,
 }
 
 /// The status of a payment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Status {
-    /// No transaction can make the payment: none was signed, or there is proof that none can execute.
+    /// The payment was not made and is not pending. Either no transaction was signed for it, or its
+    /// transactions provably cannot execute.
     Unpaid,
-    /// A block may still execute the payment.
+    /// The payment is signed, and may still be included in a block.
     Pending,
-    /// The payment's own transaction succeeded.
+    /// A transaction that was signed for this payment was executed successfully.
     Paid(Inclusion),
-    /// The payment's own transaction failed in its block.
+    /// The payment's transaction was included in a block, but its execution failed.
     Failed(Inclusion),
-    /// The transaction succeeded, and the token moved nothing. It is not tried again.
+    /// The transaction succeeded, but the token contract transferred no tokens. The wallet does not retry the
+    /// payment.
     Unmoved(Inclusion),
-    /// The transaction succeeded, and nothing shows whether the tokens arrived. It is not tried again.
+    /// The transaction succeeded, but the wallet cannot tell whether the recipient received the tokens. The
+    /// wallet does not retry the payment.
     Unclear(Inclusion),
-    /// An unknown transaction with an equal call used the nonce. It is either a fee bump or a separate payment.
+    /// The payment's nonce was used by a transaction that has the same recipient, value and data, but was
+    /// signed elsewhere. The wallet cannot tell whether that was a fee bump of this payment or a separate
+    /// payment.
     Ambiguous(Inclusion),
-    /// The nonce is used, and no node shows by which transaction.
+    /// The payment's nonce has been used, but no node returns the transaction that used it, for example
+    /// because the block was pruned.
     Unknown,
-    /// As [`Ending::AssumedPaid`].
+    /// The payment is assumed to have been made: its nonce is used, but no node has the block that would
+    /// prove it.
     AssumedPaid,
 }
 
 impl Slot {
-    /// The status of the payment at `index`.
+    /// Derives the status of the payment at `index` from the transaction that used its nonce, if any.
     pub fn status(&self, index: usize) -> Status {
         let payment = &self.payments[index];
         let Some(inclusion) = self.inclusion else {
@@ -232,12 +258,14 @@ impl Slot {
         }
     }
 
-    /// Whether the payment at `index` still needs the attention of the engine or of the user.
+    /// Returns true if the outcome of the payment at `index` is still undetermined, or must still be shown to
+    /// the user.
     pub fn is_unresolved(&self, index: usize) -> bool {
         let payment = &self.payments[index];
         match self.status(index) {
             Status::Unpaid => false,
-            // The user takes this payment for unmade, and may have retried it. A late report of its failure would mislead.
+            // The user saw a rejection, and may have retried the payment since. A late report of its failure
+            // would be misleading.
             Status::Failed(own) if own.settled && self.is_rejected(index) => false,
             Status::AssumedPaid => payment.reporting == Reporting::Awaited,
             Status::Pending | Status::Unknown => true,
@@ -246,63 +274,71 @@ impl Slot {
         }
     }
 
-    /// Whether every command must load the slot: a payment is unresolved, or the block can still be replaced.
+    /// Returns true if the wallet must keep tracking this nonce: one of its payments is unresolved, or a
+    /// reorganisation could still undo its transaction. Such records are loaded whenever the journal is
+    /// opened.
     pub fn is_open(&self) -> bool {
         let is_unsettled = self.inclusion.is_some_and(|inclusion| !inclusion.settled);
         is_unsettled || (0..self.payments.len()).any(|index| self.is_unresolved(index))
     }
 
-    /// Whether a rejection is the last result that the user has seen for the payment at `index`.
+    /// Returns true if the last result that the user saw for the payment at `index` was a rejection by the
+    /// nodes.
     pub fn is_rejected(&self, index: usize) -> bool {
         let payment = &self.payments[index];
         let was_rejected = payment.is_revived || self.attempts_of(index).all(|attempt| attempt.is_rejected);
         was_rejected && payment.reporting != Reporting::Reported
     }
 
-    /// The transaction that the wallet wants to execute: the newest one that was not rejected.
+    /// Returns the transaction that the wallet currently wants executed with this nonce: the newest one that
+    /// was neither rejected nor given up.
     pub fn offer(&self) -> Option<&Attempt> {
         self.attempts
             .iter()
             .rfind(|attempt| !attempt.is_rejected && self.payments[attempt.payment].ending.is_none())
     }
 
-    /// The transactions of the payment at `index`, oldest first.
+    /// Returns the transactions signed for the payment at `index`, including fee bumps, oldest first.
     pub fn attempts_of(&self, index: usize) -> impl DoubleEndedIterator<Item = &Attempt> {
         self.attempts.iter().filter(move |attempt| attempt.payment == index)
     }
 
-    /// The newest transaction of the payment at `index`, preferring one that was not rejected.
+    /// Returns the newest transaction signed for the payment at `index`, preferring one that the nodes have
+    /// not rejected.
     pub fn latest_attempt(&self, index: usize) -> &Attempt {
         self.attempts_of(index)
             .max_by_key(|attempt| !attempt.is_rejected)
             .expect("a payment has a transaction")
     }
 
-    /// The attempt with this transaction id.
+    /// Finds the transaction `id` among those recorded for this nonce.
     pub fn attempt_with_id(&self, id: TransactionId) -> Option<&Attempt> {
         self.attempts.iter().rfind(|attempt| attempt.id == id)
     }
 
-    /// The keys of the slot's payments.
+    /// Returns the journal keys of all payments that use this nonce.
     pub fn keys(&self) -> impl DoubleEndedIterator<Item = PaymentKey> + use<> {
         let nonce = self.nonce;
         (0..self.payments.len()).map(move |index| PaymentKey { nonce, index })
     }
 
-    /// Whether every attempt has a payment, and every payment an attempt. The other methods rely on this.
+    /// Returns true if every recorded transaction belongs to an existing payment, and every payment has at
+    /// least one transaction. The other methods of `Slot` rely on this invariant.
     pub(super) fn is_consistent(&self) -> bool {
         self.attempts.iter().all(|attempt| attempt.payment < self.payments.len())
             && (0..self.payments.len()).all(|index| self.attempts_of(index).next().is_some())
     }
 
-    /// Adds a payment. The caller must add its first attempt.
+    /// Adds a payment for this nonce. Every payment needs at least one transaction, so the caller must then
+    /// call `add_attempt`.
     pub(super) fn add_payment(&mut self, payment: Payment) -> PaymentKey {
         self.payments.reserve_exact(1);
         self.payments.push(payment);
         PaymentKey { nonce: self.nonce, index: self.payments.len() - 1 }
     }
 
-    /// Makes `attempt` the newest transaction of the slot.
+    /// Records `attempt` as the newest transaction for this nonce, replacing any earlier record of the same
+    /// attempt.
     pub(super) fn add_attempt(&mut self, attempt: Attempt) {
         self.attempts.retain(|known| known.id != attempt.id || known.payment != attempt.payment);
         self.attempts.reserve_exact(1);
@@ -311,12 +347,14 @@ impl Slot {
 }
 
 impl Payment {
-    /// Whether no request can ask for this payment any more: it was reported, and has neither a run nor a reference.
+    /// Returns true if no later command will ask for this payment's result. That is the case once the user
+    /// has seen the result, unless the payment comes from a list or has an idempotency key.
     pub fn is_forgotten(&self) -> bool {
         self.origin.is_none() && self.reporting != Reporting::Awaited
     }
 
-    /// Whether both payments have the same call or the same purpose.
+    /// Returns true if two payments count as duplicates: they have the same recipient, value and data, or
+    /// were requested with the same command arguments.
     pub fn is_equal_to(&self, other: &Self) -> bool {
         match (&self.purpose, &other.purpose) {
             (Some(own), Some(theirs)) if own.request == theirs.request => true,
@@ -324,21 +362,22 @@ impl Payment {
         }
     }
 
-    /// Whether the payment belongs to the run with this name. Letter case does not count.
+    /// Returns true if the payment belongs to the run (named execution of a payment list) called `name`,
+    /// ignoring case.
     pub fn is_in_run(&self, name: &str) -> bool {
         self.origin.as_ref().is_some_and(|origin| is_same_name(&origin.run, name))
     }
 }
 
 impl Origin {
-    /// Whether the payment is a single one with a reference, which no list takes for one of its rows.
+    /// Returns true for a single payment with an idempotency key, as opposed to a row of a payment list.
     pub fn is_single(&self) -> bool {
         self.list.is_empty() && self.row.is_some()
     }
 }
 
 impl Call {
-    /// A call that only uses up a nonce.
+    /// Builds a transfer with no value and no data, whose only purpose is to use up a nonce.
     pub fn empty(to: Address) -> Self {
         Self { to: Some(to), ..Self::default() }
     }
@@ -359,7 +398,7 @@ impl Call {
         ])
     }
 
-    /// The coins or tokens that the call transfers; `None` for any other call of a contract.
+    /// Decodes the call as a plain coin transfer or an ERC-20 `transfer`. Returns `None` for any other call.
     pub fn transfer(&self) -> Option<Transfer> {
         let to = self.to?;
         if self.data.is_empty() {
@@ -369,7 +408,8 @@ impl Call {
         Some(Transfer { token: Some(to), to: holder, amount })
     }
 
-    /// As [`Self::transfer`], but any other call counts as a transfer of its value to the contract.
+    /// Returns the asset, recipient and amount that the call sends. A contract call other than an ERC-20
+    /// `transfer` counts as sending its coin value to the contract.
     pub fn amount_sent(&self) -> Transfer {
         self.transfer().unwrap_or(Transfer {
             token: None,
@@ -378,7 +418,7 @@ impl Call {
         })
     }
 
-    /// The change of the committee that the call carries.
+    /// Decodes the call as a signed change to the validator committee. Returns `None` for any other call.
     pub fn committee_change(&self) -> Option<SignedChange> {
         if self.to != Some(COMMITTEE_ADDRESS) {
             return None;
@@ -395,12 +435,13 @@ impl From<Transfer> for Call {
 }
 
 impl Inclusion {
-    /// What the recipient of a token transfer received.
+    /// Returns the amount that the recipient of a token transfer received, if tokens are known to have
+    /// arrived.
     pub fn arrived(self) -> Option<U256> {
         if let Some(Effect::Arrived(amount)) = self.effect { Some(amount) } else { None }
     }
 
-    /// The status of the payment that owns this transaction.
+    /// Converts this transaction's execution result into the status of the payment for which it was signed.
     fn status(self) -> Status {
         match self.effect {
             _ if !self.succeeded => Status::Failed(self),
@@ -412,7 +453,8 @@ impl Inclusion {
 }
 
 impl Status {
-    /// The payment's own transaction, if a block holds it.
+    /// Returns the block and execution result of the payment's transaction, if it has been included in a
+    /// block.
     pub fn inclusion(self) -> Option<Inclusion> {
         match self {
             Self::Paid(own) | Self::Failed(own) | Self::Unmoved(own) | Self::Unclear(own) => Some(own),
@@ -420,12 +462,13 @@ impl Status {
         }
     }
 
-    /// Whether the payment counts as made.
+    /// Returns true if the payment succeeded, or is assumed to have succeeded.
     pub fn is_paid(self) -> bool {
         matches!(self, Self::Paid(_) | Self::AssumedPaid)
     }
 
-    /// Whether the request behind the payment may get another nonce.
+    /// Returns true if the payment definitely did not succeed and never will, so that it is safe to retry
+    /// with a new nonce.
     pub fn allows_retry(self) -> bool {
         match self {
             Self::Unpaid => true,
@@ -434,7 +477,7 @@ impl Status {
         }
     }
 
-    /// The status as the results of a list name it.
+    /// Returns the label for this status in a payment list's results, such as `paid` or `failed`.
     pub fn word(self) -> &'static str {
         match self {
             Self::Unpaid => "unpaid",
@@ -448,7 +491,7 @@ impl Status {
     }
 }
 
-/// Whether two names mean the same run. Letter case does not count.
+/// Compares two names of payment batches (runs), ignoring case.
 pub fn is_same_name(one: &str, other: &str) -> bool {
     one == other || one.to_lowercase() == other.to_lowercase()
 }

@@ -1,4 +1,4 @@
-//! Turns keys and real transactions into the forms that the payment engine takes.
+//! Signs and verifies transactions, and converts them to the payment engine's types.
 
 use synod_client::failure::{Failure, Outcome};
 use synod_files::keyfile::AccountKey;
@@ -19,7 +19,8 @@ pub(super) struct KeySigner<'a> {
 }
 
 impl<'a> KeySigner<'a> {
-    /// Fails if the key cannot sign transactions with these fees.
+    /// Creates a signer. Fails if `fees` sets an expiry height and `key` is an Ethereum key, because Ethereum
+    /// transactions cannot expire.
     pub(super) fn new(key: &'a AccountKey, network: &'a Network, fees: &Fees) -> Outcome<Self> {
         if matches!(key, AccountKey::Ethereum(_)) && fees.valid_until.is_some() {
             return Err(no_expiry());
@@ -35,10 +36,10 @@ impl Sign for KeySigner<'_> {
     }
 }
 
-/// Signs a transaction exactly as it is.
+/// Signs a transaction without changing any of its fields.
 ///
 /// # Errors
-/// When the transaction has an expiry and the key belongs to an Ethereum account.
+/// Fails if the transaction has an expiry height and the key belongs to an Ethereum account.
 pub fn sign(unsigned: Unsigned, network: &Network, key: &AccountKey) -> Outcome<Signed> {
     let nonce = unsigned.nonce;
     let call = unsigned.call();
@@ -53,10 +54,11 @@ pub fn sign(unsigned: Unsigned, network: &Network, key: &AccountKey) -> Outcome<
     })
 }
 
-/// Verifies a transaction that was signed elsewhere, and returns it with its content.
+/// Verifies a transaction that was signed outside this wallet, and returns it together with its decoded
+/// fields.
 ///
 /// # Errors
-/// When the bytes are not a transaction that is signed for `network`.
+/// Fails if `raw` is not a validly signed transaction for `network`, or if it has EIP-7702 authorisations.
 pub fn verify(raw: &[u8], network: &Network) -> Outcome<(Signed, Unsigned)> {
     let invalid = |error: &dyn std::fmt::Display| Failure::failed("malformed", error.to_string());
     let transaction = Transaction::from_bytes(raw).map_err(|error| invalid(&error))?;

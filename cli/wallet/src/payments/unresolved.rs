@@ -8,15 +8,15 @@ use super::journal::{Decision, Journal};
 use super::payer::Payer;
 use super::record::{Ending, PaymentKey, Status};
 
-/// A payment that has no outcome yet, or whose outcome nobody has seen.
+/// A payment whose outcome is undetermined, or has not yet been shown to the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct UnresolvedPayment {
-    /// The payment's transaction.
+    /// The id of the payment's transaction.
     pub id: TransactionId,
-    /// The nonce that the payment is bound to.
+    /// The account nonce with which the payment was signed.
     pub nonce: u64,
-    /// The payment's reference, or the name of its run.
+    /// The payment's idempotency key or, for a row of a payment list, the name of its batch (run).
     pub reference: Option<String>,
     /// The recipient, or the contract that is called; `None` for the creation of a contract.
     pub to: Option<Address>,
@@ -28,7 +28,8 @@ pub struct UnresolvedPayment {
     pub created_at: UnixMillis,
     /// Why the payment is unresolved.
     pub state: PaymentState,
-    /// The equal transaction that has used the nonce of an ambiguous payment.
+    /// For an ambiguous payment, the transaction that used its nonce. That transaction has the same
+    /// recipient, value and data, but was signed outside this wallet.
     pub other: Option<TransactionId>,
 }
 
@@ -37,20 +38,24 @@ pub struct UnresolvedPayment {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum PaymentState {
-    /// A block may still execute the payment.
+    /// The payment is signed, and may still be included in a block.
     Pending,
-    /// The nodes rejected the payment, but one of them may have kept the transaction.
+    /// The nodes rejected the payment. It may still be executed, because a node may have kept the signed
+    /// transaction.
     Rejected,
-    /// An equal transaction that was signed elsewhere has used the nonce.
+    /// The payment's nonce was used by a transaction that has the same recipient, value and data, but was
+    /// signed outside this wallet. The user must decide whether it counts as this payment.
     Ambiguous,
-    /// The nonce is used, and no node shows by which transaction.
+    /// The payment's nonce has been used, but no node returns the transaction that used it, for example
+    /// because the block was pruned.
     Unknown,
-    /// The payment's transaction is in a block, and no command has shown the receipt.
+    /// The payment's transaction is in a block, but the user has not been shown the receipt yet.
     Unreported,
 }
 
 impl Payer<'_> {
-    /// The account's unresolved payments, by nonce, after a look at the chain.
+    /// Updates the payment journal from the chain, and returns the payments whose outcome is undetermined or
+    /// has not been shown to the user, in nonce order.
     pub fn unresolved(&mut self) -> Outcome<Vec<UnresolvedPayment>> {
         self.synchronise()?;
         let journal = self.journal();
@@ -59,7 +64,8 @@ impl Payer<'_> {
         Ok(journal.unresolved().filter(|key| !is_filler(key)).map(|key| describe(journal, key)).collect())
     }
 
-    /// Records a decision about the payment with the transaction `id`. Returns the payment as it was before.
+    /// Records the user's decision on whether the payment with transaction `id` was made. Returns the
+    /// payment's state from before the decision.
     pub fn resolve(&mut self, id: TransactionId, decision: Decision) -> Outcome<UnresolvedPayment> {
         self.synchronise()?;
         let key = find(self.journal(), id).ok_or_else(|| not_found(id))?;
@@ -79,14 +85,15 @@ impl Payer<'_> {
     }
 }
 
-/// The payment that owns a transaction, or that the transaction makes ambiguous.
+/// Finds the payment for which the transaction `id` was signed. Failing that, finds the payment whose nonce
+/// was used by `id`, an identical transaction signed elsewhere.
 fn find(journal: &Journal, id: TransactionId) -> Option<PaymentKey> {
     let is_ambiguous =
         |key: &PaymentKey| matches!(journal.status(*key), Status::Ambiguous(other) if other.id == id);
     journal.find(id).or_else(|| journal.unresolved().find(is_ambiguous))
 }
 
-/// The failure for a transaction that belongs to no unresolved payment.
+/// Builds the error for a transaction id that matches none of the wallet's unresolved payments.
 pub fn not_found(id: TransactionId) -> Failure {
     Failure::failed(
         "unknown_transaction",

@@ -11,7 +11,8 @@ use synod_types::Height;
 
 use crate::session::Session;
 
-/// The maximum number of blocks scanned from each end of the range of unsettled blocks.
+/// The maximum number of blocks scanned when looking for an account's oldest immature mining reward, and
+/// again for its newest.
 const SEARCHED: usize = 128;
 
 /// The heights at which an account's immature mining rewards become spendable.

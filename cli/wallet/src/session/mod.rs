@@ -21,8 +21,8 @@ use crate::text::shown;
 /// The age of a node's latest block above which the wallet checks whether the node lags behind the committee.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A connection to a node of the wallet's pinned network, with the context that commands need on that
-/// network.
+/// A connection to a node of the network that the wallet is tied to, with the node's status and the wallet's
+/// account names for that network.
 #[derive(Debug)]
 pub struct Session {
     /// The RPC client for the connected node.
@@ -35,8 +35,8 @@ pub struct Session {
     pub names: Names,
     /// The time budget for read-only calls to untrusted token contracts.
     pub questions: QueryBudget,
-    /// The directory that records each token's decimals at first use. `None` if the node is trusted without
-    /// checks.
+    /// The directory in which the wallet saves each token's number of decimals at first use, so that a node
+    /// cannot misreport it later. `None` if the node is trusted without checks.
     pub decimals: Option<PathBuf>,
 }
 
@@ -75,10 +75,11 @@ impl Session {
         ))
     }
 
-    /// Returns a height above the node's tip that more than `f` members report, so at least one honest member
-    /// has it.
+    /// Detects that the node lags behind the committee. Returns a greater height that more than `f`
+    /// validators report, where `f` is the number of tolerated faults, so at least one honest validator has
+    /// reached it.
     ///
-    /// The check runs only if the node's tip is old, because some member is always ahead while blocks are
+    /// The check runs only if the node's tip is old, because some validator is always ahead while blocks are
     /// arriving.
     fn members_ahead(&self) -> Option<Height> {
         let age = Duration::from_millis(self.status.clock.0.saturating_sub(self.status.head.time.0));

@@ -18,14 +18,16 @@ use synod_types::{Address, Bytes};
 use crate::session::Session;
 use crate::text::count;
 
-/// The reduced gas limit for a read-only call to an unnamed token. A typical token behind a proxy needs about
-/// half of it.
+/// The reduced gas limit for a read-only call to a token that the user has not saved in the wallet. A typical
+/// token behind a proxy needs about half of this gas.
 const ORDINARY_GAS: u64 = 60_000;
-/// The total time spent on expensive token calls after which unnamed tokens are limited to `ORDINARY_GAS`.
+/// Once a command has spent this long on expensive read-only token calls, calls to tokens that the user has
+/// not saved in the wallet are limited to `ORDINARY_GAS`.
 const GENEROUS: Duration = Duration::from_secs(3);
-/// The total time spent on expensive token calls after which unnamed tokens are skipped.
+/// Once a command has spent this long on expensive read-only token calls, it stops querying tokens that the
+/// user has not saved in the wallet.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The maximum number of skipped tokens that the warning lists by address.
+/// The maximum number of addresses listed in the warning about tokens that could not be queried.
 const LISTED: usize = 5;
 
 /// One command's time budget for read-only calls to token contracts.
@@ -35,7 +37,8 @@ pub struct QueryBudget(Mutex<Used>);
 #[derive(Debug, Default)]
 struct Used {
     time: Duration,
-    /// The tokens whose calls ran out of gas or were skipped.
+    /// The tokens whose balance or metadata may be missing from the output. A read-only call to each of them
+    /// ran out of gas, or was skipped because the time budget was used up.
     left_out: BTreeSet<Address>,
 }
 
@@ -83,19 +86,21 @@ pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcom
     Ok(outputs)
 }
 
-/// Returns true if `gas` is at least three quarters of `limit`. A proxy retains some gas when the contract
-/// behind it runs out, so an exact comparison would miss that case.
+/// Returns true if a call used at least three quarters of its gas `limit`, which is treated as running out of
+/// gas. An exact comparison would miss proxies, which retain some gas when the contract behind them runs out.
 fn is_nearly(gas: u64, limit: u64) -> bool {
     gas >= limit - limit / 4
 }
 
 impl QueryBudget {
-    /// Returns the number of tokens that were skipped or ran out of gas.
+    /// Returns the number of tokens whose balance or metadata could not be read within the gas and time
+    /// limits.
     pub fn left_out(&self) -> usize {
         self.used().left_out.len()
     }
 
-    /// Returns a warning that lists the tokens that were skipped or ran out of gas, if any.
+    /// Returns a warning that lists the tokens whose balance or metadata could not be read within the gas and
+    /// time limits, if any.
     pub fn warning(&self) -> Option<String> {
         let tokens = &self.used().left_out;
         let listed = Vec::from_iter(tokens.iter().take(LISTED).map(format_address)).join(", ");

@@ -67,9 +67,11 @@ impl<'a> Blocks<'a> {
         Ok(first)
     }
 
-    /// Lowers `first`, a result of `first_from`, to the base if the base's timestamp is also at least
-    /// `millis`. This is a separate step because a pruned node reports that timestamp only on the last
-    /// history page.
+    /// Extends a search by timestamp to `self.base`, the node's last pruned block. Returns `self.base` if it
+    /// directly precedes `first` and its timestamp is also at least `millis`; otherwise returns `first`.
+    ///
+    /// This step is separate from `first_from`, because a pruned node reports that block's timestamp only on
+    /// the last history page.
     pub(super) fn or_base(&mut self, first: u64, millis: i64) -> Outcome<u64> {
         let is_earlier =
             first - 1 == self.base && (millis == i64::MIN || self.has_reached(self.base, millis)?);

@@ -35,8 +35,8 @@ pub const OF_AN_EARLIER_RELEASE: &str = "this node runs an earlier release, so t
      the genesis, and tokens";
 const HEADER: [&str; 11] =
     ["time", "block", "id", "kind", "address", "name", "asset", "amount", "fee", "balance", "note"];
-/// The number of attempts to read a history that adds up to the balance. A reorganisation during a read can
-/// break the sum.
+/// The maximum number of times that an account's history is read for one statement. The read is repeated if
+/// the entries do not add up to the balance, which a concurrent chain reorganisation can cause.
 const ATTEMPTS: usize = 2;
 
 /// An account's complete history, with running SYN balances.
@@ -177,8 +177,9 @@ impl Counted<'_> {
         Ok(rows)
     }
 
-    /// Returns the timestamp of a row. Opening and closing rows use the period's bounds, but a period that
-    /// has not ended closes at the time of the chain tip.
+    /// Returns the timestamp of a row in the account statement. The opening and closing balances are dated at
+    /// the start and end of `period`. If the period has not ended yet, the closing balance gets the time of
+    /// the newest block.
     fn time(&mut self, book: &Book<'_>, row: &Row, period: &Period) -> Outcome<UnixMillis> {
         let is_over =
             self.span.heights.end <= self.blocks.tip || period.end <= date::millis(book.session.status.clock);
@@ -272,8 +273,8 @@ fn kind(item: &HistoryItem) -> &'static str {
     }
 }
 
-/// Formats the asset column, such as `SYN`, `gold (GLD)`, `0x… (GLD)` or `cats #7`. A token's symbol is
-/// untrusted, so it never starts the cell.
+/// Formats a statement's asset column, such as `SYN`, `gold (GLD)`, `0x… (GLD)` or `cats #7`. Any token can
+/// claim any symbol, so the cell starts with the token's saved name or its address.
 fn asset(token: Option<&Token>, nft: Option<U256>) -> String {
     let Some(Token { contract, symbol, .. }) = token else { return "SYN".to_owned() };
     match nft {

@@ -91,8 +91,8 @@ impl Span {
         [self.heights.start, self.heights.end].map(|height| (height > self.base).then(|| height - 1))
     }
 
-    /// Returns the balance before the node's oldest block: zero before the genesis, and unknown on a pruned
-    /// node.
+    /// Returns the balance to assume before the node's history begins. It is zero if the history starts at
+    /// the genesis, and `None` (unknown) if the node has pruned blocks.
     pub(super) fn before_base(&self) -> Option<U256> {
         (self.base == 0).then_some(U256::ZERO)
     }

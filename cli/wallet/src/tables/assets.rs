@@ -22,8 +22,9 @@ use crate::tokens::Token;
 /// The maximum number of distinct cell values that are looked up as tokens. Each lookup costs a request to
 /// the node.
 const MOST_TOKENS: usize = 1_000;
-/// The lookup limit for addresses in ignored columns. A column with more distinct addresses is assumed not to
-/// list tokens.
+/// The maximum number of token lookups for addresses in a payment list's unrecognised columns. Such addresses
+/// are checked in case they name a different token from the one being paid. A column with more distinct
+/// addresses is assumed not to list tokens.
 const MOST_SUSPECTS: usize = 50;
 const ONE_ASSET: &str = "all cells of a row, and --token if it is given, must name the same asset";
 const RENAME: &str =
@@ -51,7 +52,8 @@ struct Named {
 pub(super) struct Amount {
     pub(super) token: Option<Address>,
     pub(super) number: Number,
-    /// True if the asset was specified explicitly instead of assumed.
+    /// True if the payment list or `--token` names this amount's asset explicitly, and false if SYN was
+    /// assumed.
     pub(super) is_stated: bool,
 }
 
@@ -232,7 +234,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Returns true if a note or an ignored cell names an asset or unit that differs from that of `amount`.
+    /// Returns true if `cell`, from a note or an unrecognised column, names a different asset or unit from
+    /// the one in which the row's `amount` would be paid.
     fn contradicts(&self, cell: &str, role: Role, amount: &Amount, units: &Units) -> bool {
         if let Some(places) = units.places(cell) {
             return places != amount.number.places();

@@ -35,12 +35,12 @@ pub(super) struct Layout {
     pub(super) to: usize,
     pub(super) amount: usize,
     pub(super) note: Option<usize>,
-    /// The role of each column, where it is known.
+    /// The meaning of each column of the payment list, such as note or token address, where it is known.
     roles: Vec<Role>,
     /// The units named in the amount column's title, as in `Amount (gwei)`.
     pub(super) units: Vec<String>,
-    /// True if the column after the amount holds row numbers, which must not be mistaken for the digits after
-    /// a decimal comma.
+    /// True if the column after the amount holds row numbers. In that case, `12,5` in a comma-separated file
+    /// is the amount 12 in row 5, and not 12.5 written with a decimal comma.
     pub(super) has_row_numbers: bool,
 }
 
@@ -72,8 +72,9 @@ impl Layout {
             && self.header.as_ref().is_some_and(|header| Titles::of(header) == Titles::of(row))
     }
 
-    /// Returns true if `row` is a caption or a comment. A row with a recipient and a number never qualifies,
-    /// whatever separates them.
+    /// Returns true if `row` is a caption or a comment, which the parser skips. A row that contains a
+    /// recipient and a number is never skipped, even if it uses a different separator, because it may be a
+    /// payment.
     pub(super) fn is_remark(&self, row: &Record, reader: &Reader<'_>) -> bool {
         let first = row.cell(0);
         let is_comment = (first.starts_with("# ") || first.starts_with("```")) && row.filled_width() == 1;
@@ -234,8 +235,11 @@ pub(super) fn no_rows() -> Failure {
     )
 }
 
-/// Returns true if the column after the amount holds row numbers. It must have an integer in every row. In
-/// addition, either those integers count up, or some amount has a decimal point.
+/// Returns true if the column after the amount holds row numbers, and not the fractions of amounts that were
+/// split at a decimal comma.
+///
+/// The column must have an integer in every row. In addition, either those integers count up, or some amount
+/// has a decimal point.
 fn numbers_rows(header: &Record, rows: &[Record], amount: usize) -> bool {
     let number =
         |row: &Record| row.cell(amount + 1).parse::<u32>().ok().filter(|_| row.width() == header.width());

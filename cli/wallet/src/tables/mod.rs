@@ -66,7 +66,8 @@ pub struct Table {
     pub rows: Vec<Row>,
     /// The errors in the rows that could not be parsed.
     pub faults: Faults,
-    /// A warning about the first amount that the author may have meant differently.
+    /// A warning about the first amount in the table that may have been misread, for example because a
+    /// spreadsheet rounded it or a decimal comma split it.
     pub doubt: Option<String>,
     /// Descriptions of the columns and caption rows that were ignored, such as `column "invoice"` or `rows
     /// 1-2`.
@@ -310,8 +311,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Returns true if an amount in a space-separated table is clearly a single number. `12 500` could be two
-/// cells, and the comma in `,5` could be another separator.
+/// Returns true if an amount in a space-separated table is clearly a single number. For example, `12 500` is
+/// not, because it could be two cells. Nor is `,5`, whose comma could be a cell separator.
 fn is_one_number(cell: &str) -> bool {
     let numbers = cell.split_whitespace().filter(|word| word.starts_with(char::is_numeric));
     numbers.count() <= 1 && !cell.starts_with(',')

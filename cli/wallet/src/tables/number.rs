@@ -79,7 +79,7 @@ pub enum Mark {
 pub(super) struct Number {
     /// The amount's digits and separators, without its unit or exponent.
     text: String,
-    /// The number of decimal places of the amount's unit.
+    /// The number of decimal places in the amount's unit, such as 18 for SYN or 9 for gwei.
     places: usize,
     /// The magnitude of the amount's negative exponent, such as 5 for `7.5e-05`, or 0 if there is none.
     shift: usize,
@@ -88,7 +88,7 @@ pub(super) struct Number {
 /// The decimal mark of a table, and how it was determined.
 #[derive(Debug)]
 pub(super) enum Marks {
-    /// No amount in the table reveals the decimal mark.
+    /// No amount in the table shows whether the decimal separator is a point or a comma.
     Unknown,
     /// The user specified the decimal mark with `--decimal`.
     Given(Mark),
@@ -222,7 +222,7 @@ impl Number {
         self.shift > 0 && cell.contains('E') && self.text.len() <= "1.23456".len()
     }
 
-    /// Returns the number of decimal places of the amount's unit.
+    /// Returns the number of decimal places in the amount's unit, such as 18 for SYN or 9 for gwei.
     pub(super) fn places(&self) -> usize {
         self.places
     }
@@ -233,8 +233,9 @@ impl Number {
         [Mark::Point, Mark::Comma].map(|mark| self.reading(mark))
     }
 
-    /// Returns the integer and fraction digits, assuming the decimal mark `mark`. A number with an exponent
-    /// may not use the other mark to separate thousands.
+    /// Splits the amount into its integer and fraction digits, taking `mark` (point or comma) as the decimal
+    /// separator. Returns `None` if the amount is invalid in that format. With an exponent, points and commas
+    /// are not accepted as thousands separators.
     fn reading(&self, mark: Mark) -> Option<(String, &str)> {
         digits(&self.text, mark).filter(|_| self.shift == 0 || !self.text.contains(mark.other().sign()))
     }

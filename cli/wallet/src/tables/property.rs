@@ -47,7 +47,8 @@ const FORMS: [(&str, &str); 16] = [
     ("", "{t}|{n} {u}"),
     ("Salaries", "{t}|{n} {u}"),
 ];
-/// The number of leading entries in `FORMS` that the parser must accept. Later entries may be rejected.
+/// The number of table formats, from the start of `FORMS`, that the parser must accept. It may reject the
+/// remaining formats, but must not misread them.
 const SURE_FORMS: usize = 5;
 const SURE_UNITS: usize = 4;
 const SEPARATORS: &[&str] = &[",", ";", "\t", " ", "="];

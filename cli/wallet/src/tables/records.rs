@@ -6,7 +6,8 @@ use csv::{ReaderBuilder, StringRecord};
 use synod_client::failure::{Failure, Outcome};
 use synod_files::read::{EncodingError, FileError, decode, read_bytes};
 
-/// The separator that stands for the two-cell format of the Disperse app: `ADDRESS 12.5` or `ADDRESS=12.5`.
+/// The separator value that selects the list format of Disperse, a batch payment app. Each line is `ADDRESS
+/// 12.5` or `ADDRESS=12.5`.
 pub(super) const PAIRS: u8 = b'=';
 
 /// A row of a table, split into cells.
@@ -65,7 +66,8 @@ pub(super) fn records(text: &str, separator: u8) -> impl Iterator<Item = Record>
     numbered.filter(|record| record.cells().any(|cell| !cell.is_empty()))
 }
 
-/// Splits a line without an equals sign at its first space.
+/// Splits a line such as `ADDRESS 12.5` into two cells at its first space. A line that was already split at
+/// an equals sign is returned unchanged.
 fn pair(cells: StringRecord) -> StringRecord {
     match cells.as_slice().trim().split_once(char::is_whitespace) {
         Some((first, rest)) if cells.len() == 1 => StringRecord::from(vec![first, rest]),

@@ -19,25 +19,25 @@ const PLAIN_WORDS: &str = "amount value a approved at be bonus claim claimed due
 /// The word stems that mark a column title as possibly naming the payment's asset.
 const ASSET_STEMS: &str =
     "token asset currenc symbol ticker denom erc20 währung waehrung devise moneda moeda valuta";
-/// The whole words that mark a column title as naming the payment's asset, unless an unknown word changes
-/// their meaning, as in `business unit`.
+/// Words in a column title, such as `unit` or `coin`, that suggest that the column names the payment's asset.
+/// They do not count if the title also has an unknown word, as in `business unit`.
 const ASSET_WORDS: &str =
     "unit units uom einheit coin coins crypto ccy cur curr contract contractaddress mint in sym with";
 const ASSET_DETAILS: &str = "address addr name code type measure smart account";
 
-/// The meaning of a column other than the recipient and the amount.
+/// The meaning of an additional column in a payment list, besides the recipient and amount columns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
     /// The asset type in the Safe wallet's CSV format: `native`, `erc20` or `nft`.
     Standard,
-    /// A token's contract address, or an empty cell for the native coin.
+    /// A column that holds the token's contract address. An empty cell means the native coin.
     Contract,
-    /// A unit, or a token's name or address.
+    /// A column that names the payment's asset, as a unit such as `gwei`, or as a token's name or address.
     Asset,
-    /// A column that might name the asset, such as `fee currency`. It can cause a row to be rejected, but
-    /// never selects the asset.
+    /// A column that may or may not name the payment's asset, such as `fee currency`. It never selects the
+    /// asset, but a row is rejected if its cell disagrees with the asset being paid.
     Doubtful,
-    /// The decimal places of the row's asset.
+    /// A column that states the number of decimals of the asset being paid.
     Decimals,
     /// The token id of an NFT.
     Nft,
@@ -147,8 +147,8 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
     units.map(|unit| if unit.eq_ignore_ascii_case("token") { "tokens" } else { unit }.to_owned()).collect()
 }
 
-/// Returns a word that may be a non-default unit, if `line` is a caption above the table that mentions an
-/// amount or a value.
+/// Looks for a unit other than the default in a caption above a payment table, such as the `EUR` in `Amount
+/// in EUR`. Only lines that contain the word "amount" or "value" are examined.
 pub(super) fn stray_unit(line: &str, own: &Units) -> Option<String> {
     let line = line.replace(['=', ';', ','], " ");
     words(&line).find(|word| has("amount value", word))?;

@@ -67,8 +67,8 @@ pub fn is_coin_unit(word: &str) -> bool {
 /// Returns the decimal number `whole.fraction` multiplied by 10^`places`.
 ///
 /// # Errors
-/// Fails if the result is not an integer or overflows. The message is worded to follow the number in a
-/// sentence.
+/// Fails if the result is not an integer or overflows. The error is a sentence fragment, such as "is more
+/// than an account can hold", which the caller appends to the number.
 pub fn scaled(whole: &str, fraction: &str, places: usize) -> Result<U256, String> {
     let fraction = fraction.trim_end_matches('0');
     if fraction.len() > places {
@@ -78,14 +78,14 @@ pub fn scaled(whole: &str, fraction: &str, places: usize) -> Result<U256, String
     U256::from_str_radix(&digits, 10).map_err(|_| "is more than an account can hold".to_owned())
 }
 
-/// Merges each numeric argument with a coin unit that follows it, so `1` and `SYN` become `1 SYN`.
-/// `is_amount` receives the arguments up to the number, and can veto the merge.
+/// Merges a numeric command-line argument with a coin unit that follows it, so `1` and `SYN` become `1 SYN`.
+/// A pair is merged only if `is_amount` returns true for the arguments up to and including the number.
 pub fn join_units(words: &[String], is_amount: impl Fn(&[String]) -> bool) -> Vec<String> {
     join(words, |before, word| is_coin_unit(word) && is_amount(before))
 }
 
-/// Merges numbers with the units that follow them, for a command line that has an extra argument. With
-/// `--token`, any word can be a unit, as in `12.5 GLD`.
+/// Merges each number on a command line with the unit that follows it, so that an unquoted `12.5 SYN` becomes
+/// one argument. If `--token` is present, any word counts as a unit, as in `12.5 GLD`.
 pub fn join_any_units(words: &[String]) -> Vec<String> {
     let has_token = words.iter().any(|word| word.split('=').next() == Some("--token"));
     join(words, |_, word| is_coin_unit(word) || has_token && word.starts_with(char::is_alphabetic))

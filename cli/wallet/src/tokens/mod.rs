@@ -66,7 +66,8 @@ pub struct TokenAmount {
     amount: String,
 }
 
-/// Returns the decimals that the wallet recorded when it first used `token` on its pinned network.
+/// Returns the number of decimals that the wallet saved for `token` when it first used that token, if any. No
+/// node is queried.
 pub fn known_decimals(home: &Home, token: Address) -> Option<usize> {
     let network = Pin::new(&home.wallet()).read().ok()??;
     let path = decimals_file(&proven_folder(home, network.genesis_hash), token);
@@ -107,8 +108,8 @@ impl Token {
         Ok(Self::in_book(session)?.into_iter().filter(is_unchanged).collect())
     }
 
-    /// Returns all tokens in the address book, for recognising their names. The decimals come from the node
-    /// and are not checked.
+    /// Returns all ERC-20 tokens in the wallet's address book. Their decimals are as reported by the node,
+    /// and are not compared with the values that the wallet saved at first use.
     pub fn in_book(session: &Session) -> Outcome<Vec<Self>> {
         let mut seen = BTreeSet::new();
         let addresses = session.names.book().entries().iter().map(|entry| entry.address);
@@ -139,8 +140,9 @@ impl Token {
         Ok(tokens)
     }
 
-    /// Records the token's decimals on first use, and rejects a different value later. No proof covers the
-    /// decimals, and a false value would scale every amount.
+    /// Saves the token's number of decimals on first use, and fails if a node later reports a different
+    /// number. The light client cannot verify this number, and a false one would change every payment's
+    /// amount by a power of ten.
     fn pin_decimals(&self, session: &Session) -> Outcome<()> {
         let Some(folder) = &session.decimals else { return Ok(()) };
         let path = decimals_file(folder, self.contract.address);
@@ -341,7 +343,8 @@ pub struct Holdings {
     /// The addresses of unnamed tokens found in the account's recent transfers. `None` if the node does not
     /// list token transfers.
     pub others: Option<Vec<Address>>,
-    /// The error that interrupted the search for unnamed tokens, if any.
+    /// The error, if any, that interrupted the search of the account's history for tokens that are not saved
+    /// in the wallet.
     pub failure: Option<Failure>,
 }
 

@@ -1,5 +1,5 @@
-//! The wallet's public API for programs. Each payment is recorded as a payment run with one row, and its
-//! reference (idempotency key) is the run's name.
+//! The wallet's public API for programs. Each payment has a reference (idempotency key), and is recorded in
+//! the journal as a one-row payment list with that name.
 
 mod key;
 
@@ -42,7 +42,8 @@ pub struct Wallet {
     fees: FeeChoice,
 }
 
-/// The receipt of a payment that succeeded in a final block, or in a settled block under proof of work.
+/// The receipt of a successful payment. Its block is final or, under proof of work, deep enough to count as
+/// irreversible.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Receipt {
@@ -258,7 +259,8 @@ impl Wallet {
         self.call(|session| self.pay(session, key, reference, Transfer { token: Some(token), to, amount }))
     }
 
-    /// Returns the account's unresolved payments, ordered by nonce.
+    /// Returns the account's payments whose outcome is undetermined or has not been reported yet, such as
+    /// pending and rejected ones, in nonce order.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -276,10 +278,12 @@ impl Wallet {
         })
     }
 
-    /// Records the operator's decision on whether an ambiguous or unknown payment was made.
+    /// Records the operator's decision on whether a payment was made, when the wallet cannot determine that
+    /// itself.
     ///
-    /// Paying again with the same reference then either returns the receipt or makes the payment. Getting the
-    /// receipt of an unknown payment still requires a node that has its block.
+    /// Afterwards, repeat the payment with the same reference (idempotency key). After `Decision::NotPaid`,
+    /// that call makes the payment. After `Decision::Paid`, it returns the receipt, which requires a node
+    /// that has the payment's block.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -356,8 +360,8 @@ impl Wallet {
             wait: Wait::Final,
             ..Settings::default()
         };
-        // Unlike a CLI payment with `--reference`, this payment makes a list without `--run` skip an equal
-        // row.
+        // A payment list without `--run` skips a row that equals this payment. A CLI payment with
+        // `--reference` does not have that effect.
         let origin = Some(Origin { list: reference.clone(), ..runs::origin_of_reference(&reference) });
         let payment = Payment {
             call: transfer.into(),

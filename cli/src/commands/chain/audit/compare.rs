@@ -55,8 +55,9 @@ fn extent_of_two(one: &Source, other: &Source) -> Outcome<Extent> {
     Ok(Extent { agreed: Height(low), parted })
 }
 
-/// Returns the lowest height at or above `height` at which both sources have a block, and whether those
-/// blocks are equal. A source may lack blocks if its data directory is damaged or it started from a snapshot.
+/// Returns the lowest height at or above `height` at which both audited nodes have a block, and whether the
+/// two blocks are equal. A node may lack blocks if its data directory is damaged or it started from a
+/// snapshot.
 fn common_from(one: &Source, other: &Source, mut height: Height) -> Outcome<Option<(Height, bool)>> {
     loop {
         let Some((at, ours)) = one.block_from(height)? else { return Ok(None) };
@@ -88,7 +89,8 @@ pub(super) struct Liar {
 /// The conflicts that the audit found between the nodes' certificates.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    /// The conflicting certified blocks of the lowest consensus slot that has a conflict.
+    /// The blocks of the earliest fork: different blocks that were each certified for the same position in
+    /// the consensus order.
     pub(super) fork: Vec<Claim>,
     /// The members that signed two different blocks for the same consensus slot.
     pub(super) liars: Vec<Liar>,

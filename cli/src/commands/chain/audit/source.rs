@@ -59,7 +59,7 @@ impl Source {
         Ok(Self { name, kind: Kind::Folder(Box::new(chain)) })
     }
 
-    /// Returns the genesis hash of the source's network.
+    /// Returns the genesis hash, which identifies the network of the audited node.
     pub(super) fn network(&self) -> B256 {
         match &self.kind {
             Kind::Node(_, status) => status.genesis_hash,
@@ -67,7 +67,7 @@ impl Source {
         }
     }
 
-    /// Returns the genesis of the source's network.
+    /// Returns the genesis of the audited node's network.
     pub(super) fn genesis(&self) -> Outcome<Genesis> {
         match &self.kind {
             Kind::Node(node, _) => Genesis::from_json(&node.genesis().settle()?.to_string())
@@ -76,7 +76,7 @@ impl Source {
         }
     }
 
-    /// Returns the height of the source's chain tip.
+    /// Returns the height of the audited node's newest block.
     pub(super) fn tip(&self) -> Height {
         match &self.kind {
             Kind::Node(_, status) => status.head.height,
@@ -84,7 +84,7 @@ impl Source {
         }
     }
 
-    /// Returns the height of the highest block for which this source has a certificate.
+    /// Returns the height of the highest block for which the audited node has a finality certificate.
     pub(super) fn certified(&self) -> Height {
         match &self.kind {
             Kind::Node(_, status) => status.settled_height,
@@ -100,7 +100,7 @@ impl Source {
         }
     }
 
-    /// Returns the height and hash of the source's lowest block at or above `height`.
+    /// Returns the height and hash of the audited node's lowest block at or above `height`.
     pub(super) fn block_from(&self, height: Height) -> Outcome<Option<(Height, BlockHash)>> {
         match &self.kind {
             Kind::Folder(chain) => Ok(chain.block_from(height)),

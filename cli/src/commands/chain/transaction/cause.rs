@@ -13,19 +13,21 @@ use crate::output::row;
 use crate::wallet::names::Names;
 use crate::wallet::names::directory::Directory;
 
-/// The length of `0x` and 1 KiB in hex, which is all the revert data that a receipt can hold.
+/// The maximum number of characters of revert data to print: `0x` followed by 1 KiB in hex. A receipt holds
+/// at most 1 KiB of revert data.
 const MAX_DATA_CHARS: usize = 2 + 2 * 1024;
 
 /// Why a transaction failed.
 #[derive(Debug, Serialize)]
 pub(super) struct Explanation {
-    /// The revert data of the receipt or, if there is none, the innermost reason in the trace.
+    /// The reason why the transaction failed, decoded from the revert data in its receipt. If the receipt has
+    /// no revert data, the reason comes from the innermost failed call in the execution trace.
     failure: Reason,
     #[serde(skip_serializing_if = "Option::is_none")]
     cause: Option<InnerCall>,
 }
 
-/// The inner call in which the failure began.
+/// The nested contract call in which a transaction's failure originated.
 #[derive(Debug, Serialize)]
 struct InnerCall {
     #[serde(with = "text::checksummed")]
@@ -36,7 +38,7 @@ struct InnerCall {
 }
 
 impl Explanation {
-    /// Returns `None` unless the transaction failed in a block.
+    /// Determines why the transaction failed. Returns `None` if it succeeded or is not in a block yet.
     pub(super) fn of(view: &TransactionStatusView, node: &Node, names: &Names) -> Option<Self> {
         let output = &view.receipt.as_ref().filter(|receipt| !receipt.succeeded)?.output;
         let directory = Directory { names, book: names.book() };

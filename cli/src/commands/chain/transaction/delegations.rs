@@ -11,10 +11,12 @@ use synod_vm::fork::OSAKA;
 use crate::client::Node;
 use crate::output::row;
 
-/// The delegations that a transaction requests or uses.
+/// The EIP-7702 code delegations that a transaction sets up through its authorisations, or uses by calling a
+/// delegating account.
 #[derive(Debug, Serialize)]
 pub(super) struct Delegations {
-    /// The recipient's delegate after the transaction's block.
+    /// The contract to which the transaction's recipient delegates its code (EIP-7702), in the state after
+    /// the transaction's block.
     #[serde(skip_serializing_if = "Option::is_none")]
     delegate: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -17,9 +17,11 @@ use crate::wallet::tokens::{Token, known_decimals};
 
 /// The first topic of `Approval(address,address,uint256)`.
 const APPROVAL: B256 = b256!("8c5be1e5ebec7d5bd14f71427d1e84f3dd0314c0f7b2291e5b200ac8c7c3b925");
-/// The smallest allowance that is called unlimited: 2^255. Some tokens count down even from the maximum.
+/// Token allowances of at least 2^255 are displayed as "unlimited". Testing for `U256::MAX` would not be
+/// enough, because some tokens reduce even that allowance when it is spent.
 const UNLIMITED: U256 = U256::from_limbs([0, 0, 0, 1 << 63]);
-/// How many transfers, and how many approvals, are shown.
+/// The maximum number of token transfers printed for a transaction. The same limit applies separately to
+/// approvals.
 const MAX_SHOWN: usize = 20;
 
 /// A transaction's token events, with the symbols and decimals of their tokens.
@@ -30,7 +32,8 @@ pub(super) struct TokenEvents {
     tokens: Vec<Token>,
 }
 
-/// A transfer, or an approval that the owner `from` gives to the spender `to`.
+/// A decoded token `Transfer` or `Approval` event. For an approval, `from` is the owner and `to` is the
+/// spender.
 #[derive(Debug)]
 struct TokenEvent {
     token: Address,

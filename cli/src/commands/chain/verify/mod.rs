@@ -75,8 +75,9 @@ pub(crate) struct Verify {
     amount: Option<String>,
 }
 
-/// The fields read in a first pass over a proof file. `receipts` marks a payment proof, and the other fields
-/// link its block to a committee. Skipping unknown fields keeps memory use proportional to the file size.
+/// The fields that are read first from a proof file, to find out which kind of proof it is. Only a payment
+/// proof has `receipts`; `headers` and `epochs` link its block to the committee that certified it. All other
+/// fields are skipped, which keeps memory use proportional to the file size.
 #[derive(Deserialize)]
 struct Outline {
     receipts: Option<IgnoredAny>,
@@ -99,11 +100,13 @@ enum TrustBasis {
         quorum: usize,
         epoch: u64,
         genesis: String,
-        /// The assumption about the members' behaviour under which the certificate is safe.
+        /// The fault assumption that must hold for the certificate to prove finality. Present only if the
+        /// chain has used a consensus protocol that does not tolerate Byzantine validators.
         #[serde(skip_serializing_if = "Option::is_none")]
         assumes: Option<&'static str>,
-        /// The first epoch whose protocol needs the assumption in `assumes`. That epoch's committee vouches
-        /// for all later committees.
+        /// The first epoch whose consensus protocol did not tolerate Byzantine validators. Each committee
+        /// certifies its successor, so all later certificates also rely on the honesty of that epoch's
+        /// committee.
         #[serde(skip_serializing_if = "Option::is_none")]
         weakest: Option<Weakest>,
     },

@@ -171,8 +171,8 @@ impl TokenTransfer {
     }
 }
 
-/// Parses `--amount`. A proof does not contain a token's decimals, so they come from the amount's exponent
-/// or, failing that, from the wallet's records.
+/// Parses `--amount` into the asset's smallest unit. A payment proof does not state how many decimals a token
+/// has. That number is taken from the amount's exponent, as in `12.5e18`, or else from the wallet's records.
 pub(super) fn parse_expected_amount(context: &Context, text: &str, token: Option<Address>) -> Outcome<U256> {
     let Some(token) = token else {
         return parse_amount(text).map_err(|error| Failure::usage("bad_amount", error.to_string()));

@@ -27,8 +27,8 @@ pub(in crate::commands::validator) struct Amended {
     amendments: Vec<Amendment>,
 }
 
-/// Returns warnings about the rules and allowlists that would be in force after `change`, whether or not it
-/// amends them.
+/// Returns warnings about the chain rules and allowlists that would apply after the committee change, such as
+/// fees that no account can afford. Rules that the change leaves as they are get checked too.
 pub(in crate::commands::validator) fn review(
     current: &CurrentCommittee,
     change: &CommitteeChange,
@@ -55,7 +55,8 @@ pub(in crate::commands::validator) fn review(
 }
 
 impl Amended {
-    /// Computes the rules that `change` would produce. Returns `None` if the change has no amendments.
+    /// Computes the chain rules that would apply after `change`. Returns `None` if the change amends no
+    /// rules, for example if it only adds a validator.
     ///
     /// # Errors
     /// Fails if the ledger would reject the amendments.
@@ -89,13 +90,13 @@ impl Amended {
         Ok(Some(Self { before, after, amendments }))
     }
 
-    /// Returns a human-readable description of the amendments.
+    /// Returns a human-readable description of the proposed changes to the chain's rules.
     pub(in crate::commands::validator) fn words(&self, current: &CurrentCommittee) -> String {
         super::descriptions::of(current, &self.before, &self.amendments)
     }
 
-    /// Rejects the change if a remaining member's release does not support the amendments. Warns about the
-    /// followers and accounts that would lose access.
+    /// Rejects a rule change if a validator that stays in the committee runs a Synod release that does not
+    /// support it. Also warns about non-voting nodes and accounts that would lose access.
     pub(in crate::commands::validator) fn check(
         &self,
         context: &Context,
@@ -198,8 +199,9 @@ impl Amended {
         !after.free && (ends_ethereum || after.least_base_fee() > before.least_base_fee())
     }
 
-    /// Returns a warning that tells the signers what [`Amended::demand_way_back`] will require of the paying
-    /// account.
+    /// If a rule change raises fees or disables Ethereum transactions, returns a warning that states which
+    /// account may submit it. That account must also be able to pay for reverting the change; see
+    /// [`Amended::demand_way_back`].
     fn of_carrier(&self) -> Option<String> {
         let before = &self.before.settings;
         let after = &self.after.settings;
@@ -213,9 +215,9 @@ impl Amended {
         })
     }
 
-    /// Ensures that the change can be reverted. Raising fees or disabling Ethereum transactions is allowed
-    /// only if `payer` could still pay for another change afterwards, because otherwise no account might be
-    /// able to.
+    /// Checks that `payer` could still pay for a transaction that reverts this rule change. Without this
+    /// check, raising fees or disabling Ethereum transactions could leave no account able to change the rules
+    /// again.
     pub(in crate::commands::validator) fn demand_way_back(
         &self,
         current: &CurrentCommittee,

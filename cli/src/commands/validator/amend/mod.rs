@@ -118,13 +118,14 @@ pub(crate) struct Mint {
     options: ChangeOptions,
 }
 
-/// The amendment that the user requested on the command line.
+/// The change to the chain's rules, allowlists or coin supply that the user requested on the command line.
 #[derive(Debug)]
 enum Request {
     Set(Vec<Setting>),
     AllowNode(String, Option<NodeId>),
     DenyNode(String),
-    /// Gives the accounts a new role, or removes them from the allowlist if the role is `None`.
+    /// Sets the accounts' permission in the allowlist (send, or send and deploy). `None` removes the accounts
+    /// from the allowlist.
     Accounts(Vec<String>, Option<Role>),
     Mint(U256, String),
 }
@@ -172,7 +173,8 @@ impl Mint {
     }
 }
 
-/// Adds a local node to the allowlist, if the local test network is closed.
+/// Adds a node of the local test network to the node allowlist. Does nothing if the network lets any node
+/// connect.
 ///
 /// # Errors
 /// Fails in the same cases as `synod validator allow node`.
@@ -210,7 +212,8 @@ impl Request {
         options.sign_and_submit(context, current, change, &what)
     }
 
-    /// Returns a canonical form of the arguments, which lets a repeated command find its earlier transaction.
+    /// Returns the command's arguments as a canonical string. The wallet stores it with the transaction, so
+    /// that repeating an interrupted command resumes that transaction.
     fn request(&self) -> String {
         match self {
             Self::Set(settings) => {

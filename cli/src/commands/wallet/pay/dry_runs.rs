@@ -23,8 +23,8 @@ use crate::wallet::text::bar;
 use crate::wallet::tokens::Token;
 
 impl Paying<'_> {
-    /// Simulates the rows to set their gas limits, and adds each row that would fail to `faults`. Returns
-    /// warnings.
+    /// Simulates the unpaid rows of a payment list to set their gas limits, and adds each row that would fail
+    /// to `faults`. Returns warnings, for example about tokens that would not arrive in full.
     pub(super) fn try_out(&self, list: &mut List<'_>, faults: &mut Faults) -> Outcome<Vec<String>> {
         let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for entry in &mut list.entries {

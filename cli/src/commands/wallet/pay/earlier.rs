@@ -15,21 +15,22 @@ use crate::wallet::list::{Entry, List};
 use crate::wallet::payments::record::Status;
 use crate::wallet::recipients::Recipients;
 
-/// The maximum number of run names listed in one message.
+/// The maximum number of earlier payment batches (runs) that one message lists by name.
 const NAMED_RUNS: usize = 3;
 
-/// A report on the rows that were skipped because they match earlier payments.
+/// A report on the rows of a payment list that were skipped because identical payments were made earlier.
 #[derive(Default)]
 pub(super) struct Skipped {
     /// The output lines that explain which rows were skipped and why.
     pub(super) lines: Vec<String>,
-    /// The command that would pay the skipped rows again, and the numbers of those rows.
+    /// A command line that pays the rows that were skipped as already paid, and the numbers of those rows.
     pub(super) remedy: Option<(String, Vec<usize>)>,
 }
 
 impl Paying<'_> {
-    /// Rejects a new run while another run has identical payments pending, because the new run's name may be
-    /// a typo.
+    /// Refuses to start a new batch of payments while an earlier batch has identical payments pending. The
+    /// user may have mistyped the `--run` name when trying to resume the earlier batch, and would then pay
+    /// twice.
     pub(super) fn demand_no_pending_twin(&self, list: &List<'_>, account: &AccountView) -> Outcome<()> {
         let Some(name) = self.command.run.as_ref().filter(|_| list.is_new_run) else {
             return Ok(());
@@ -68,7 +69,8 @@ impl Paying<'_> {
             .details(json!({"run": run, "rows": rows})))
     }
 
-    /// Returns warnings about the list: suspicious recipients, changed amounts, and unfinished runs.
+    /// Returns warnings about a payment list: suspicious recipients, amounts that differ from earlier
+    /// payments to the same recipient, and rows that `--again` only resumes instead of paying anew.
     pub(super) fn doubts(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<Vec<String>> {
         let session = self.payment.session;
         let is_unpaid = |status| status == Status::Unpaid;
@@ -95,7 +97,8 @@ impl Paying<'_> {
         Ok(warnings)
     }
 
-    /// Describes the skipped rows, and builds the command that would pay only those rows again.
+    /// Describes the rows of a payment list that were skipped as already paid, and builds a command that
+    /// would pay only those rows again.
     pub(super) fn skipped(&self, list: &List<'_>) -> Skipped {
         let is_made = |entry: &&Entry| {
             matches!(list.status(entry), Status::Paid(_) | Status::AssumedPaid | Status::Pending)
@@ -125,7 +128,8 @@ impl Paying<'_> {
     }
 }
 
-/// Returns the unpaid rows that equal a payment of another run, grouped by the most recent such run.
+/// Finds the unpaid rows that have the same recipient, token and amount as a payment in another run (named
+/// batch of payments). Returns their row numbers, grouped by the most recent such run.
 pub(super) fn equal_payments(list: &List<'_>) -> BTreeMap<String, Vec<usize>> {
     let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (row, twin) in twins(list, |payment| payment.origin.run != list.origin.run) {
@@ -139,7 +143,8 @@ pub(super) fn numbers(entries: &[&Entry]) -> String {
     ranges(entries.iter().map(|entry| entry.row))
 }
 
-/// Names the runs in which the entries were paid, such as `run march` or `runs april, march`.
+/// Formats the names of the payment batches (runs) that paid the given rows, such as `run march` or `runs
+/// april, march`.
 pub(super) fn runs_of(list: &List<'_>, entries: &[&Entry]) -> String {
     runs(entries.iter().filter_map(|entry| list.payment(entry)))
 }
@@ -154,18 +159,20 @@ fn runs<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> String {
     }
 }
 
-/// Pairs each unpaid row with the most recent identical payment that satisfies `fits`.
+/// Pairs each unpaid row of a payment list with the most recent payment that has the same recipient, token
+/// and amount, and that satisfies the predicate `fits`.
 fn twins<'a>(list: &'a List<'_>, fits: impl Fn(&RunPayment<'_>) -> bool) -> Vec<(usize, RunPayment<'a>)> {
     let newest: HashMap<_, _> = list.bound().filter(|one| fits(one)).map(|one| (one.transfer, one)).collect();
     let due = list.entries.iter().filter(|entry| entry.payment.is_none());
     due.filter_map(|entry| Some((entry.row, *newest.get(&entry.transfer)?))).collect()
 }
 
-/// Warns about rows that look like corrections of an earlier amount, because they are paid in full as new
-/// payments.
+/// Returns a warning about rows whose amount appears to have been edited after payment. The wallet pays such
+/// a row in full, not just the difference.
 ///
-/// A row is suspect if its recipient has an earlier payment that matches no row of the list. That payment
-/// must be pending, belong to this run, or belong to the last run that paid the recipient.
+/// A row is flagged if its recipient has a recent payment that matches no row of the list. A payment is
+/// recent if it is pending, belongs to the current batch (run), or belongs to the last batch that paid this
+/// recipient.
 fn changed_amounts(list: &List<'_>, due: &[&Entry]) -> Option<String> {
     let payee = |payment: &RunPayment<'_>| (payment.transfer.token, payment.transfer.to);
     let claimed: HashSet<_> = list.entries.iter().map(|entry| (entry.transfer, entry.payment)).collect();

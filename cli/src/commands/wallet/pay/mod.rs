@@ -67,7 +67,7 @@ pub(crate) struct Pay {
     /// Account to pay from (name or address of a key in this wallet)
     #[arg(long, value_name = "ACCOUNT")]
     from: String,
-    /// Name of this run, such as 2026-04; each row is paid once per run
+    /// Name of this batch of payments, such as 2026-04; each row is paid only once under this name
     #[arg(long, value_name = "NAME", value_parser = runs::parse_name, conflicts_with = "again")]
     run: Option<String>,
     /// Pay in this ERC-20 token (contract name or address); amounts are in tokens, such as 12.5
@@ -82,7 +82,7 @@ pub(crate) struct Pay {
     /// Write each row's transaction and result to this CSV file
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Also pay contracts that reject the payment in a simulation, and rows that another run has abandoned
+    /// Pay rows even if they fail in a simulation, or match pending payments of an abandoned batch
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -97,8 +97,8 @@ struct Paying<'a> {
     assets: Assets,
     /// The token in which all rows are paid, or `None` if the rows are in SYN or in several assets.
     main: Option<Address>,
-    /// The gas prices for every row. They are fixed for the whole list, so that the summary's maximum fee
-    /// holds.
+    /// The gas prices for all payments in the list. They are chosen once, so that the total cannot exceed the
+    /// maximum fee that the user confirmed.
     fees: Fees,
     /// The next block's base fee when the command started, in wei per gas.
     base_fee: u128,
@@ -197,8 +197,9 @@ impl Paying<'_> {
         self.report(&mut list, &summary)
     }
 
-    /// Takes a lock on the run, or on the list's `digest` if the run has no name. Fails if another command
-    /// holds the lock, unless `--again` is set.
+    /// Takes a lock that keeps two commands from paying the same list at once. The lock is identified by the
+    /// `--run` name, or else by the list's `digest`. Fails if another command holds it, unless `--again` is
+    /// set.
     fn claim(&self, digest: &str) -> Outcome<Option<Claim>> {
         let command = self.command;
         let network = self.payment.session.network.genesis_hash;

@@ -15,18 +15,19 @@ use crate::table::write::{Cell, file, line};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::payments::record::Inclusion;
 
-/// The CSV header that release 0.3.0 writes. The current header appends `MORE_TITLES` to it.
+/// The first column titles of the `--out` results file; `MORE_TITLES` holds the rest. Files from release
+/// 0.3.0 have only these columns, and are also recognised as results files.
 const FIRST_TITLES: &str = "row,to,name,amount,note,result,transaction,block,fee";
 const MORE_TITLES: &str = ",asset,arrived,run,skipped";
-/// The zero-based index of the `transaction` column.
+/// The zero-based index of the `transaction` column in the `--out` results file.
 const TRANSACTION: usize = 6;
 
 /// The path of the results file given with `--out`.
 pub(super) struct ResultsFile(PathBuf);
 
 impl ResultsFile {
-    /// Checks that `path` is safe to write. A resumed command may overwrite earlier results, but never any
-    /// other file.
+    /// Checks that the results of `wallet pay` may be written to `path`. An existing file is accepted only if
+    /// it is empty or holds earlier results, and is not the `input` list itself.
     pub(super) fn at(path: &Path, input: &Path) -> Outcome<Self> {
         let Ok(existing) = path.canonicalize() else { return Ok(Self(path.to_owned())) };
         let mut first = String::new();

@@ -42,7 +42,7 @@ struct Line<'a> {
     result: &'static str,
     /// True if the row was skipped because an earlier command already processed it.
     skipped: bool,
-    /// The name of the run that the row's payment belongs to.
+    /// The name of the batch (`--run`) that this row's payment belongs to.
     run: &'a str,
     id: Option<String>,
     height: Option<u64>,
@@ -62,7 +62,8 @@ pub(super) struct Overview<'a> {
     totals: Vec<Total>,
     /// The number of already paid rows that `--again` pays a second time.
     again: usize,
-    /// The rows to pay that equal a payment of another run, grouped by the most recent such run.
+    /// The numbers of the rows to pay that duplicate a payment in an earlier batch (run), keyed by the name
+    /// of the most recent such batch.
     equal_rows: &'a BTreeMap<String, Vec<usize>>,
     ignored: &'a [String],
     warnings: Vec<String>,
@@ -258,7 +259,8 @@ fn headline(paying: &Paying<'_>, list: &List<'_>, sent: &[&Entry]) -> String {
     format!("✓ {amount} in {}, in {blocks}, {finality}", count(sent.len() as u64, "row"))
 }
 
-/// Returns the verification result for the whole list, which is proven only if every row's outcome is.
+/// Returns the light client's verification result for a payment list. The list counts as verified only if the
+/// outcome of every row has been proven.
 fn check(paying: &Paying<'_>, list: &List<'_>) -> Check {
     let node = &paying.payment.session.node;
     match list

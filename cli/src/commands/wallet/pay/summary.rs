@@ -47,12 +47,14 @@ pub(super) struct Summary<'a> {
     /// The amount of each asset that the account needs for the remaining rows, excluding fees.
     needed: Sums,
     held: Sums,
-    /// The verification result for the SYN balance, which is verified only if it appears too low.
+    /// The light client's verification result for the payer's SYN balance. A proof is requested only if the
+    /// node reports a balance too low to pay the list.
     check: Check,
     highest_fee: U256,
     /// The number of already paid rows that `--again` pays a second time.
     pub(super) repeated: usize,
-    /// The rows that equal payments of other runs, as found by [`equal_payments`] before anything is signed.
+    /// The numbers of the unpaid rows that duplicate a payment in an earlier batch (run), keyed by that
+    /// batch's name. Computed by [`equal_payments`] before anything is signed.
     pub(super) equal: BTreeMap<String, Vec<usize>>,
     /// Descriptions of the parts of the CSV file that were ignored.
     pub(super) ignored: Vec<String>,
@@ -64,7 +66,7 @@ pub(super) struct Summary<'a> {
 struct Preview<'a> {
     #[serde(flatten)]
     overview: Overview<'a>,
-    /// The part of `total` that is not paid yet.
+    /// The part of the payment list's total amount that remains to be paid, in the asset's smallest unit.
     due: String,
     highest_fee: Wei,
     /// The rows that have the same recipient and amount as an earlier row.
@@ -253,8 +255,9 @@ impl<'a> Summary<'a> {
         Ok(text)
     }
 
-    /// Formats one section of the summary. After the first `SHOWN` rows, lists only the row numbers and the
-    /// addresses of named recipients.
+    /// Formats a group of payment rows under `title`, for the summary shown before paying. The first `SHOWN`
+    /// rows appear in full. For the others, only the row numbers and the addresses of named recipients are
+    /// listed.
     fn rows(&self, title: &str, entries: &[&Entry]) -> Outcome<String> {
         let names = &self.paying.payment.session.names;
         let mut text = String::new();
@@ -291,7 +294,8 @@ fn is_due(list: &List<'_>, entry: &Entry) -> bool {
     matches!(list.status(entry), Status::Unpaid | Status::Pending)
 }
 
-/// Returns the rows whose amounts had not yet been deducted from the balance in `account`.
+/// Returns the rows of the payment list that the balance in `account` must still cover, because they had not
+/// been executed when that balance was read.
 fn unspent<'a>(list: &'a List<'_>, account: &'a AccountView) -> impl Iterator<Item = &'a Entry> {
     list.entries
         .iter()

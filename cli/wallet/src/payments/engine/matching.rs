@@ -1,4 +1,5 @@
-//! Finds the earlier payment that a request continues or takes over (rules 2 and 4).
+//! Matches each payment request with an earlier payment in the journal, so that a repeated request does not
+//! pay twice. Implements rules 2 and 4 of the parent module.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,7 +9,8 @@ use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Attempt, Call, Payment, PaymentKey, Reporting, Slot, Status};
 
 impl Engine {
-    /// Binds the requests that name their payment or their transaction. This needs nothing from a node.
+    /// Links payment requests to journal records where no search is needed: list rows that already identify
+    /// their payment, and transactions that are already signed. No data from a node is required.
     pub(super) fn attach_named_payments(&mut self, journal: &mut Journal) {
         for index in std::mem::take(&mut self.unbound) {
             let request = &self.jobs[index].request;
@@ -29,7 +31,8 @@ impl Engine {
         }
     }
 
-    /// Binds the other requests to the payments that they continue. The remaining requests need new payments.
+    /// Searches the journal for earlier payments that the still unmatched requests should resume. A request
+    /// without a match stays queued, and later becomes a new payment.
     pub(super) fn match_requests(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
         let Some(&index) = self.unbound.front() else { return Ok(()) };
         if !self.has_observed {
@@ -75,7 +78,8 @@ impl Engine {
         Ok(())
     }
 
-    /// The first of some equal payments whose command has ended. It is an error if all their commands are still running.
+    /// Returns the first of `payments` that no running wallet command is working on. Fails with
+    /// `Stop::InProgress` if there are payments, but other commands are working on all of them.
     fn first_abandoned(
         &self,
         payments: impl Iterator<Item = PaymentKey>,
@@ -90,7 +94,11 @@ impl Engine {
         running.map_or(Ok(None), |key| Err(Stop::InProgress(key)))
     }
 
-    /// Handles the `equal` payments beside which a request makes a new one.
+    /// Handles a request that creates a new payment although the journal has unresolved payments with the
+    /// same recipient, value and data (`equal`).
+    ///
+    /// Normally, the user is warned about them. If the user has explicitly asked to pay again, standalone
+    /// payments with an unknown outcome are marked as reported instead.
     fn pass_over(&mut self, journal: &mut Journal, index: usize, equal: &[PaymentKey], has_key: bool) {
         let is_again = self.jobs[index].request.kind == RequestKind::SendAgain;
         for key in equal.iter().copied() {
@@ -144,8 +152,12 @@ impl Engine {
         journal.is_rejected(key) || takes_abandoned && is_abandoned_row
     }
 
-    /// Gives a payment and its nonce to a request. A request with a run or a reference becomes its only owner. A request without
-    /// one stands for the rejected row itself, so the payment stays in its run.
+    /// Reuses a rejected or abandoned payment, and its nonce, for a new request with the same content. The
+    /// recipient is then paid only once, even if the old transaction is still executed.
+    ///
+    /// If the request belongs to a run (a named execution of a payment list) or has an idempotency key, the
+    /// payment moves to that run or key. Otherwise the request counts as a manual retry, and the payment
+    /// stays in its original run.
     fn take_over(&mut self, journal: &mut Journal, index: usize, key: PaymentKey) {
         let new = &self.jobs[index].request.payment;
         let run = journal.payment(key).origin.as_ref().map(|origin| origin.run.clone());
@@ -164,7 +176,8 @@ impl Engine {
         self.bind(index, key, true);
     }
 
-    /// Finds the earlier tries of the unbound rows, so that a run lists each row once.
+    /// Finds the earlier, unsuccessful payments for each list row that still needs a nonce. They are marked
+    /// as superseded when the row is signed again, so that the results show each row once.
     fn find_failed_payments(&mut self, journal: &Journal) {
         let mut failed: BTreeMap<_, Vec<PaymentKey>> = BTreeMap::new();
         for key in journal.slots().flat_map(Slot::keys).filter(|key| journal.status(*key).allows_retry()) {
@@ -185,7 +198,8 @@ impl Engine {
     }
 }
 
-/// The payment that has the reference of `wanted`, unless that payment may be tried again.
+/// Finds the earlier payment with the same reference (idempotency key) as `wanted`, ignoring payments that
+/// have definitely failed. Returns an error if the reference was used for a different payment.
 fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentKey>, Stop> {
     let reference = wanted.origin.as_ref().map_or("", |origin| &origin.run);
     let mut found = None;
@@ -202,12 +216,14 @@ fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentK
     Ok(found)
 }
 
-/// Makes a transaction from the user the slot's offer, and returns the payment that owns it (rule 3).
+/// Records an already signed transaction as the one to submit for its nonce. Returns the payment that the
+/// transaction belongs to, which is created if no recorded payment matches.
 fn adopt(slot: &mut Slot, transaction: &Signed, replaces: Option<&Signed>, template: &Payment) -> PaymentKey {
     if let Some(original) = replaces.filter(|original| slot.attempt_with_id(original.id).is_none()) {
         let known_count = slot.payments.len();
         let key = adopt(slot, original, None, template);
-        // Cancelling another home's transaction must not make it the receipt of a later request here.
+        // The cancelled transaction was signed by another wallet. Mark it as reported, so that a later
+        // request in this wallet does not resume it.
         if key.index == known_count && original.call != transaction.call {
             slot.payments[key.index].reporting = Reporting::Reported;
         }
@@ -221,7 +237,7 @@ fn adopt(slot: &mut Slot, transaction: &Signed, replaces: Option<&Signed>, templ
     };
     let owner = known.map(|attempt| attempt.payment).or_else(|| (0..slot.payments.len()).rfind(is_equal));
     let index = owner.unwrap_or_else(|| {
-        // Nobody resumes a cancellation by sending an equal payment.
+        // A cancellation starts as reported, because no later payment request should resume it.
         let reporting = if transaction.call.is_empty() { Reporting::Reported } else { Reporting::Awaited };
         slot.add_payment(Payment { call: transaction.call.clone(), reporting, ..template.clone() }).index
     });

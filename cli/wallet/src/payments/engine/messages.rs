@@ -11,24 +11,30 @@ use crate::payments::record::{Call, Inclusion, Payment, PaymentKey};
 /// A payment that the user asks for.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Request {
-    /// The record that a new payment gets.
+    /// The journal record to create if the request does not resume an earlier payment.
     pub payment: Payment,
     pub gas_limit: Gas,
     pub kind: RequestKind,
 }
 
-/// How a request relates to the payments in the journal.
+/// The kind of a payment request, which determines whether it resumes an earlier payment or creates a new
+/// one.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum RequestKind {
-    /// Resumes an equal payment that no command has reported.
+    /// An ordinary payment. If the user has not yet seen the result of an earlier payment with the same
+    /// recipient, value and data, that payment is resumed instead.
     Send,
-    /// Makes a second payment beside an equal one that is pending or made.
+    /// A deliberate second payment, made even if one with the same recipient, value and data is pending or
+    /// complete.
     SendAgain,
-    /// Resumes the payment with the reference in the request's origin.
+    /// A payment with a reference (idempotency key). If an earlier payment has the same reference, that
+    /// payment is resumed.
     Reference,
-    /// A row of a list, with the payment that its run has made or begun for it.
+    /// One row of a payment list. Holds the journal key of the row's payment if an earlier command has
+    /// already started or completed it.
     Row(Option<PaymentKey>),
-    /// Submits a transaction that is already signed. A fee bump or a cancellation names the transaction that it `replaces`.
+    /// A transaction that is already signed and only needs to be submitted. For a fee bump or a cancellation,
+    /// `replaces` is the original transaction.
     Signed { transaction: Box<Signed>, replaces: Option<Box<Signed>> },
 }
 
@@ -47,152 +53,176 @@ pub trait Sign {
     fn sign(&self, nonce: u64, call: &Call, fees: &Fees) -> Signed;
 }
 
-/// How long to wait for a payment.
+/// The stage that a payment must reach before the command returns.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Wait {
-    /// Until a node holds the transaction.
+    /// Wait until a node has accepted the transaction into its mempool.
     #[default]
     Submitted,
-    /// Until the transaction is in a block.
+    /// Wait until the transaction is included in a block.
     Included,
-    /// Until its block is final, or settled under proof of work.
+    /// Wait until the transaction's block is final or, under proof of work, deep enough to count as
+    /// irreversible.
     Final,
 }
 
-/// The settings of one command.
+/// The payment engine's settings for one wallet command.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Settings {
     pub has_committee: bool,
     pub wait: Wait,
-    /// The salted fees of new transactions. Each request has its own gas limit.
+    /// The fees for newly signed transactions, with a small random variation (salt) that makes their ids
+    /// unique. The gas limit here is ignored, because each payment request has its own.
     pub fees: Fees,
-    /// The recipient of the empty transactions that fill gaps.
+    /// The recipient of the zero-value transactions that the wallet sends to fill nonce gaps.
     pub filler_recipient: Address,
-    /// The command's pending payments with a lower fee cap than this are signed again with the current fees.
+    /// The fee cap, in wei per gas, below which this command's pending payments are signed again with the
+    /// current fees.
     pub raise_below: u128,
-    /// True to wait for a full mempool or a contested nonce instead of stopping.
+    /// True to keep retrying, instead of failing, when the mempool is full or another transaction competes
+    /// for the nonce.
     pub is_persistent: bool,
-    /// True if rows take over equal pending rows of other runs that no node holds.
+    /// True if a row of a payment list may reuse the nonce of an identical, abandoned payment. A payment is
+    /// abandoned if an earlier execution of a list left it pending and no node has its transaction.
     pub takes_abandoned_rows: bool,
-    /// The payments whose commands are still running.
+    /// The payments that other running wallet commands are working on, which this command must not resume.
     pub in_progress: BTreeSet<PaymentKey>,
 }
 
-/// The recipient of an account's empty transactions. A payment to an account that delegates would run its code.
+/// Chooses the recipient of the zero-value transactions that only use up a nonce of `account`.
+///
+/// Normally the account pays itself. If it has delegated code (EIP-7702), that would run the code, so the
+/// zero address is used instead.
 pub fn filler_recipient(account: &AccountView) -> Address {
     if account.code_hash.is_some() { Address::ZERO } else { account.address }
 }
 
-/// An event for the engine.
+/// An event that drives the payment engine: a timer, or responses from the nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
-    /// The command begins, or the polling interval has passed.
+    /// Tells the payment engine to query the nodes. Sent at the start, and after each polling interval.
     Poll,
-    /// As `Poll`, but transactions that a node lacks may be submitted again.
+    /// Tells the payment engine to query the nodes, and allows it to resubmit transactions that are missing
+    /// from a mempool.
     Retry,
-    /// The timeout has passed without progress.
+    /// The payments have made no progress for the length of the command's timeout.
     Timeout,
-    /// The responses to [`Action::Observe`]. `is_complete` is false while some node may still respond.
+    /// Each node's view of the paying account, in response to [`Action::Observe`]. `is_complete` is false if
+    /// some nodes have not responded yet.
     Observed { observations: Vec<Observation>, is_complete: bool },
     /// The responses to [`Action::Submit`]: for each transaction, the response of each node.
     Submitted(Vec<Vec<Response>>),
 }
 
-/// What the caller must do next, after it has persisted the journal's changes.
+/// The I/O that the payment engine asks its caller to perform next. The caller must first write all changes
+/// in the payment journal to disk.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Action {
-    /// Query all nodes.
+    /// Query all nodes for the state of the paying account and its transactions.
     Observe(Query),
     /// Submit these transactions to all nodes.
     Submit(Vec<Bytes>),
-    /// Wait for a timer.
+    /// Wait for the polling interval, then call the payment engine again.
     Sleep,
-    /// Report the result. With `Ok`, each request has the status that the journal gives for its payment.
+    /// The payment engine has finished. `Ok` does not mean that every payment succeeded: the caller must read
+    /// each payment's status from the journal.
     Finish(Result<(), Stop>),
 }
 
-/// The nonces whose outcomes the engine needs.
+/// The account nonces for which the payment engine needs to know which transaction, if any, was executed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Query {
     pub nonces: BTreeMap<u64, Wanted>,
-    /// True if the engine may have to choose a nonce.
+    /// True if the payment engine may sign a new payment, and therefore needs the account's next free nonce.
     pub needs_free_nonce: bool,
 }
 
-/// What helps a node to find the outcome of one nonce.
+/// Hints from the payment journal for looking up which transaction has used a nonce.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Wanted {
-    /// The transactions that are known to have this nonce.
+    /// The ids of all transactions that the wallet knows for the queried nonce.
     pub ids: Vec<TransactionId>,
-    /// True if all these transactions only transfer coins, so that their receipts add nothing to the account's history.
+    /// True if all payments with the queried nonce are plain coin transfers. The account's history then shows
+    /// their full outcome, so no receipt is needed.
     pub is_plain: bool,
-    /// The lookup may be skipped until the block at this height is settled.
+    /// The height of the block in which the nonce was already seen to be used. If set, the lookup need not be
+    /// repeated until that block is irreversible.
     pub skip_until_settled: Option<Height>,
-    /// The lowest height at which one of the transactions expires.
+    /// The earliest expiry height among the wallet's transactions with the queried nonce.
     pub valid_until: Option<Height>,
-    /// True if one of the transactions expires with its epoch.
+    /// True if a transaction with the queried nonce changes the validator committee. Such a change is valid
+    /// only in the epoch for which it was signed.
     pub has_committee_change: bool,
 }
 
-/// One node's view of the account. Under a committee, the light client has proven every field that is not called a claim.
+/// One node's view of the paying account's nonces and transactions.
+///
+/// On a network with a validator committee, the light client has verified all fields except those documented
+/// as the node's claims.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Observation {
-    /// The height that the node claims.
+    /// The chain height that the node claims to have reached.
     pub height: Height,
-    /// All nonces below this one are used.
+    /// The account's next nonce on the chain. All lower nonces have been used by executed transactions.
     pub nonce: u64,
-    /// The first nonce that the node claims to have neither in a block nor in its mempool.
+    /// The account's next free nonce, counting transactions in the mempool, as claimed by the node.
     pub pending_nonce: u64,
     /// The nonces of pending transactions with valid signatures.
     pub pending: BTreeSet<u64>,
-    /// True if the node claims nonces that it cannot prove at the moment.
+    /// True if the node claims that more of the account's nonces are taken than it can currently prove.
     pub has_unproven_nonces: bool,
-    /// The transactions that used the nonces of the query.
+    /// The executed transaction that was found for each queried nonce.
     pub inclusions: BTreeMap<u64, Inclusion>,
-    /// The used nonces of the query whose transactions the node does not show.
+    /// The queried nonces that are used on the chain, but for which the node returns no transaction, for
+    /// example because it has pruned the block.
     pub hidden: BTreeSet<u64>,
     /// The height up to which the node claims to have pruned its blocks.
     pub pruned_height: Height,
-    /// The account in a settled block, if a transaction of the query may have expired.
+    /// The account's nonce at an irreversible block. Fetched only when needed to prove that a transaction
+    /// expired without being executed.
     pub settled: Option<SettledAccount>,
 }
 
-/// The account's nonce in a settled block.
+/// The paying account's nonce at a settled (irreversible) block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct SettledAccount {
     pub height: Height,
     pub nonce: u64,
-    /// All epochs below this one had ended at that height.
+    /// A lower bound on the committee's epoch at `height`. Committee changes that were signed for an earlier
+    /// epoch have expired.
     pub epoch: u64,
 }
 
-/// One node's response to one transaction. The node's own words never reach the engine.
+/// One node's response to a submitted transaction. A rejection carries only the error code, because the
+/// node's message text is untrusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Response {
     Accepted,
     Rejected(ErrorCode),
     /// The transaction did not reach the node.
     Unreachable,
-    /// The transaction may have reached the node.
+    /// The node did not respond, so it may or may not have received the transaction.
     Silent,
 }
 
-/// Why a command ends before its requests have reached the stage that it waits for.
+/// The reason why the payment engine stopped before completing its payments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Stop {
     /// A transaction must be signed, and the engine has no key.
     NeedsKey,
-    /// The command of an equal payment is still running.
+    /// Another running wallet command is already making an identical payment.
     InProgress(PaymentKey),
-    /// The reference belongs to a different payment.
+    /// The request's reference (idempotency key) was already used for a different payment.
     ReferenceTaken,
-    /// All nodes rejected the transaction at this position of the last submission.
+    /// The payment's transaction was rejected, and no node accepted it. `position` is its index in the last
+    /// submitted batch.
     Rejected { payment: PaymentKey, id: TransactionId, position: usize },
-    /// All nodes rejected the transaction of an earlier payment, which must execute first. Nothing was signed.
+    /// The nodes rejected an earlier pending payment, which has a lower nonce and must execute first. The new
+    /// payment was therefore not signed.
     Blocked { id: TransactionId, position: usize },
-    /// The payment was executed before its cancellation.
+    /// A cancellation failed, because the original payment was already executed.
     TooLate,
-    /// The timeout has passed while the request with this index was waiting.
+    /// The timeout expired. `request` is the index of the first payment request that was still unfinished.
     TimedOut { request: usize },
 }
 
@@ -201,15 +231,18 @@ pub enum Stop {
 pub enum Notice {
     /// The command continues an earlier payment instead of making a new one.
     Resumed(PaymentKey),
-    /// The command has taken over a rejected or abandoned payment, which belonged to this run.
+    /// The command reuses an identical payment that was rejected or abandoned earlier, instead of paying
+    /// twice. `run` names the list execution or idempotency key that the payment belonged to before.
     TakenOver { payment: PaymentKey, run: Option<String> },
-    /// The command makes a new payment, although this equal one is unresolved.
+    /// The command creates a new payment although this earlier, identical payment is unresolved. Both may be
+    /// executed.
     EqualPending(PaymentKey),
-    /// The command fills a gap below its payment with an empty transaction.
+    /// The wallet signed a zero-value transaction to fill a nonce gap that would block the payment.
     Filled,
     /// An earlier payment was submitted again.
     Resubmitted(PaymentKey),
-    /// An earlier payment can no longer execute.
+    /// An earlier payment can no longer be executed, because it expired or another transaction used its
+    /// nonce.
     NotMade(PaymentKey),
     /// A reorganisation has dropped the block of a payment.
     Dropped(PaymentKey),

@@ -1,17 +1,23 @@
-//! The payment engine: a pure state machine that takes an account's requests to their outcomes.
+//! The payment engine: a pure state machine that drives an account's payment requests to their outcomes.
 //!
-//! The engine sees no socket, clock or file. [`Engine::step`] takes an [`Input`], changes the [`Journal`], and returns an
-//! [`Action`]. The caller persists the journal's changes before it performs the action. The engine keeps these rules:
+//! The engine sees no socket, clock or file. [`Engine::step`] takes an [`Input`], changes the [`Journal`],
+//! and returns an [`Action`]. The caller persists the journal's changes before it performs the action. Two
+//! payments are *equal* if they have the same recipient, value and data. The engine keeps these rules:
 //!
-//! 1. A payment is bound to one nonce. Its request gets another nonce only after proof that the payment cannot succeed.
-//! 2. A rejection proves nothing. An equal request takes over the rejected payment, and gaps below it are filled.
-//! 3. Only a payment's own transaction counts as its success. A salt in the fees makes that transaction unique.
-//! 4. An unknown equal transaction stops the payment until the user decides.
-//! 5. No node decides an outcome while another node can.
+//! 1. A payment is bound to one nonce. Its request gets another nonce only after proof that the payment
+//!    cannot succeed.
+//! 2. A rejection proves nothing, because the node may keep the transaction. An equal request reuses the
+//!    rejected payment's nonce, and any nonce gaps below it are filled.
+//! 3. Only a payment's own transaction counts as its success. A random salt in the fees makes that
+//!    transaction unique.
+//! 4. If an equal transaction that was signed elsewhere uses the nonce, the user must decide whether it made
+//!    the payment.
+//! 5. One node's rejection or lack of data does not decide an outcome while another node may still accept or
+//!    show the transaction.
 //! 6. The engine sees only a node's error codes, and draws no conclusion about the chain from them.
 //!
-//! A round has four phases: `outcomes` records what the nodes show, `matching` finds the payments that requests continue,
-//! `planning` chooses nonces and signs, and `responses` handles the results of a submission.
+//! A round has four phases: `outcomes` records what the nodes report, `matching` finds the payments that
+//! requests resume, `planning` chooses nonces and signs, and `responses` handles the results of a submission.
 
 mod matching;
 mod messages;
@@ -29,54 +35,61 @@ use super::journal::Journal;
 use super::mutants::{Mutant, is_broken};
 use super::record::{PaymentKey, Status};
 
-/// How many rows may be pending at once. A mempool holds 1,024 transactions of one sender by default.
+/// The maximum number of payments from a list that may be pending at once. It is just below the mempool's
+/// default limit of 1,024 transactions per sender.
 const WINDOW: u64 = 1_000;
 
-/// The state of one command. Everything that must survive the command is in the journal.
+/// The state machine that makes the payments of one wallet command. Its state is kept only in memory;
+/// anything that must outlive the command is in the payment journal.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Engine {
     pub(super) settings: Settings,
     jobs: Vec<Job>,
-    /// The jobs that need a nonce.
+    /// The payment requests that have no nonce yet, as indexes into `jobs`.
     unbound: VecDeque<usize>,
-    /// The jobs whose outcomes can still change, by payment.
+    /// Maps each of this command's payments whose outcome can still change to its index in `jobs`.
     active: BTreeMap<PaymentKey, usize>,
     view: View,
-    /// The nonces whose transactions were submitted since the last retry.
+    /// The nonces whose transactions have been submitted. They are not submitted again until `Input::Retry`
+    /// clears this set.
     offered: BTreeSet<u64>,
-    /// The transactions of the submission that awaits its responses.
+    /// The batch of transactions that was last submitted, until the nodes' responses arrive.
     in_flight: Vec<(PaymentKey, TransactionId)>,
     window: u64,
     has_observed: bool,
-    /// True once the caller has learnt the payment's nonce, which must not change afterwards.
+    /// True if the engine is only waiting for an already submitted payment. The caller knows the payment's
+    /// nonce by then, so the payment must not be retried with another nonce.
     is_watching: bool,
     notices: Vec<Notice>,
 }
 
-/// A request and its progress.
+/// A payment request, and the engine's progress in carrying it out.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Job {
     request: Request,
     payment: Option<PaymentKey>,
-    /// The payments that were not made for the same row or reference.
+    /// The earlier, unsuccessful payments for the same list row or idempotency key as this request.
     failed: Vec<PaymentKey>,
-    /// True if the payment's transaction comes from an earlier command.
+    /// True if the payment's transaction was signed by an earlier wallet command.
     is_resumed: bool,
-    /// True if this command created the transaction, and no node can have accepted it.
+    /// True if the transaction is new in this command, and every submission so far was rejected or failed to
+    /// reach a node.
     is_first_submission: bool,
-    /// True if a node has accepted the transaction from this command.
+    /// True if at least one node has accepted the payment's transaction during this command.
     is_accepted: bool,
 }
 
-/// The account according to the newest observations.
+/// The state of the paying account, combined from the latest responses of all nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 struct View {
     height: Height,
-    /// All nonces below this one are used.
+    /// The account's next nonce on the chain, according to the most advanced node.
     nonce: u64,
-    /// Some node claims to have all nonces below this one.
+    /// The account's highest pending nonce among the nodes. At least one node claims to have a transaction
+    /// for every lower nonce, in a block or in its mempool.
     held_below: u64,
-    /// Some node lacks this nonce.
+    /// The account's lowest nonce for which at least one node has no transaction. Transactions from this
+    /// nonce onwards may need to be resubmitted.
     missing_from: u64,
     /// The nonces of pending transactions with valid signatures.
     pending: BTreeSet<u64>,
@@ -84,7 +97,8 @@ struct View {
 }
 
 impl Engine {
-    /// An engine for one request, or for the rows of a list. Without requests, it only brings the journal up to date.
+    /// Creates an engine for a single payment or for the rows of a payment list. With no requests, the engine
+    /// only updates the payment journal from the chain.
     pub fn new(settings: Settings, requests: Vec<Request>) -> Self {
         let is_list = requests.iter().any(|request| matches!(request.kind, RequestKind::Row(_)));
         let job = |request| Job {
@@ -110,7 +124,8 @@ impl Engine {
         }
     }
 
-    /// Handles one event. The first event is [`Input::Poll`].
+    /// Handles one event, updates the payment journal, and returns the action that the caller must perform
+    /// next. The first event must be [`Input::Poll`].
     pub fn step(&mut self, journal: &mut Journal, input: Input, signer: Option<&dyn Sign>) -> Action {
         let action = self.handle(journal, input, signer).unwrap_or_else(|stop| Action::Finish(Err(stop)));
         if is_broken(Mutant::SubmitWithoutRecord) && matches!(action, Action::Submit(_)) {
@@ -119,33 +134,39 @@ impl Engine {
         action
     }
 
-    /// Continues a finished command until a later stage. The payment keeps its nonce from now on, and no key is needed.
+    /// Makes a finished engine continue until its payment reaches the later stage `wait`, such as finality.
+    /// From now on the payment keeps its nonce, and no signing key is needed.
     pub fn watch(&mut self, wait: Wait) {
         self.settings.wait = wait;
         self.is_watching = true;
     }
 
-    /// The request with this index.
+    /// Returns the payment request with the given index.
     pub fn request(&self, request: usize) -> Option<&Request> {
         self.jobs.get(request).map(|job| &job.request)
     }
 
-    /// The payment of the request with this index.
+    /// Returns the journal key of the payment for the request with the given index, or `None` if the request
+    /// has no nonce yet.
     pub fn payment(&self, request: usize) -> Option<PaymentKey> {
         self.jobs.get(request)?.payment
     }
 
-    /// Whether an earlier command signed the transaction of the request with this index.
+    /// Returns true if the given payment request resumes a transaction that an earlier wallet command signed.
     pub fn is_resumed(&self, request: usize) -> bool {
         self.jobs[request].is_resumed
     }
 
-    /// How many requests have reached the stage that the command waits for.
+    /// Returns the number of payment requests that the command no longer has to wait for.
     pub fn finished_count(&self, journal: &Journal) -> usize {
         self.jobs.len() - self.unbound.len() - self.waiting(journal).count()
     }
 
-    /// Counters that grow while the command makes progress. New blocks count only if they `can_settle` a payment.
+    /// Returns three counters: finished payment requests, the account's nonce, and the chain height. The
+    /// caller restarts its timeout whenever one of them grows.
+    ///
+    /// The height is reported only while a payment waits for confirmations, and only if the node's blocks
+    /// count as confirmations (`can_settle`).
     pub fn progress(&self, journal: &Journal, can_settle: bool) -> [u64; 3] {
         let waits_for_depth = self.waiting(journal).any(|(key, index)| {
             let inclusion = if self.jobs[index].is_row() {
@@ -160,12 +181,13 @@ impl Engine {
         [self.finished_count(journal) as u64, self.view.nonce.min(last_nonce), height]
     }
 
-    /// Whether a payment's nonce is so far ahead of the account that the payment can be neither submitted nor cancelled.
+    /// Returns true if a payment's nonce is so far above the account's next nonce that the payment can be
+    /// neither submitted nor cancelled.
     pub fn is_out_of_reach(&self, key: PaymentKey) -> bool {
         key.nonce.saturating_sub(self.view.nonce.max(self.view.held_below)) > WINDOW
     }
 
-    /// The notices since the last call.
+    /// Removes and returns the notices for the user that have accumulated since the last call.
     pub fn take_notices(&mut self) -> Vec<Notice> {
         std::mem::take(&mut self.notices)
     }
@@ -220,7 +242,8 @@ impl Engine {
         Ok(Action::Sleep)
     }
 
-    /// Whether the payment that this command cancels is in a block. The command does not wait for that block to settle.
+    /// Returns true if this command tries to cancel a payment that is already in a block. The cancellation
+    /// then fails at once, without waiting for that block to become irreversible.
     fn has_lost_cancellation(&self, journal: &Journal) -> bool {
         let [Job { request, payment: Some(own), .. }] = &self.jobs[..] else { return false };
         let RequestKind::Signed { replaces: Some(original), .. } = &request.kind else { return false };
@@ -229,7 +252,8 @@ impl Engine {
         cancelled.is_some_and(|attempt| slot.status(attempt.payment).inclusion().is_some())
     }
 
-    /// Removes the jobs whose outcomes are final from `active`, and queues those that may get another nonce (rule 1).
+    /// Stops tracking the payments whose outcomes are final. If a resumed payment or a list row provably can
+    /// no longer execute, its request is queued for a new nonce.
     fn retire_jobs(&mut self, journal: &Journal) {
         let mut has_unclear_outcome = false;
         self.active.retain(|key, index| {
@@ -244,13 +268,15 @@ impl Engine {
                 matches!(status, Status::Unclear(_)) && self.has_observed && job.is_accepted;
             status == Status::Pending || status.inclusion().is_some_and(|inclusion| !inclusion.settled)
         });
-        // The token may be losing money, so no further row is signed.
+        // A token transfer succeeded with no sign that the tokens arrived. Sign no further rows, in case the
+        // tokens are being lost.
         if has_unclear_outcome {
             self.unbound.clear();
         }
     }
 
-    /// The bound jobs that have not reached the stage that the command waits for.
+    /// Returns the payments that have a nonce but have not reached the required stage (submitted, included or
+    /// final), each with its index in `jobs`.
     fn waiting(&self, journal: &Journal) -> impl Iterator<Item = (PaymentKey, usize)> {
         let active = self.active.iter().map(|(key, index)| (*key, *index));
         active.filter(|(key, index)| !self.has_arrived(journal, *key, &self.jobs[*index]))
@@ -271,7 +297,8 @@ impl Engine {
         !needs_settling || status.inclusion().is_none_or(|inclusion| inclusion.settled)
     }
 
-    /// Makes `key` the payment of a job. The caller takes the job out of `unbound`.
+    /// Assigns the journal's payment `key` to the request at `index`. The caller must remove the request from
+    /// the `unbound` queue.
     fn bind(&mut self, index: usize, key: PaymentKey, is_resumed: bool) {
         let job = &mut self.jobs[index];
         job.payment = Some(key);

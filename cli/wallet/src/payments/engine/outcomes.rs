@@ -1,4 +1,5 @@
-//! Records what the nodes show about the account's nonces (rules 1 and 5).
+//! Records in the payment journal which transactions have used the account's nonces, as reported by the
+//! nodes. Implements rules 1 and 5 of the parent module.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,11 +9,13 @@ use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Ending, Inclusion, PaymentKey, Reporting, Slot, Status};
 
 impl Engine {
-    /// The query for all nonces whose outcomes are not settled.
+    /// Builds the query to the nodes, covering each nonce in the payment journal whose outcome is not yet
+    /// final.
     pub(super) fn query(&self, journal: &Journal) -> Query {
         let own_slots = self.active.keys().map(|key| journal.slot_of(*key));
         let mut nonces = BTreeMap::new();
-        // These nodes may have a block that earlier ones had pruned.
+        // Look up payments that were only assumed to be paid: this command's nodes may still have the block
+        // that other nodes had pruned.
         let is_assumed = |slot: &&Slot| {
             slot.payments
                 .iter()
@@ -62,7 +65,8 @@ impl Engine {
         is_complete: bool,
     ) {
         if !self.settings.has_committee {
-            // Without certificates, nodes may be on different branches. The highest one speaks for the chain.
+            // Under proof of work, nodes may be on different branches. Use only the nodes with the greatest
+            // height.
             let highest = observations.iter().map(|observation| observation.height).max();
             observations.retain(|observation| Some(observation.height) == highest);
         }
@@ -91,7 +95,8 @@ impl Engine {
         }
     }
 
-    /// Reopens the slots whose nonces are unused again.
+    /// Detects nonces that a chain reorganisation has made unused again, and removes their recorded block
+    /// inclusions from the payment journal.
     fn record_reorganisation(&mut self, journal: &mut Journal) {
         let unused = journal.slots().rev().take_while(|slot| slot.nonce >= self.view.nonce);
         let included: Vec<_> = unused.filter_map(|slot| Some((slot.nonce, slot.inclusion?))).collect();
@@ -103,8 +108,9 @@ impl Engine {
             journal.edit(nonce, |slot| {
                 for key in slot.keys() {
                     let status = slot.status(key.index);
-                    // A cancellation joins its slot before the first observation, while the dropped block still
-                    // seems to hold the nonce. The user has just asked for this transaction, so it stays on offer.
+                    // A cancellation is recorded before the nodes are first queried, when the dropped block
+                    // still seems to hold its nonce. The user has just asked for this transaction, so it must
+                    // not be withdrawn.
                     let is_just_given = !self.has_observed
                         && slot.payments[key.index].origin.is_none()
                         && self.active.get(&key).is_some_and(|index| self.jobs[*index].is_signed());
@@ -152,7 +158,8 @@ impl Engine {
         }
     }
 
-    /// Ends the payments whose transactions have all expired while their nonce was unused.
+    /// Marks a pending payment as expired if its nonce is still unused at an irreversible block, and none of
+    /// its transactions is valid after that block.
     fn record_expiry(&mut self, journal: &mut Journal, account: SettledAccount) {
         let has_expired = |key: &PaymentKey| {
             let mut attempts = journal.slot_of(*key).attempts_of(key.index);
@@ -171,7 +178,9 @@ impl Engine {
         }
     }
 
-    /// Submitting an old transaction again only shows its status. Such a transaction must not satisfy a later equal request.
+    /// Handles the submission of an externally signed transaction whose nonce is already used, which only
+    /// shows its status. The payment is marked as reported, so that a later request for an identical payment
+    /// does not mistake it for its own result.
     fn forget_executed_import(&self, journal: &mut Journal) {
         if let [job] = &self.jobs[..]
             && let Some(key) = job.payment
@@ -192,7 +201,8 @@ impl Engine {
     }
 }
 
-/// Handles a used nonce whose transaction no node shows.
+/// Updates the payment journal for a nonce that is used on the chain, but whose transaction no node returns,
+/// for example because the block was pruned.
 fn record_hidden(journal: &mut Journal, nonce: u64, observation: &Observation) {
     let Some(slot) = journal.slot(nonce) else { return };
     let seen = slot.inclusion.filter(|seen| seen.height <= observation.pruned_height);

@@ -12,20 +12,22 @@ use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Attempt, Call, Payment, PaymentKey, Reporting, Slot, Status};
 
-/// What to do for one nonce.
+/// The payment engine's decision for one unused nonce: skip it, resubmit a stored transaction, or sign a new
+/// one.
 enum Plan {
     Skip,
-    /// Submit stored bytes.
+    /// Resubmit a signed transaction that is stored in the payment journal.
     Resubmit(Planned),
     Sign(Signing),
 }
 
 enum Signing {
-    /// Sign the payment of this job again, with these fees.
+    /// Sign an existing payment again, with the same nonce and the given fees. The `usize` is the index of
+    /// the payment's request.
     Renew(usize, PaymentKey, Fees),
-    /// Give the nonce to the next job that needs one.
+    /// Assign the nonce to the next payment request that has none, and sign that payment.
     Bind,
-    /// Use up the nonce with an empty transaction.
+    /// Sign a zero-value transaction to fill a nonce gap.
     Fill,
 }
 
@@ -37,7 +39,8 @@ struct Planned {
 }
 
 impl Engine {
-    /// The next transactions to submit. They are in the journal when this returns.
+    /// Returns the next batch of transactions to submit, signing new ones as needed. Every returned
+    /// transaction has been added to `journal`.
     pub(super) fn plan(
         &mut self,
         journal: &mut Journal,
@@ -75,13 +78,15 @@ impl Engine {
         Ok(batch)
     }
 
-    /// The active jobs that are bound to a nonce.
+    /// Returns this command's unfinished payments that use `nonce`, each with the index of its request.
     pub(super) fn job_at(&self, nonce: u64) -> impl Iterator<Item = (PaymentKey, usize)> {
         let keys = PaymentKey { nonce, index: 0 }..=PaymentKey { nonce, index: usize::MAX };
         self.active.range(keys).map(|(key, index)| (*key, *index))
     }
 
-    /// The next nonce that matters to this command. An imported transaction can be far ahead, so a wide gap is jumped over.
+    /// Returns the next nonce after `nonce` that may need a transaction, or `None` if this command has no
+    /// further payments. An externally signed transaction can have a nonce far ahead of the account, so large
+    /// gaps are skipped.
     fn next_nonce(&self, journal: &Journal, nonce: u64) -> Option<u64> {
         let next = nonce.checked_add(1)?;
         if !self.unbound.is_empty() {
@@ -91,7 +96,7 @@ impl Engine {
         Some(if own - next > super::WINDOW && journal.slot(next).is_none() { own } else { next })
     }
 
-    /// The lowest nonce from `first` on that a pending payment of this command has.
+    /// Returns the lowest nonce, at or above `first`, among this command's pending payments.
     fn next_own_nonce(&self, journal: &Journal, first: u64) -> Option<u64> {
         let mut later = self.active.range(PaymentKey { nonce: first, index: 0 }..);
         later.find(|(key, _)| journal.status(**key) == Status::Pending).map(|(key, _)| key.nonce)
@@ -119,13 +124,15 @@ impl Engine {
         if !self.unbound.is_empty() {
             return Plan::Sign(Signing::Bind);
         }
-        // A gap below a transaction that was signed elsewhere belongs to another such transaction.
+        // If the transaction was signed elsewhere, leave the nonce gap below it: the signer may have other
+        // transactions for those nonces.
         let is_near = next_own.is_some_and(|own| own - nonce <= super::WINDOW);
         let is_own_gap = slot.is_some() || !self.jobs[0].is_signed() && is_near && self.view.can_choose_nonce;
         if is_own_gap && !is_broken(Mutant::NoGapFilling) { Plan::Sign(Signing::Fill) } else { Plan::Skip }
     }
 
-    /// The plan for a nonce that a stored transaction or a job of this command occupies.
+    /// Decides whether to resubmit, sign again or skip a nonce that already has a record in the payment
+    /// journal. Returns `None` if neither a stored transaction nor a payment of this command needs the nonce.
     fn plan_slot(&self, slot: &Slot) -> Option<Plan> {
         let nonce = slot.nonce;
         let is_missing = nonce >= self.view.missing_from;
@@ -170,7 +177,8 @@ impl Engine {
         Some(Plan::Skip)
     }
 
-    /// The fees that replace a transaction which offers too little, if the command's fee cap allows a replacement.
+    /// Returns higher fees for replacing an underpriced transaction. Returns `None` if the transaction is not
+    /// underpriced, or if a replacement would exceed the command's fee cap.
     fn raised_fees(&self, attempt: &Attempt, gas_limit: Gas) -> Option<Fees> {
         let current = Fees { gas_limit, ..self.settings.fees };
         let Fees { max_fee, max_tip, .. } = attempt.fees;
@@ -179,7 +187,8 @@ impl Engine {
             .then_some(raised)
     }
 
-    /// Whether a transaction has expired at the tip of a mined chain. A reorganisation could still execute it.
+    /// Returns true if a proof-of-work chain has reached the transaction's expiry height. The expiry is not
+    /// yet certain, because a reorganisation could include the transaction in an earlier block.
     pub(super) fn has_lapsed(&self, attempt: &Attempt) -> bool {
         !self.settings.has_committee && attempt.fees.has_expired_at(self.view.height)
     }
@@ -231,7 +240,8 @@ impl Engine {
     }
 }
 
-/// Signs a payment, and makes the transaction its slot's offer.
+/// Signs a payment, and records the transaction as the one to submit for its nonce. The signed bytes are
+/// stored only if `keeps_bytes` is true.
 fn add_transaction(
     slot: &mut Slot,
     key: PaymentKey,

@@ -1,4 +1,4 @@
-//! Handles the nodes' responses to a submission (rules 2, 5 and 6).
+//! Handles the nodes' responses to submitted transactions. Implements rules 2, 5 and 6 of the parent module.
 
 use synod_api::types::ErrorCode;
 use synod_client::node::is_passing;
@@ -10,7 +10,8 @@ use crate::payments::mutants::{Mutant, is_broken};
 use crate::payments::record::{Ending, PaymentKey, Reporting};
 
 impl Engine {
-    /// Records all responses, and then returns the first reason to stop.
+    /// Records the nodes' responses to every transaction in the submitted batch. If any rejection must stop
+    /// the command, the first one is returned as the error.
     pub(super) fn record_responses(
         &mut self,
         journal: &mut Journal,
@@ -34,7 +35,8 @@ impl Engine {
             }
         }
         if let Err(Stop::Rejected { payment, .. }) = result {
-            // The later rows cannot execute before the rejected one, so the user takes them for rejected, too.
+            // Later rows cannot execute before the rejected one, so the user will regard them as rejected
+            // too.
             for key in self.active.range(payment..).skip(1).map(|(key, _)| *key) {
                 mark_rejected(journal, key);
             }
@@ -42,7 +44,8 @@ impl Engine {
         result
     }
 
-    /// Handles the response to a job's transaction. Returns whether the command ends with a rejection.
+    /// Records the nodes' combined response to one of this command's own payments. Returns true if the
+    /// command must fail because the transaction was rejected.
     fn record_own_response(
         &mut self,
         journal: &mut Journal,
@@ -82,7 +85,7 @@ impl Engine {
             return false;
         }
         if job.is_signed() {
-            // A rejected fee bump leaves the original transaction on offer.
+            // Reject only this transaction. If it was a fee bump, the wallet goes on submitting the original.
             journal.edit(key.nonce, |slot| {
                 slot.attempts.iter_mut().for_each(|attempt| attempt.is_rejected |= attempt.id == id);
             });
@@ -97,7 +100,9 @@ impl Engine {
         true
     }
 
-    /// Handles the response to an earlier payment or a filler. Returns whether the command should stop before it signs anything.
+    /// Handles the response to a transaction that must execute before this command's payment: an earlier
+    /// payment, or one that fills a nonce gap. Returns true if its rejection should stop the command before
+    /// the new payment is signed.
     fn is_blocked_by(&mut self, journal: &Journal, key: PaymentKey, response: Response) -> bool {
         match response {
             Response::Accepted
@@ -127,7 +132,8 @@ fn mark_rejected(journal: &mut Journal, key: PaymentKey) {
     });
 }
 
-/// The result of all nodes together. A transaction counts as rejected only if no node has accepted it or may still do so.
+/// Combines all nodes' responses to one transaction. The transaction counts as rejected only if no node has
+/// accepted it or may still do so.
 fn combine(mut responses: &[Response]) -> Response {
     if is_broken(Mutant::FirstNodeDecides) {
         responses = &responses[..1];

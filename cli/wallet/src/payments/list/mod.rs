@@ -1,6 +1,7 @@
-//! A list of payments: the rows of a file, each with the payment that stands for it.
+//! Pays a payment list: a file with one transfer in each row.
 //!
-//! [`runs`] chooses the run and finds the earlier payments that count for the rows. The payment engine then pays the others.
+//! A run is a named execution of a list, in which each row is paid once. [`runs`] chooses the run and finds
+//! the rows that were already paid. The payment engine then pays the remaining rows.
 
 pub mod runs;
 
@@ -15,35 +16,37 @@ use super::record::{Origin, Payment, PaymentKey, Slot, Status};
 use crate::text::date;
 use crate::tokens::asset::Transfer;
 
-/// One row of a file.
+/// One row of a payment list, with the state of its payment.
 #[derive(Debug, Clone)]
 pub struct Entry {
     /// The row's number in the file.
     pub row: usize,
     pub transfer: Transfer,
     pub note: String,
-    /// The gas limit.
+    /// The gas limit for this row's transaction.
     pub gas: u64,
-    /// The payment that stands for the row.
+    /// The journal key of the payment that was started or completed for this row, if any.
     pub payment: Option<PaymentKey>,
-    /// True if an earlier command has finished the row, so that this one signs nothing for it.
+    /// True if an earlier command has already processed this row of the payment list, so no new transaction
+    /// is signed for it.
     pub is_skipped: bool,
 }
 
-/// The rows of a file, and the account that pays them.
+/// A payment list that was read from a file, and the account that pays it.
 pub struct List<'a> {
     /// The rows, in the order of the file.
     pub entries: Vec<Entry>,
     pub payer: Payer<'a>,
-    /// The origin of the payments that this command signs, apart from their row numbers.
+    /// The batch name, file digest and start time to record with each new payment from this list. The row
+    /// number is filled in separately for each payment.
     pub origin: Origin,
-    /// True if the run had no payments before this command.
+    /// True if this command starts a new run (a named execution of the payment list) instead of resuming one.
     pub is_new_run: bool,
-    /// A name for a new run of the same file, such as `salaries-3fa9c1`.
+    /// An unused name, such as `salaries-3fa9c1`, under which the same file could be paid as a new batch.
     pub unused_name: String,
 }
 
-/// A payment in the journal that belongs to a run.
+/// A recorded payment that belongs to a run, which is a named execution of a payment list.
 #[derive(Debug, Clone, Copy)]
 pub struct RunPayment<'a> {
     pub key: PaymentKey,
@@ -55,7 +58,8 @@ pub struct RunPayment<'a> {
 }
 
 impl<'a> RunPayment<'a> {
-    /// `None` if the payment belongs to no run.
+    /// Looks up the payment `key` in the journal. Returns `None` if it neither comes from a payment list nor
+    /// has an idempotency key.
     pub fn new(journal: &'a Journal, key: PaymentKey) -> Option<Self> {
         let record = journal.payment(key);
         let origin = record.origin.as_ref()?;
@@ -69,19 +73,20 @@ impl<'a> RunPayment<'a> {
         })
     }
 
-    /// The payments in memory that belong to runs, by nonce.
+    /// Returns all loaded payments that come from a payment list or have an idempotency key, in nonce order.
     pub fn all(journal: &'a Journal) -> impl DoubleEndedIterator<Item = Self> {
         journal.slots().flat_map(Slot::keys).filter_map(|key| Self::new(journal, key))
     }
 }
 
 impl<'a> List<'a> {
-    /// A list whose rows are not matched with earlier payments yet.
+    /// Creates a payment list. Its rows have not yet been checked against the journal for earlier payments.
     pub fn new(entries: Vec<Entry>, payer: Payer<'a>, origin: Origin) -> Self {
         Self { entries, payer, origin, is_new_run: true, unused_name: String::new() }
     }
 
-    /// Pays the rows until each has reached the stage in `settings`, has failed, or needs the user.
+    /// Pays the list's rows. Returns once each payment has reached the stage in `settings.wait` (such as
+    /// finality), has failed, or needs a decision by the user.
     pub fn pay(&mut self, settings: Settings, key: &AccountKey) -> Result<(), PaymentError> {
         let created_at = date::now();
         let request = |entry: &Entry| {
@@ -104,28 +109,30 @@ impl<'a> List<'a> {
         result
     }
 
-    /// The status of a row.
+    /// Returns the payment status of a row in the list. A row for which nothing was signed is `Unpaid`.
     pub fn status(&self, entry: &Entry) -> Status {
         entry.payment.map_or(Status::Unpaid, |key| self.payer.journal().status(key))
     }
 
-    /// The payment that stands for a row.
+    /// Returns the recorded payment that was started or completed for a row of the list, if any.
     pub fn payment(&self, entry: &Entry) -> Option<RunPayment<'_>> {
         RunPayment::new(self.payer.journal(), entry.payment?)
     }
 
-    /// The transfers of runs that are made or may still be, as far as they concern this list.
+    /// Returns the earlier transfers that must not be retried, because they were executed or still may be.
+    /// Covers the loaded payments that come from a payment list or have an idempotency key.
     pub fn bound(&self) -> impl DoubleEndedIterator<Item = RunPayment<'_>> {
         RunPayment::all(self.payer.journal())
             .filter(|payment| !payment.status.allows_retry() && payment.record.call.transfer().is_some())
     }
 
-    /// The run whose payment stands for a row, unless it is this command's run.
+    /// If the row's payment belongs to a different run (named execution of a payment list) than the current
+    /// one, returns that run's name.
     pub fn other_run(&self, entry: &Entry) -> Option<&str> {
         self.payment(entry).map(|payment| payment.origin.run.as_str()).filter(|run| *run != self.origin.run)
     }
 
-    /// The rows whose status fits.
+    /// Returns the rows whose payment status satisfies the predicate `fits`.
     pub fn that_are(&self, fits: impl Fn(Status) -> bool) -> Vec<&Entry> {
         self.entries.iter().filter(|entry| fits(self.status(entry))).collect()
     }

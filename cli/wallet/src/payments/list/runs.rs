@@ -1,7 +1,9 @@
-//! The run of a command, and the earlier payments that count for its rows.
+//! Chooses the run (the named execution of a payment list), and finds the rows that earlier payments already
+//! cover.
 //!
-//! With `--run`, only the payments of that run count. Without it, those of all runs do, and the other rows are paid in a
-//! run of the file's own. So the same command with that run's name pays exactly the rows that other runs stood in for.
+//! With `--run`, a row is skipped only if that run has paid it. Without `--run`, a row is skipped if any run
+//! has paid it, and the remaining rows are paid in a run named after the file. Repeating the command with
+//! that run's name therefore pays exactly the rows that were skipped.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::path::Path;
@@ -16,27 +18,33 @@ use crate::payments::store::Key;
 use crate::text::{date, shown};
 use crate::tokens::asset::Transfer;
 
-/// The most characters in the name of a run, and of a file's name in an automatic one.
+/// The maximum length, in characters, of the name of a run (one execution of a payment list). `STEM_LENGTH`
+/// limits how much of the list's file name goes into a generated name.
 const NAME_LENGTH: usize = 64;
 const STEM_LENGTH: usize = 40;
-/// How many digits of the list's digest an automatic name has.
+/// The number of hex digits of a payment list's digest that appear in a generated batch name, such as
+/// `salaries-3fa9c1`.
 const DIGEST_LENGTH: usize = 6;
 
-/// The earlier payments that count for a command's rows.
+/// Selects which earlier payments are considered when deciding whether a row of a payment list is already
+/// paid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope<'a> {
-    /// Those of the run with this name.
+    /// Consider only the payments made in the run (execution of a payment list) with this name.
     Run(&'a str),
-    /// All that `--again` has not set aside.
+    /// Consider the payments of all earlier lists, except those that the user has since chosen to repeat with
+    /// `--again`.
     All,
-    /// Those of an `--again` that is not finished.
+    /// Pay the list again (`--again`). A row counts as already paid only if an earlier, unfinished `--again`
+    /// command paid it.
     Again,
 }
 
-/// Reads the name of a run.
+/// Parses the user's name for a run (one execution of a payment list), or a payment's idempotency key.
 ///
 /// # Errors
-/// When it is empty, as from a script's unset variable, or unfit for a command line.
+/// Fails if the name is empty (for example, from an unset shell variable), is too long, does not start with a
+/// letter or digit, or contains unprintable characters.
 pub fn parse_name(text: &str) -> Result<String, String> {
     let name = as_meant(text);
     match name.starts_with(char::is_alphanumeric)
@@ -50,12 +58,14 @@ pub fn parse_name(text: &str) -> Result<String, String> {
     }
 }
 
-/// The origin of the payment with a reference, which is a run with one row.
+/// Builds the `Origin` for a single payment with the idempotency key `reference`. The journal stores such a
+/// payment as a one-row list that is named after the key.
 pub fn origin_of_reference(reference: &str) -> Origin {
     Origin { run: reference.to_owned(), list: String::new(), row: Some(1), time: Some(date::now()) }
 }
 
-/// Identifies a list by its file's name, its payments and their notes.
+/// Returns a short hash that identifies a payment list. It covers the file name, and each row's transfer and
+/// note.
 pub fn digest(file: &Path, entries: &[Entry]) -> String {
     let mut bytes = file.file_name().unwrap_or_default().as_encoded_bytes().to_vec();
     for Entry { transfer: Transfer { token, to, amount }, note, .. } in entries {
@@ -71,7 +81,8 @@ pub fn digest(file: &Path, entries: &[Entry]) -> String {
     sha256(&[&bytes]).to_string()[2..14].to_owned()
 }
 
-/// How the automatic names of a file's runs begin: `salaries-`.
+/// Returns the prefix of the batch names that are generated for a payment list: `salaries-` for
+/// `salaries.csv`.
 fn name_prefix(file: &Path) -> String {
     let stem: String =
         file.file_stem().unwrap_or_default().to_string_lossy().chars().take(STEM_LENGTH).collect();
@@ -80,11 +91,14 @@ fn name_prefix(file: &Path) -> String {
 }
 
 impl List<'_> {
-    /// Brings the journal up to date, chooses the run, and gives each row the earlier payment that stands for it. Returns how many
-    /// rows are paid once more under [`Scope::Again`].
+    /// Matches the list's rows with earlier payments, so that no row is paid twice by accident. First updates
+    /// the journal from the chain, and chooses the run (the name under which this execution of the list is
+    /// recorded).
+    ///
+    /// Returns the number of already paid rows that [`Scope::Again`] will pay again.
     ///
     /// # Errors
-    /// When no node responds, or the disk fails.
+    /// Fails if no node responds, or if the journal cannot be read or written.
     pub fn recognise(&mut self, scope: Scope<'_>, file: &Path) -> Outcome<usize> {
         self.payer.synchronise()?;
         self.load_equal_payments(None)?;
@@ -106,7 +120,9 @@ impl List<'_> {
         Ok(earlier.saturating_sub(self.assign_payments(scope)))
     }
 
-    /// Loads as many equal payments as the list has rows for, newest first, from one run or from all.
+    /// Loads from disk the earlier payments with the same token, recipient and amount as a row of the list.
+    /// The search goes from newest to oldest, and stops at one successful payment per row. `run` limits it to
+    /// one named execution of a list.
     fn load_equal_payments(&mut self, run: Option<&str>) -> Outcome<()> {
         if !self.payer.store.has_index() {
             return Ok(());
@@ -136,7 +152,8 @@ impl List<'_> {
         Ok(())
     }
 
-    /// A name for a new run of this list. The digest in it keeps other lists from taking the name.
+    /// Generates an unused name for a new run (execution) of this payment list. The name includes the list's
+    /// digest, so that it does not collide with names generated for other lists.
     fn find_unused_name(&mut self, file: &Path) -> Outcome<String> {
         let first = name_prefix(file) + &self.origin.list[..DIGEST_LENGTH];
         let mut name = first.clone();
@@ -148,7 +165,8 @@ impl List<'_> {
         Ok(name)
     }
 
-    /// The newest run of the same list, if all its payments count.
+    /// Returns the name of the latest run (execution) of this exact payment list, so that it can be resumed.
+    /// Returns `None` if there is none, or if `scope` excludes any of its payments.
     fn run_of_file(&mut self, scope: Scope<'_>) -> Outcome<Option<String>> {
         let digest = &self.origin.list;
         let is_of_file = |slot: &Slot| {
@@ -163,8 +181,11 @@ impl List<'_> {
         Ok(all_count.then_some(run))
     }
 
-    /// The file's last automatic run, if that has paid some of these rows, and others are still skipped for older runs. In
-    /// a new run, the command that pays the skipped rows would repeat the paid ones.
+    /// Finds the run (named execution of a payment list) to resume after the list's file was edited.
+    ///
+    /// The file's last automatically named run is resumed if it paid some of the current rows, while other
+    /// rows are skipped because older runs paid them. The user can pay those skipped rows by passing the
+    /// run's name to `--run`. With a new run, that command would also repeat the rows paid before the edit.
     fn run_before_edit(&mut self, scope: Scope<'_>, file: &Path) -> Outcome<Option<String>> {
         let listed: HashSet<Transfer> = self.entries.iter().map(|entry| entry.transfer).collect();
         let equal: Vec<_> = self.bound().filter(|payment| listed.contains(&payment.transfer)).collect();
@@ -195,7 +216,8 @@ impl List<'_> {
         }
     }
 
-    /// Gives the rows the payments that count, and returns how many rows got one.
+    /// Matches each row of the list with an earlier, identical payment within `scope`. Returns the number of
+    /// rows that were matched.
     fn assign_payments(&mut self, scope: Scope<'_>) -> usize {
         let mut equal: HashMap<Transfer, (Vec<RunPayment<'_>>, Vec<usize>)> = HashMap::new();
         for payment in self.bound().rev().filter(|payment| self.counts(payment, scope)) {
@@ -219,7 +241,8 @@ impl List<'_> {
         pairs.len()
     }
 
-    /// Pairs equal rows with equal `payments`, which come newest first.
+    /// Pairs list rows (`indexes`) one-to-one with earlier `payments`, where all have the same token,
+    /// recipient and amount. `payments` must be sorted newest first.
     fn pair(
         &self,
         mut payments: Vec<RunPayment<'_>>,

@@ -27,7 +27,8 @@ const OWN: &str = "a reported success has its own executed transaction";
 const NEVER: &str = "a payment that was reported as not made never executes";
 const LIVE: &str = "with an honest, current node, every payment can be completed or cancelled";
 
-/// The bounds of one search.
+/// The configuration of one model-checking search: the payments to make, and the limits on nonces and
+/// injected faults.
 #[derive(Debug, Clone)]
 struct Scenario {
     has_committee: bool,
@@ -40,7 +41,7 @@ struct Scenario {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct World {
     network: Network,
-    /// The journals on disk.
+    /// The persisted payment journals of the two simulated wallets, which share one key.
     homes: [Journal; 2],
     wishes: Vec<Wish>,
     command: Option<Command>,
@@ -118,7 +119,8 @@ impl World {
         }
     }
 
-    /// Whether the user gets one payment finished through an honest node, while another node rejects everything.
+    /// Checks liveness: returns true if the user can complete the intended payment `wish`, or cancel it if
+    /// `cancels` is set. One simulated node is honest, and the other rejects every transaction.
     fn can_finish(mut self, wish: usize, cancels: bool) -> bool {
         for _ in 0..6 {
             if self.wishes[wish].outcome != Outcome::Owed {
@@ -140,7 +142,8 @@ impl World {
                 });
                 self.network.execute_mempool();
             }
-            // A cancellation does not fill another home's gap. Its timeout advises an empty transaction for the missing nonce.
+            // A cancellation does not fill a nonce gap left by the other wallet. On timeout, it advises the
+            // user to send an empty transaction with the missing nonce.
             if cancels && self.pending_payment(wish).is_some_and(|key| key.nonce > self.network.next_nonce())
             {
                 self.network.fill_next_nonce();
@@ -216,19 +219,21 @@ impl Model for Scenario {
 }
 
 impl Scenario {
-    /// Each payment is given by its home, its amount and the command that makes it.
+    /// Creates a model-checking scenario. Each entry of `payments` holds the index of the paying wallet, the
+    /// amount, and the kind of command to use.
     fn new(has_committee: bool, faults: u8, payments: &[(usize, u8, Form)]) -> Self {
         let wishes = payments.iter().map(|(home, amount, form)| Wish::new(*home, *amount, *form)).collect();
         Self { has_committee, wishes, nonces: 4, faults, mutant: None }
     }
 
-    /// The same with a `valid_until` on the first payment.
+    /// Gives the scenario's first payment an expiry height (`valid_until`).
     fn expiring(mut self) -> Self {
         self.wishes[0].expires = true;
         self
     }
 
-    /// A broken invariant and the events that break it, if there is one. The search is deterministic, so the test replays it.
+    /// Runs the model checker. Returns a violated invariant and the events that lead to the violation, if
+    /// there is one. The search is deterministic, so rerunning the test reproduces the result.
     fn violation(self) -> Option<(&'static str, Vec<Event>)> {
         let forms: Vec<_> = self.wishes.iter().map(|wish| wish.form).collect();
         let title = format!(

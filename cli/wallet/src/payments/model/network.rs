@@ -1,4 +1,4 @@
-//! The chain and the two nodes of the model.
+//! Simulates a chain and two nodes for model-checking the payment engine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,39 +12,42 @@ use crate::payments::engine::{Observation, Query, Response, SettledAccount, Sign
 use crate::payments::fees::Fees;
 use crate::payments::record::{Call, Inclusion};
 
-/// The last height of expiring transactions. The chain jumps over it at [`Event::Expire`].
+/// The `valid_until` height of all expiring transactions in the model. [`Event::Expire`] moves the simulated
+/// chain past this height.
 pub(super) const EXPIRY: Height = Height(50);
 
-/// A transaction, reduced to what tells it from others.
+/// A simulated transaction, with only the fields needed to distinguish it from other transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Transaction {
     nonce: u8,
-    /// 0 for a cancellation or a filler.
+    /// The amount transferred. It is 0 for a transaction that cancels a payment or fills a nonce gap.
     amount: u8,
     fee_gwei: u8,
     expires: bool,
     salt: u8,
 }
 
-/// Where an observation comes from.
+/// The kind of simulated node that responds to the wallet's query about its account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Source {
     Honest,
-    /// A node that shows only this many blocks.
+    /// A lagging node, which has only the given number of blocks.
     Lagging(usize),
-    /// A node that proves the nonce, and has pruned or hides the transactions.
+    /// A node that proves the account's nonce, but has pruned or withholds the executed transactions.
     Pruned,
-    /// The Byzantine node shows this many blocks, and claims to hold every transaction.
+    /// A Byzantine node that reveals only the given number of blocks, and claims to have every transaction in
+    /// its mempool.
     Boasting(usize),
-    /// A lagging, a pruned and a current node together.
+    /// Three nodes respond to the same query: one lagging, one pruned and one up to date.
     All,
 }
 
-/// What happens to a submission.
+/// The way in which the simulated nodes handle a submitted transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Delivery {
     Honest,
-    /// The only node gives this response, and does not pass the transaction on for now.
+    /// The wallet reaches a single node, which returns this response but does not relay the transaction for
+    /// now.
     Withheld(Response),
     RejectedAndHonest,
 }
@@ -56,15 +59,17 @@ pub(super) struct Network {
     chain: Vec<(Transaction, bool)>,
     settled_count: usize,
     pub(super) has_expired: bool,
-    /// The transactions that may execute.
+    /// The transactions that have left a wallet, and that the simulated chain may therefore still execute.
     released: BTreeSet<Transaction>,
     /// The honest node's mempool.
     mempool: BTreeMap<u8, Transaction>,
-    /// The wish that each transaction was first signed for, and the wish's generation then. The engine never sees this.
+    /// Maps each transaction to the intended payment (`Wish`) for which it was first signed, and to that
+    /// payment's retry count at the time. This is the model's ground truth, which the payment engine never
+    /// sees.
     pub(super) owners: BTreeMap<Transaction, (usize, u8)>,
 }
 
-/// The shared key.
+/// A mock signing key, shared by both simulated wallets.
 pub(super) struct Key;
 
 impl Sign for Key {
@@ -86,13 +91,14 @@ impl Sign for Key {
     }
 }
 
-/// The call that pays an amount.
+/// Builds a plain transfer of `amount` wei to the zero address.
 pub(super) fn call(amount: u8) -> Call {
     Call { value: U256::from(amount), ..Call::empty(Address::ZERO) }
 }
 
 impl Transaction {
-    /// Reads the bytes or the id of a transaction.
+    /// Decodes a simulated transaction from its raw bytes or from its id. In the model, the id is just the
+    /// padded encoding.
     pub(super) fn decode(bytes: &[u8]) -> Self {
         Self { nonce: bytes[0], amount: bytes[1], fee_gwei: bytes[2], expires: bytes[3] == 1, salt: bytes[4] }
     }
@@ -115,12 +121,13 @@ impl Network {
         self.chain.len() as u64
     }
 
-    /// The wish that a transaction pays.
+    /// Returns the index of the intended payment (`Wish`) for which the transaction `id` was signed.
     pub(super) fn owner(&self, id: TransactionId) -> Option<usize> {
         self.owners.get(&Transaction::decode(id.0.as_slice())).map(|(wish, _)| *wish)
     }
 
-    /// The successful transactions of a wish, with their generations.
+    /// Returns the successfully executed transactions for the intended payment `wish`. Each comes with the
+    /// payment's retry count at the time of signing.
     pub(super) fn successes(&self, wish: usize) -> impl Iterator<Item = (Transaction, u8)> {
         self.chain.iter().filter_map(move |(transaction, succeeded)| {
             let (owner, generation) = *self.owners.get(transaction)?;
@@ -176,7 +183,8 @@ impl Network {
         self.forget_dead_transactions();
     }
 
-    /// Submits and executes an empty transaction that was signed offline.
+    /// Fills a nonce gap by submitting and executing a zero-value transaction, as if the user had signed it
+    /// offline.
     pub(super) fn fill_next_nonce(&mut self) {
         self.admit(Transaction {
             nonce: self.chain.len() as u8,
@@ -188,7 +196,8 @@ impl Network {
         self.execute_mempool();
     }
 
-    /// Executes and settles what the honest node holds.
+    /// Executes the transactions in the honest node's mempool in nonce order, and makes all blocks
+    /// irreversible.
     pub(super) fn execute_mempool(&mut self) {
         while let Some(transaction) = self.mempool.get(&(self.chain.len() as u8)).copied() {
             self.apply(Event::Execute { transaction, succeeds: true });
@@ -283,7 +292,7 @@ impl Network {
         responses
     }
 
-    /// The honest node's response to a transaction.
+    /// Submits a transaction to the simulated honest node's mempool, and returns that node's response.
     fn admit(&mut self, transaction: Transaction) -> Response {
         let executed = self.chain.get(usize::from(transaction.nonce)).map(|(executed, _)| executed);
         let rival = self.mempool.get(&transaction.nonce);
@@ -304,7 +313,8 @@ impl Network {
         Response::Accepted
     }
 
-    /// Drops the transactions that can never execute, so that states which differ only in them are equal.
+    /// Drops the transactions that can never execute. The model checker can then merge states that differ
+    /// only in such transactions.
     fn forget_dead_transactions(&mut self) {
         let is_alive = |transaction: &Transaction| {
             usize::from(transaction.nonce) >= self.settled_count && !(transaction.expires && self.has_expired)

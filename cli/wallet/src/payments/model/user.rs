@@ -1,4 +1,5 @@
-//! The user of the model, who runs the engine as the CLI does and believes what it reports.
+//! Simulates a user for the model checker. The user runs the payment engine as the CLI does, and believes
+//! what it reports.
 
 use synod_types::amount::GWEI;
 use synod_types::{Gas, TransactionId};
@@ -15,13 +16,14 @@ use crate::payments::record::{Origin, Payment, PaymentKey, Reporting, Slot, Stat
 pub(super) struct Wish {
     home: usize,
     amount: u8,
-    /// The command that the user repeats.
+    /// The kind of wallet command that the simulated user repeats until the payment is made.
     pub(super) form: Form,
     pub(super) expires: bool,
     pub(super) outcome: Outcome,
-    /// How often the wallet has said that the payment was not made.
+    /// The number of times that the wallet has told the user that this payment was not made.
     pub(super) generation: u8,
-    /// True if the last command ended with a rejection. The user may then try any other command.
+    /// True if the nodes rejected the last attempt at this payment. The simulated user may then retry with
+    /// any kind of payment command.
     was_rejected: bool,
 }
 
@@ -46,11 +48,11 @@ pub(super) enum Replacement {
     Cancel,
 }
 
-/// A running command. A crash loses all of it.
+/// The in-memory state of a running wallet command, which is lost in a simulated crash.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Command {
     home: usize,
-    /// The wish of each request.
+    /// For each of the command's requests, the index of the intended payment (`Wish`) that it carries out.
     wishes: Vec<usize>,
     replacement: Option<Replacement>,
     engine: Engine,
@@ -74,7 +76,8 @@ impl Wish {
 }
 
 impl World {
-    /// The wishes that the user works on. Of equal ones in a home, such as each month's rent, only the first is due.
+    /// Returns the indexes of the payments that the simulated user may attempt now. If a wallet owes several
+    /// identical payments, such as each month's rent, only the first is returned.
     pub(super) fn due_wishes(&self) -> impl Iterator<Item = usize> {
         (0..self.wishes.len()).filter(|index| {
             let own = &self.wishes[*index];
@@ -102,7 +105,8 @@ impl World {
         events
     }
 
-    /// The pending payment that `wallet payments` lists for a wish.
+    /// Returns the pending journal entry for the intended payment `wish`, as the user would find it with
+    /// `synod wallet payments`.
     pub(super) fn pending_payment(&self, wish: usize) -> Option<PaymentKey> {
         let journal = &self.homes[self.wishes[wish].home];
         journal.unresolved().find(|key| {
@@ -110,7 +114,8 @@ impl World {
         })
     }
 
-    /// Begins the command for a wish. A list pays all rows of its home.
+    /// Starts a simulated command that makes the intended payment `wish`. With `Form::Row`, the command also
+    /// pays all other list rows that are due in the same wallet.
     pub(super) fn begin(&mut self, wish: usize, form: Form) {
         // Every hint says to leave out --again when the command is repeated.
         self.wishes[wish].form = if form == Form::SendAgain { Form::Send } else { form };
@@ -127,7 +132,7 @@ impl World {
         self.start(wishes, None, Engine::new(settings, requests));
     }
 
-    /// Begins `wallet bump` or `wallet cancel`.
+    /// Starts a simulated `wallet bump` or `wallet cancel` command for a pending payment.
     pub(super) fn replace(&mut self, wish: usize, how: Replacement) {
         let key = self.pending_payment(wish).expect("the wish has a pending payment");
         let journal = &self.homes[self.wishes[wish].home];
@@ -141,7 +146,8 @@ impl World {
         self.start(vec![wish], Some(how), Engine::new(self.settings(wish), vec![request]));
     }
 
-    /// Gives the running command's engine an input, and persists what the engine says has changed.
+    /// Passes `input` to the running command's payment engine, and copies the journal's changes to the
+    /// simulated disk.
     pub(super) fn step(&mut self, input: Input) {
         let command = self.command.as_mut().expect("a command is running");
         let key = command.has_key.then_some(&Key as &dyn Sign);
@@ -178,7 +184,8 @@ impl World {
         self.step(Input::Poll);
     }
 
-    /// Ends the running command, and follows its hints.
+    /// Ends the running command. The simulated user takes note of each reported outcome, and resolves
+    /// ambiguous payments as the CLI would advise.
     pub(super) fn report(&mut self) {
         let Command { home, wishes, replacement, engine, mut journal, action, .. } =
             self.command.take().expect("a command is running");

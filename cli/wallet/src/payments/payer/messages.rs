@@ -1,4 +1,4 @@
-//! Puts the engine's notices, progress and stops into words.
+//! Turns the payment engine's notices, progress and errors into messages for the user.
 
 use std::time::Duration;
 
@@ -19,7 +19,8 @@ use crate::payments::record::{PaymentKey, Status};
 use crate::text::{bar, date, in_quotes, shown};
 
 impl Payer<'_> {
-    /// Shows the engine's notices. With `will_restart`, the command runs the engine again, which repeats some of them.
+    /// Prints the payment engine's notices. `will_restart` means that the engine will run again with a
+    /// signing key; the notice about a resumed payment is then omitted, so that it does not appear twice.
     pub(super) fn announce(&self, notices: Vec<Notice>, will_restart: bool) {
         let journal = self.journal();
         let warn = |warning: String| self.session.node.warn(warning);
@@ -85,7 +86,8 @@ impl Payer<'_> {
         }
     }
 
-    /// The error for a stop; `None` if the engine only needs a key.
+    /// Converts the reason why the payment engine stopped into an error for the user. Returns `None` if the
+    /// engine only needs a signing key to continue.
     pub(super) fn explain(&self, stop: Stop) -> Option<PaymentError> {
         let refusal = |position: usize| {
             self.latest.refusals[position].as_ref().expect("a node rejected the transaction")
@@ -126,7 +128,7 @@ impl Payer<'_> {
             ));
             let mut details =
                 refusal.details.as_ref().and_then(|details| details.as_object().cloned()).unwrap_or_default();
-            // These names mean something in the wallet's own errors.
+            // The wallet's own errors use these field names, so the node must not be able to set them.
             details.retain(|name, _| !["id", "other", "reason"].contains(&name.as_str()));
             details.insert("refused".to_owned(), id.to_string().into());
             failure = failure.details(details.into());

@@ -33,31 +33,35 @@ use super::store::{Key, Store};
 use crate::home::locks::{self, Claim, NonceLock};
 use crate::session::Session;
 
-/// The nodes are polled after a quarter of the time without progress, but within these bounds.
+/// The minimum interval between polls for a payment's status. The interval is a quarter of the time since the
+/// last progress, up to `LONGEST_POLL`.
 const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const SHORTEST_LIST_POLL: Duration = Duration::from_millis(10);
 const LONGEST_POLL: Duration = Duration::from_millis(200);
-/// How long to wait before a transaction that a node lacks is submitted again.
+/// The delay before resubmitting a transaction that is missing from a node's mempool.
 const RETRY_EVERY: Duration = Duration::from_millis(300);
 
-/// Makes the payments of one command from one account.
+/// Makes payments from one account. It runs the payment engine, and performs the engine's network and disk
+/// I/O.
 pub struct Payer<'a> {
     session: &'a Session,
     wallet: PathBuf,
     sender: Address,
     output: &'a dyn Observer,
-    /// How long to wait without progress.
+    /// The time after which the command gives up if its payments make no progress.
     pub timeout: Duration,
-    /// The depth that the progress messages count up to.
+    /// The target number of confirmations shown in progress messages, such as the 6 in "2 of 6
+    /// confirmations".
     pub wanted_depth: u64,
     pub store: Store,
     engine: Engine,
     request_count: usize,
-    /// The account lock. It orders the commands that choose nonces, and keeps earlier releases away.
+    /// The lock that keeps two wallet commands from choosing nonces for this account at the same time. Older
+    /// Synod releases take the same lock.
     lock: Option<NonceLock>,
-    /// False if the changes stay in memory.
+    /// True if changes to the payment journal are written to disk, and false if they stay in memory.
     is_writer: bool,
-    /// The claims that tell other commands that this one is still making a payment.
+    /// The per-payment locks that tell other wallet commands which payments this command is still working on.
     claims: BTreeMap<PaymentKey, Claim>,
     peers: Vec<Arc<Peer>>,
     observers: Broadcast<Report>,
@@ -65,25 +69,25 @@ pub struct Payer<'a> {
     latest: Latest,
 }
 
-/// What the nodes have said most recently, for messages.
+/// Details from the nodes' latest responses, kept for receipts, progress output and error messages.
 #[derive(Default)]
 struct Latest {
     receipts: Vec<Checked<TransactionStatusView>>,
-    /// The first rejection of each transaction of the last submission.
+    /// For each transaction in the last submitted batch, the first rejection that a node returned, if any.
     refusals: Vec<Option<Refusal>>,
-    /// Why the last observation was missing or incomplete.
+    /// The reason why the last query to the nodes failed or could not be verified, if any.
     problem: Option<Failure>,
-    /// The node with the highest block, and that block's height.
+    /// The index of the node that reported the greatest chain height.
     best_node: usize,
     height: Height,
     is_isolated: bool,
 }
 
 impl<'a> Payer<'a> {
-    /// Locks an account and opens its journal.
+    /// Locks an account and opens its payment journal.
     ///
     /// # Errors
-    /// When the journal is damaged or cannot be migrated, and at Ctrl-C.
+    /// Fails if the journal is damaged or cannot be migrated, or if the user presses Ctrl-C.
     pub fn open(
         session: &'a Session,
         wallet: &Path,
@@ -102,7 +106,8 @@ impl<'a> Payer<'a> {
         })
     }
 
-    /// A payer that takes no lock, for a store that keeps its changes in memory.
+    /// Creates a `Payer` that does not lock the account. `store` must be one that keeps its changes in memory
+    /// instead of writing them to disk.
     pub fn reader(session: &'a Session, store: Store, sender: Address, output: &'a dyn Observer) -> Self {
         let peers = nodes::peers(&session.node, session.network.genesis_hash);
         Self {
@@ -125,12 +130,12 @@ impl<'a> Payer<'a> {
         }
     }
 
-    /// The account's journal.
+    /// Returns the paying account's payment journal.
     pub fn journal(&self) -> &Journal {
         self.store.journal()
     }
 
-    /// The engine of the last request.
+    /// Returns the payment engine, in the state in which the most recent operation left it.
     pub fn engine(&self) -> &Engine {
         &self.engine
     }
@@ -141,8 +146,11 @@ impl<'a> Payer<'a> {
         self.run(None).map(drop).map_err(|error| error.failure)
     }
 
-    /// Takes one request to the stage in `settings`, and returns its payment. Without a `key`, the result is `None` if something
-    /// must be signed. The account is unlocked afterwards.
+    /// Makes or resumes one payment, waits for the stage in `settings.wait` (such as inclusion in a block),
+    /// and returns the payment's journal key.
+    ///
+    /// Returns `None` if a transaction must be signed but no `key` was given. The account lock is released
+    /// afterwards.
     pub fn pay(
         &mut self,
         mut request: Request,
@@ -160,7 +168,8 @@ impl<'a> Payer<'a> {
         self.outcome().map(Some)
     }
 
-    /// Waits until the payment of [`Self::pay`] has reached a later stage.
+    /// Waits until the payment started by [`Self::pay`] reaches the stage `wait`, such as inclusion in a
+    /// block or finality.
     pub fn watch(&mut self, wait: Wait) -> Result<PaymentKey, PaymentError> {
         if wait > self.engine.settings.wait {
             self.engine.watch(wait);
@@ -169,7 +178,8 @@ impl<'a> Payer<'a> {
         self.outcome()
     }
 
-    /// Pays the rows of a list. The account stays locked. [`Engine::payment`] gives each row's payment, also after an error.
+    /// Pays the rows of a payment list, holding the account lock throughout. Afterwards, [`Engine::payment`]
+    /// returns each row's payment, even if this call failed.
     pub fn pay_rows(
         &mut self,
         rows: Vec<Request>,
@@ -185,7 +195,8 @@ impl<'a> Payer<'a> {
         self.store.update(|journal| payments.into_iter().for_each(|key| journal.mark_reported(key)))
     }
 
-    /// Lets other commands choose nonces until the next call of [`Self::pay`].
+    /// Releases the account lock, so that other wallet commands can send from the account. [`Self::pay`]
+    /// takes the lock again.
     pub fn unlock_account(&mut self) {
         self.lock = None;
     }
@@ -198,8 +209,9 @@ impl<'a> Payer<'a> {
         Ok(())
     }
 
-    /// Loads the finished payments that a request may refer to, and finds out which equal payments are in progress. Returns
-    /// whether the request may continue a payment.
+    /// Loads from disk the earlier payments that `request` might resume, and notes in `settings` which of
+    /// them other running commands are working on. Returns false if the request certainly needs a newly
+    /// signed payment.
     fn prepare(&mut self, request: &mut Request, settings: &mut Settings) -> Outcome<bool> {
         self.store.update(|_| ())?;
         if let RequestKind::Signed { transaction, .. } = &request.kind {
@@ -263,7 +275,8 @@ impl<'a> Payer<'a> {
         self.engine.request(0).is_some_and(|request| matches!(request.kind, RequestKind::Row(_)))
     }
 
-    /// Runs the engine until it finishes. Returns false if it needs a key.
+    /// Runs the payment engine until it finishes. Returns false if it stopped because it must sign a
+    /// transaction and `key` is `None`.
     fn run(&mut self, key: Option<&AccountKey>) -> Result<bool, PaymentError> {
         let network = &self.session.network;
         let signer = key.map(|key| KeySigner::new(key, network, &self.engine.settings.fees)).transpose()?;
@@ -325,7 +338,8 @@ impl<'a> Payer<'a> {
         }
     }
 
-    /// Gives the engine one input, and persists its changes.
+    /// Passes one input to the payment engine, writes the journal's changes to disk, and returns the engine's
+    /// next action.
     fn step(&mut self, input: Input, signer: Option<&dyn Sign>) -> Outcome<Action> {
         let action = self.store.update(|journal| self.engine.step(journal, input, signer))?;
         if self.lock.is_some()
@@ -340,7 +354,8 @@ impl<'a> Payer<'a> {
         Ok(action)
     }
 
-    /// Waits before the next poll. Meanwhile, a single payment lets other commands use the account, for example to cancel it.
+    /// Sleeps until the next poll of the nodes. Unless a payment list is being paid, the account lock is
+    /// released meanwhile, so that another command can, for example, cancel the payment.
     fn sleep(&mut self, waited: Duration) -> Outcome<()> {
         let shortest = if self.is_list() { SHORTEST_LIST_POLL } else { SHORTEST_POLL };
         let was_locked = !self.is_list() && self.engine.payment(0).is_some() && self.lock.take().is_some();
@@ -421,7 +436,8 @@ impl<'a> Payer<'a> {
         Ok(Input::Submitted(responses))
     }
 
-    /// Fails at Ctrl-C, and when all nodes have failed in ways that waiting does not cure.
+    /// Handles the errors from a request to all nodes. Fails only if the user pressed Ctrl-C, or if every
+    /// node returned an error that retrying cannot fix.
     fn handle_errors(&mut self, errors: Vec<CallError>, have_all_failed: bool) -> Outcome<()> {
         let has_payment = self.engine.payment(0).is_some();
         let may_pass = |error: &CallError| match error {

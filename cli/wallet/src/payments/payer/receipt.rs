@@ -1,4 +1,4 @@
-//! The receipt of a payment, for the command that reports it.
+//! Builds the receipt that a command shows for a payment.
 
 use synod_api::types::{ReceiptView, TransactionStatus, TransactionStatusView};
 use synod_client::{Check, Checked};
@@ -8,8 +8,8 @@ use super::Payer;
 use crate::payments::record::{Inclusion, PaymentKey, Status};
 
 impl Payer<'_> {
-    /// The status of a payment's transaction. If no node shows the block that the journal knows, the journal's own record of the
-    /// receipt is returned, which has no events.
+    /// Returns the status and receipt of a payment's transaction. If the payment was executed but no node
+    /// returns its receipt, the receipt is rebuilt from the wallet's journal, without events.
     pub fn receipt(&self, key: PaymentKey) -> Checked<TransactionStatusView> {
         let pending = TransactionStatusView {
             id: self.journal().id(key),

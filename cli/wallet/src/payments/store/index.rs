@@ -25,24 +25,27 @@ const PAGE_ENTRIES: u64 = 256;
 const ENTRY_BYTES: u64 = 16;
 const CHECKSUM_BYTES: u64 = 4;
 const FOOTER_BYTES: u64 = 16 + CHECKSUM_BYTES;
-/// The most pages in memory: 16 MiB.
+/// The maximum number of index pages cached in memory, which take 16 MiB in total.
 const CACHED_PAGES: usize = 4_096;
 
-/// A search term. Different terms may share a key, so the caller checks each slot that it finds.
+/// A lookup key in the payment journal's index: a nonce, or a hash of a payment attribute such as the
+/// recipient. Hashes can collide, so the caller must check each record that it finds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key(u64);
 
-/// A key with the offset of a line (for [`Key::nonce`]) or with a nonce (for the other keys).
+/// A key-value pair in the payment journal's index. For [`Key::nonce`], the value is a record's byte offset
+/// in the journal file. For all other keys, it is the nonce of a matching payment.
 pub(super) type Entry = (Key, u64);
 
-/// The state of the journal up to one position.
+/// A summary of the payment journal up to the byte offset `position`. When the journal is opened, only the
+/// lines after that offset are replayed.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Checkpoint {
     pub(super) position: u64,
     pub(super) fingerprint: Option<u32>,
-    /// The offsets of the open slots.
+    /// The byte offsets of the journal records whose payments are unresolved or not yet irreversible.
     pub(super) open: Vec<u64>,
-    /// The rows that are being paid once more.
+    /// The transfers that an unfinished `--again` command has started to pay again.
     pub(super) repeating: Vec<Transfer>,
     pub(super) entry_count: u64,
 }
@@ -57,34 +60,37 @@ pub(super) struct Index {
 }
 
 impl Key {
-    /// The highest key for a nonce. The keys above it are hashes.
+    /// The highest index key that represents a nonce. All higher keys are hashes of other payment attributes.
     pub(super) const LAST_NONCE: Self = Self(u64::MAX >> 1);
 
     pub(super) fn nonce(nonce: u64) -> Self {
         Self(nonce).min(Self::LAST_NONCE)
     }
 
-    /// The payments of a run or a reference.
+    /// Returns the index key for finding payments by their batch (run) name or idempotency key, ignoring
+    /// case.
     pub fn run(name: &str) -> Self {
         Self::hashed(&[b"run", name.to_lowercase().as_bytes()])
     }
 
-    /// The rows of the file with this digest.
+    /// Returns the index key for finding the payments made from the list file with this digest.
     pub(crate) fn list(digest: &str) -> Self {
         Self::hashed(&[b"list", digest.as_bytes()])
     }
 
-    /// The rows with this call, in any run.
+    /// Returns the index key for finding list payments with the same recipient, value and data as `call`.
     pub(crate) fn call(call: &Call) -> Self {
         Self::hashed(&[b"call", call.digest().as_slice()])
     }
 
-    /// The rows of both a run and a call.
+    /// Combines two index keys into one, which finds the payments that are in the given batch (`run`) and
+    /// also have the given recipient, value and data (`call`).
     pub(crate) fn both(run: Self, call: Self) -> Self {
         Self((run.0 ^ call.0) | !Self::LAST_NONCE.0)
     }
 
-    /// The rows whose recipients have the same first and last four digits as `address`.
+    /// Returns the index key for finding list payments whose recipient has the same first and last four hex
+    /// digits as `address`.
     pub(crate) fn recipient(address: Address) -> Self {
         Self::hashed(&[b"recipient", &address[..2], &address[18..]])
     }
@@ -94,7 +100,7 @@ impl Key {
     }
 }
 
-/// Adds the entries by which the slot at `offset` can be found.
+/// Appends to `entries` all index entries for the journal record `slot`, which is stored at byte `offset`.
 pub(super) fn add_entries(entries: &mut Vec<Entry>, slot: &Slot, offset: u64) {
     entries.push((Key::nonce(slot.nonce), offset));
     for payment in &slot.payments {
@@ -158,7 +164,7 @@ impl Index {
         Ok(serde_json::from_slice(&read_part(&self.file, self.summaries.clone())?)?)
     }
 
-    /// The greatest entry below `bound`.
+    /// Returns the greatest index entry that sorts before `bound`, using a binary search over the pages.
     pub(super) fn before(&mut self, bound: Entry) -> io::Result<Option<Entry>> {
         let mut pages = 0..self.checkpoint.entry_count.div_ceil(PAGE_ENTRIES);
         let mut found = None;
@@ -233,7 +239,7 @@ impl Writer<'_> {
         self.output.flush()
     }
 
-    /// Writes a part with its checksum, and returns its offset.
+    /// Writes one section of the index file, followed by its checksum, and returns the section's byte offset.
     fn write_part(&mut self, bytes: &[u8]) -> io::Result<u64> {
         let start = self.length;
         self.output.write_all(bytes)?;
@@ -243,7 +249,8 @@ impl Writer<'_> {
     }
 }
 
-/// Reads a part, and checks and removes its checksum.
+/// Reads one section of the index file, verifies its trailing checksum, and returns the bytes without the
+/// checksum.
 fn read_part(file: &File, range: std::ops::Range<u64>) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; range.end.saturating_sub(range.start) as usize];
     file.read_exact_at(&mut bytes, range.start)?;

@@ -26,17 +26,20 @@ use crate::payments::signing;
 use crate::tokens::asset::Transfer;
 use crate::tokens::effect::Effect;
 
-/// The markers of the migration. Earlier releases print these names in their error messages.
+/// The name of the marker file that stops releases up to 0.4.0 from using an account whose payments were
+/// migrated. Those releases print this name, and the marker lines below, in their errors, so the markers are
+/// worded as advice.
 pub(super) const MARKER_FILE: &str = "do-not-remove--this-account-needs-synod-0.5-or-later.json";
 pub(super) const MIGRATING_LINE: &str = "{\"this account needs synod 0.5 or later\":[]}";
 pub(super) const MIGRATED_LINE: &str = "{\"its payments are in wallet/payments\":[]}";
 
-/// The run of all rows that release 0.3.0 paid.
+/// The batch (run) name given to list payments imported from release 0.3.0, which did not name its batches.
 const BEFORE_RUNS: &str = "before-runs";
-/// The longest outbox record: the largest transaction in hex, and the other fields.
+/// The maximum size, in bytes, of a payment file in the legacy `outbox/` directory. It allows for the largest
+/// transaction in hex, plus metadata.
 const RECORD_LIMIT: usize = 300 * 1024;
 
-/// The converted records of one account.
+/// One account's payment records from releases up to 0.4.0, converted to the current journal format.
 #[derive(Default)]
 pub(super) struct Records {
     pub(super) slots: BTreeMap<u64, Slot>,
@@ -81,7 +84,8 @@ pub(super) struct UsedNonce {
     fee: U256,
     succeeded: bool,
     settled: bool,
-    /// True if `settled` was set only to keep release 0.3.0 away.
+    /// True if the transaction's block was not really irreversible yet. The record's `settled` flag was then
+    /// set only to keep release 0.3.0 from acting on the payment.
     #[serde(default)]
     provisional: bool,
     effect: Option<Effect>,
@@ -100,7 +104,7 @@ struct OutboxRecord {
 }
 
 impl Records {
-    /// The rows in a list journal.
+    /// Reads and converts the legacy file in which releases up to 0.4.0 recorded an account's list payments.
     pub(super) fn of_list(path: &Path) -> Outcome<Self> {
         let mut records = Self::default();
         replay_list(path, |event| records.apply(event))?;
@@ -123,7 +127,8 @@ impl Records {
         Ok(records)
     }
 
-    /// Adds the single payments in a directory.
+    /// Imports the payments in a legacy outbox directory, which holds one JSON file for each signed
+    /// transaction.
     pub(super) fn add_outbox(
         &mut self,
         directory: &Path,
@@ -226,7 +231,8 @@ impl Records {
     }
 }
 
-/// Adds the transactions of a converted slot that the journal's `slot` lacks.
+/// Merges the legacy record `old` into the journal's record for the same nonce, adding only the transactions
+/// that `slot` lacks.
 pub(super) fn merge(slot: &mut Slot, old: Slot) {
     if slot.payments.is_empty() {
         *slot = old;
@@ -243,7 +249,8 @@ pub(super) fn merge(slot: &mut Slot, old: Slot) {
     }
 }
 
-/// Passes each event of a list journal to `apply`. Returns the length of the whole lines, counting a line end for each.
+/// Passes each event in a legacy journal of list payments to `apply`. Returns the total length in bytes of
+/// the complete lines, counting a newline for each even if the last one lacks it.
 pub(super) fn replay_list(path: &Path, mut apply: impl FnMut(Event)) -> Outcome<u64> {
     let mut file = match File::open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
@@ -265,7 +272,8 @@ pub(super) fn replay_list(path: &Path, mut apply: impl FnMut(Event)) -> Outcome<
     Ok(length)
 }
 
-/// The position of the slot's payment with this call. Earlier releases took all equal transactions of a nonce for one payment.
+/// Returns the index of the payment in `slot` that makes `call`, adding such a payment if there is none. In
+/// legacy records, all transactions with the same nonce, recipient, value and data belong to one payment.
 fn payment_with(slot: &mut Slot, call: Call) -> usize {
     let known = slot.payments.iter().position(|payment| payment.call == call);
     known.unwrap_or_else(|| slot.add_payment(Payment { call, ..Payment::default() }).index)

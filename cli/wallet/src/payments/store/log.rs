@@ -1,7 +1,8 @@
-//! The journal's file: one record on each line, as a checksum followed by JSON.
+//! Reads and writes the payment journal's file. Each line holds one record, as a checksum followed by JSON.
 //!
-//! Lines are only appended, and a slot's newest line replaces its earlier ones. A crash can only cut the last line short, and that
-//! line is dropped. Any other damage stops the wallet, because it could not tell which payments were made.
+//! Lines are only appended, and the newest line for a nonce supersedes the earlier ones. A crash can only
+//! truncate the last line, which is then dropped. Any other damage stops the wallet, because it could not
+//! tell which payments were made.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -15,21 +16,22 @@ use synod_client::failure::{Failure, Outcome};
 use crate::payments::record::Slot;
 use crate::tokens::asset::Transfer;
 
-/// The longest line that is read. It holds hundreds of fee bumps of the largest transaction.
+/// The maximum length of a line in the payment journal, in bytes. A line holds all transactions for one
+/// nonce, and this limit allows hundreds of fee bumps of the largest transaction.
 const LINE_LIMIT: u64 = 256 * 1024 * 1024;
 /// The length of a line's checksum and of the space after it.
 const PREFIX: usize = 9;
 
-/// A line of the journal.
+/// One record of the payment journal, stored as one line of its file.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant, reason = "nearly all records are slots")]
 pub(super) enum Record<'a> {
-    /// The new state of a slot.
+    /// The complete new state of one nonce's payments, which supersedes earlier lines for that nonce.
     Slot(Cow<'a, Slot>),
-    /// The user has begun to pay these rows once more.
+    /// The user has started to pay these transfers from a payment list again, with `--again`.
     RepeatBegun(Vec<Transfer>),
-    /// A command has reported these rows as paid once more.
+    /// The repeated payment of these transfers (`--again`) is complete, and the user has seen the result.
     RepeatFinished(Vec<Transfer>),
 }
 
@@ -38,7 +40,7 @@ pub(super) enum Record<'a> {
 pub(super) struct Log {
     file: File,
     path: PathBuf,
-    /// The end of the last whole line that was read or written.
+    /// The byte offset just after the last complete journal line that was read or written.
     pub(super) position: u64,
 }
 
@@ -55,13 +57,15 @@ impl Log {
         Ok(Self { file, path: path.to_owned(), position: 0 })
     }
 
-    /// Keeps other processes and threads from writing until the result is dropped.
+    /// Takes an exclusive lock on the journal file. Other processes and threads cannot write to the journal
+    /// until the returned handle is dropped.
     pub(super) fn lock(&self) -> Outcome<File> {
         let locked = File::options().write(true).open(&self.path).and_then(|file| file.lock().map(|()| file));
         locked.map_err(|error| self.failure(&error))
     }
 
-    /// Passes each record after `position` to `apply`, with the offset of its line.
+    /// Reads the journal records that have not been read yet, and passes each to `apply` with its byte
+    /// offset.
     pub(super) fn read_new(&mut self, mut apply: impl FnMut(u64, Record<'_>)) -> Outcome<()> {
         let mut reader = BufReader::new(&self.file);
         reader.seek(SeekFrom::Start(self.position)).map_err(|error| self.failure(&error))?;
@@ -72,7 +76,7 @@ impl Log {
         Ok(())
     }
 
-    /// The slot whose line begins at `offset`.
+    /// Reads the record of one nonce's payments from the journal line at byte `offset`.
     pub(super) fn slot_at(&self, offset: u64) -> Outcome<Slot> {
         let mut reader = BufReader::with_capacity(2_048, &self.file);
         reader.seek(SeekFrom::Start(offset)).map_err(|error| self.failure(&error))?;
@@ -82,7 +86,8 @@ impl Log {
         }
     }
 
-    /// Appends records, and returns the offsets of their lines. The caller holds the lock, and has read all lines.
+    /// Appends records to the journal file, and returns their byte offsets. The caller must hold the file
+    /// lock, and must have read all existing lines.
     pub(super) fn append<'a>(&mut self, records: impl Iterator<Item = Record<'a>>) -> Outcome<Vec<u64>> {
         // The previous line end is written again, in case an editor has removed it.
         let start = self.position.saturating_sub(1);
@@ -110,7 +115,8 @@ impl Log {
         self.file.sync_data().map_err(|error| self.failure(&error))
     }
 
-    /// A checksum of the last bytes before the line end at `end`, by which an index recognises its journal.
+    /// Returns a checksum of up to 1 KiB of the journal before byte offset `end`, excluding the final
+    /// newline. The index stores this checksum to detect a journal that was truncated or replaced.
     pub(super) fn fingerprint(&self, end: u64) -> Option<u32> {
         let start = end.saturating_sub(1_024);
         let mut bytes = vec![0; (end - start).saturating_sub(1) as usize];
@@ -118,7 +124,8 @@ impl Log {
         Some(crc32fast::hash(&bytes))
     }
 
-    /// The next record and the length of its line; `None` at the end, and for a last line that was cut short.
+    /// Reads the next journal record, and returns it with the length of its line. Returns `None` at the end
+    /// of the file, or if the last line is truncated.
     fn read_line(&self, reader: &mut impl BufRead, offset: u64) -> Outcome<Option<(Record<'static>, u64)>> {
         let mut line = Vec::new();
         reader.take(LINE_LIMIT).read_until(b'\n', &mut line).map_err(|error| self.failure(&error))?;
@@ -145,7 +152,7 @@ impl Log {
     }
 }
 
-/// The failure for a journal that cannot be trusted.
+/// Builds the error for a damaged payment journal, which advises restoring a backup.
 pub(super) fn damaged(path: &Path, problem: &str) -> Failure {
     Failure::failed("journal_damaged", format!("{}: {problem}", path.display())).hint(
         "restore the file from a backup; without it, the wallet does not know which payments it has made",

@@ -23,14 +23,15 @@ use crate::home::private_folder;
 
 const MARKER: &str = "{\"version\": 2, \"id\": \"\", \"created_at\": 0, \"raw\": \"0x\"}\n";
 
-/// The places where earlier releases keep one account's payments.
+/// The paths at which releases up to 0.4.0 store one account's payments.
 pub(super) struct Migration {
     pub(super) outbox: PathBuf,
     pub(super) list: PathBuf,
 }
 
 impl Migration {
-    /// Whether the new `journal` has all records, and both markers are in place.
+    /// Returns true if the account's legacy payment records have all been copied to `journal`, and both
+    /// legacy stores are marked so that older releases refuse to use them.
     pub(super) fn is_finished(&self, journal: &Path) -> Outcome<bool> {
         let is_complete = self.list_ends_with(MIGRATED_LINE);
         if is_complete && !journal.exists() {
@@ -42,7 +43,8 @@ impl Migration {
         Ok(is_complete && self.outbox.join(MARKER_FILE).exists())
     }
 
-    /// Steps 1 and 2.
+    /// Writes a marker into both legacy payment stores. Releases up to 0.4.0 cannot parse the markers, so
+    /// they stop before signing anything for this account.
     pub(super) fn stop_earlier_releases(&self) -> Outcome<()> {
         private_folder(&self.outbox)?;
         let marker = self.outbox.join(MARKER_FILE);
@@ -66,19 +68,21 @@ impl Migration {
         mark().map_err(|error| Failure::file(&self.list, &error))
     }
 
-    /// All records of the account.
+    /// Reads all of the account's legacy payment records, for both payment lists and single payments.
     pub(super) fn read(&self, network: &Network) -> Outcome<Records> {
         self.read_outbox(network, Records::of_list(&self.list)?)
     }
 
-    /// Adds the account's single payments to `records`.
+    /// Adds the single payments in the account's legacy `outbox/` directory to `records`, including rejected
+    /// ones.
     pub(super) fn read_outbox(&self, network: &Network, mut records: Records) -> Outcome<Records> {
         records.add_outbox(&self.outbox.join("refused"), network, true)?;
         records.add_outbox(&self.outbox, network, false)?;
         Ok(records)
     }
 
-    /// Step 4.
+    /// Marks the migration as complete, by appending a final marker line to the legacy journal of list
+    /// payments.
     pub(super) fn finish(&self) -> Outcome<()> {
         let mark = || {
             let mut file = self.open_list()?;

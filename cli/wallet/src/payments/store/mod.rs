@@ -37,34 +37,36 @@ use crate::home::network::Network;
 use crate::home::{directory_entries, private_folder};
 use crate::tokens::asset::Transfer;
 
-/// The index is written again once the journal has this many bytes after its checkpoint.
+/// The number of unindexed bytes at the end of the payment journal above which the index is rewritten.
 const UNINDEXED_BYTES: u64 = 64 * 1024;
 
-/// An account's journal. The default value is empty, and keeps its changes in memory.
+/// An account's payment journal, with its file and index on disk. `Store::default()` is an empty journal that
+/// exists only in memory.
 #[derive(Debug, Default)]
 pub struct Store {
     journal: Journal,
     log: Option<Log>,
     is_writable: bool,
-    /// The log is synced up to this position.
+    /// The byte offset up to which the journal file has been synced to disk.
     synced: u64,
     index: Option<Index>,
     index_path: PathBuf,
-    /// The offset of each slot in memory.
+    /// Maps each loaded nonce to the byte offset of its newest record in the journal file.
     offsets: BTreeMap<u64, u64>,
-    /// All slots from this nonce on are in memory.
+    /// If set, the journal's records for this nonce and all higher nonces are loaded in memory.
     loaded_from: Option<u64>,
-    /// The rows that are being paid once more.
+    /// The transfers that an unfinished `--again` command has started to pay again.
     repeating: BTreeSet<Transfer>,
 }
 
 impl Store {
-    /// The directories with the payments on a network: that of the journals, and the two of earlier releases.
+    /// Returns the wallet's directories of payment records for `network`: the current one under `payments/`,
+    /// and the legacy ones under `outbox/` and `lists/`.
     pub fn directories(wallet: &Path, network: &Network) -> [PathBuf; 3] {
         ["payments", "outbox", "lists"].map(|name| wallet.join(name).join(network.short()))
     }
 
-    /// The accounts that have payments on a network.
+    /// Returns the accounts for which the wallet has payment records on `network`.
     pub fn accounts(wallet: &Path, network: &Network) -> Outcome<BTreeSet<Address>> {
         let mut accounts = BTreeSet::new();
         for directory in Self::directories(wallet, network) {
@@ -74,7 +76,8 @@ impl Store {
         Ok(accounts)
     }
 
-    /// Reads an account's payments without changing any file. Later changes stay in memory.
+    /// Opens an account's payment journal read-only. Changes to the returned store are kept in memory, and
+    /// never written to disk.
     pub fn read(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {
         let (path, migration) = locate(wallet, network, sender);
         let is_migrated = migration.is_finished(&path)?;
@@ -85,7 +88,8 @@ impl Store {
         Ok(store)
     }
 
-    /// The first account whose journal `fits`. A damaged journal is an error only if no other one fits.
+    /// Returns the first account whose payment journal satisfies the predicate `fits`. A damaged journal
+    /// causes an error only if no other journal matches.
     pub fn find(
         wallet: &Path,
         network: &Network,
@@ -102,7 +106,8 @@ impl Store {
         result
     }
 
-    /// As [`Self::read`], but without the lists of an account that is not migrated, because reading them can take seconds.
+    /// Opens an account's payment journal read-only, like [`Self::read`]. If the account still uses the
+    /// legacy format, its list payments are skipped, because reading them can take seconds.
     pub fn read_quickly(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {
         let (path, migration) = locate(wallet, network, sender);
         if migration.is_finished(&path)? {
@@ -129,17 +134,19 @@ impl Store {
         Ok(store)
     }
 
-    /// The slots in memory.
+    /// Returns the part of the payment journal that is loaded in memory.
     pub fn journal(&self) -> &Journal {
         &self.journal
     }
 
-    /// Applies `change` to the newest state of the journal. That state is durable when this returns.
+    /// Applies `change` to the payment journal. A writable store first reads any records that other processes
+    /// have appended, and syncs the result to disk before returning.
     pub fn update<T>(&mut self, change: impl FnOnce(&mut Journal) -> T) -> Outcome<T> {
         self.write(change, None)
     }
 
-    /// Loads the slots that the index has for `key`, newest first, until `is_enough` returns true for one.
+    /// Loads the journal records that match the index key `key`, highest nonce first. Stops as soon as
+    /// `is_enough` returns true for a record.
     pub fn load_matching(&mut self, key: Key, mut is_enough: impl FnMut(&Slot) -> bool) -> Outcome<()> {
         let mut bound = u64::MAX;
         while let Some(nonce) = self.value_before(key, bound)? {
@@ -152,7 +159,7 @@ impl Store {
         Ok(())
     }
 
-    /// Loads the slot of a nonce, if there is one.
+    /// Loads the journal's record for `nonce` from disk, if there is one.
     pub fn load_nonce(&mut self, nonce: u64) -> Outcome<()> {
         if self.journal.slot(nonce).is_none()
             && let Some(offset) = self.value_before(Key::nonce(nonce), u64::MAX)?
@@ -162,7 +169,7 @@ impl Store {
         Ok(())
     }
 
-    /// Loads all slots from a nonce on.
+    /// Loads the journal's records for `nonce` and all higher nonces from disk.
     pub fn load_from(&mut self, nonce: u64) -> Outcome<()> {
         if self.loaded_from.is_some_and(|first| first <= nonce) {
             return Ok(());
@@ -177,12 +184,14 @@ impl Store {
         Ok(())
     }
 
-    /// Whether some slots may be on disk only.
+    /// Returns true if the payment journal has an index. With an index, finished payments are loaded on
+    /// demand; without one, the whole journal is in memory.
     pub(super) fn has_index(&self) -> bool {
         self.index.is_some()
     }
 
-    /// The name of a run as the journal spells it; `None` if there is no such run.
+    /// Looks up a run (named execution of a payment list), ignoring case. Returns its name as spelt in the
+    /// journal, or `None` if there is no such run.
     pub fn run_named(&mut self, name: &str) -> Outcome<Option<String>> {
         self.load_matching(Key::run(name), |slot| {
             slot.payments.iter().any(|payment| payment.is_in_run(name))
@@ -193,7 +202,8 @@ impl Store {
         Ok(origin.map(|origin| origin.run.clone()))
     }
 
-    /// The totals of all runs: those in the index, corrected by the slots in memory.
+    /// Returns the row counts and paid amounts of each run (named execution of a payment list). The totals
+    /// stored in the index are updated with the newer records in memory.
     pub fn run_summaries(&mut self) -> Outcome<RunSummaries> {
         let indexed = self.index.as_ref().map(Index::summaries).transpose();
         if indexed.is_err() {
@@ -218,12 +228,14 @@ impl Store {
         Ok(runs)
     }
 
-    /// Whether a command has begun to pay a row once more, and none has finished.
+    /// Returns true if an `--again` command has started to pay `transfer` again, and has not finished.
     pub(super) fn is_repeating(&self, transfer: &Transfer) -> bool {
         self.repeating.contains(transfer)
     }
 
-    /// Sets the earlier payments of these rows aside, so that the rows are paid once more. Rows that are being repeated are left out.
+    /// Prepares to pay `transfers` again (`--again`), by marking their earlier payments so that they no
+    /// longer count as duplicates. Transfers with an unfinished repeat are left unchanged, so that an
+    /// interrupted command resumes instead of paying a third time.
     pub fn begin_repeat(&mut self, transfers: impl Iterator<Item = Transfer>) -> Outcome<()> {
         let transfers: BTreeSet<_> = transfers.filter(|transfer| !self.is_repeating(transfer)).collect();
         for transfer in &transfers {
@@ -243,7 +255,8 @@ impl Store {
         self.write(set_aside, Some(Record::RepeatBegun(transfers.iter().copied().collect())))
     }
 
-    /// Records that the user has seen these rows paid, so that the next repeat pays them anew.
+    /// Records that the repeated payment of `transfers` (`--again`) is complete and was shown to the user.
+    /// The next `--again` then makes new payments instead of resuming these.
     pub fn finish_repeat(&mut self, transfers: impl Iterator<Item = Transfer>) -> Outcome<()> {
         let transfers: Vec<_> = transfers.filter(|transfer| self.is_repeating(transfer)).collect();
         if transfers.is_empty() {
@@ -275,7 +288,8 @@ impl Store {
         Ok(store)
     }
 
-    /// Adds the records of earlier releases. Importing them twice changes nothing.
+    /// Imports payment records from older Synod releases into the journal. Importing the same records twice
+    /// has no further effect.
     fn import(&mut self, records: legacy::Records) -> Outcome<()> {
         for nonce in records.slots.keys() {
             self.load_nonce(*nonce)?;
@@ -289,7 +303,8 @@ impl Store {
         self.write(merge, repeating.map(Record::RepeatBegun))
     }
 
-    /// Applies `change`, and appends the changed slots and then `record`.
+    /// Applies `change` to the in-memory journal. If the store is writable, appends the modified records and
+    /// then the optional `record` to the journal file, and syncs it.
     fn write<T>(&mut self, change: impl FnOnce(&mut Journal) -> T, record: Option<Record<'_>>) -> Outcome<T> {
         let lock = self.log.as_ref().filter(|_| self.is_writable).map(Log::lock).transpose()?;
         if lock.is_some() {
@@ -355,7 +370,7 @@ impl Store {
         }
     }
 
-    /// Reads the whole journal in place of a damaged index.
+    /// Stops using a damaged index, and loads the whole payment journal into memory instead.
     fn discard_index(&mut self) -> Outcome<()> {
         self.index = None;
         self.repeating.clear();
@@ -405,7 +420,7 @@ impl Drop for Store {
     }
 }
 
-/// The path of an account's journal, and the records that earlier releases keep for the account.
+/// Returns the path of an account's payment journal, and the paths of its legacy payment records.
 fn locate(wallet: &Path, network: &Network, sender: Address) -> (PathBuf, Migration) {
     let [payments, outbox, lists] =
         Store::directories(wallet, network).map(|directory| directory.join(format_address(&sender)));

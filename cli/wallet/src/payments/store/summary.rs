@@ -1,4 +1,5 @@
-//! The totals of each run. The index stores them, so that listing the runs does not read their rows.
+//! Computes the totals of each run (named execution of a payment list). The journal's index stores these
+//! totals, so that runs can be listed without reading their payments.
 
 use std::collections::BTreeMap;
 
@@ -7,20 +8,20 @@ use synod_types::{Address, U256, UnixMillis};
 
 use crate::payments::record::{Payment, Status};
 
-/// The summaries of an account's runs, by name.
+/// The totals of an account's runs (named executions of payment lists), keyed by run name.
 pub type RunSummaries = BTreeMap<String, RunSummary>;
 
-/// The totals of one run.
+/// The row counts and paid amounts of one run, which is a named execution of a payment list.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunSummary {
     pub began: Option<UnixMillis>,
-    /// How many rows have each result.
+    /// The number of list rows with each payment status, such as `paid` or `failed`.
     pub results: BTreeMap<String, usize>,
-    /// The sum of the paid rows for each token, and under `None` for the coin.
+    /// The total amount paid in each asset. An asset is a token's address, or `None` for the native coin.
     pub paid: Vec<(Option<Address>, U256)>,
 }
 
-/// Counts a payment in its run.
+/// Adds a payment to the totals of the run (named execution of a payment list) that it belongs to, if any.
 pub(super) fn add(runs: &mut RunSummaries, payment: &Payment, status: Status) {
     let Some(origin) = payment.origin.as_ref().filter(|_| !payment.is_superseded) else { return };
     let run = runs.entry(origin.run.clone()).or_default();
@@ -35,7 +36,8 @@ pub(super) fn add(runs: &mut RunSummaries, payment: &Payment, status: Status) {
     }
 }
 
-/// Undoes [`add`] for an earlier state of a payment.
+/// Removes a payment from its batch's totals, reversing [`add`]. Used to take out the payment's old status
+/// before its new status is counted.
 pub(super) fn subtract(runs: &mut RunSummaries, payment: &Payment, status: Status) {
     let Some(origin) = payment.origin.as_ref().filter(|_| !payment.is_superseded) else { return };
     let Some(run) = runs.get_mut(&origin.run) else { return };
