@@ -7,8 +7,8 @@ pub(crate) use synod_wallet::text::amount::*;
 /// The clap value names that mark an argument as an amount.
 const VALUE_NAMES: [&str; 2] = ["AMOUNT", "FEE"];
 
-/// Returns true if the last of `words` is the value of an amount flag of `command` or of any of its
-/// subcommands.
+/// Returns true if the last command-line argument in `words` is the value of a flag that takes an amount. The
+/// flags of `command` and of all its subcommands are considered.
 pub(crate) fn follows_flag(command: &Command, words: &[String]) -> bool {
     let flag = match words {
         [.., last] if last.starts_with("--") => last.split('=').next(),

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 
 /// The labels of a chart.
 pub(crate) struct Words {
-    /// The plural name of the measured items, such as "payloads".
+    /// The plural noun for what the chart's throughput counts, such as "transfers".
     pub(crate) things: &'static str,
     /// The label of the horizontal axis, such as "payloads in flight".
     pub(crate) steps: &'static str,

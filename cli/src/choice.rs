@@ -20,7 +20,7 @@ pub(crate) fn one_of<T: Copy, N: Into<PossibleValue>>(
     Choice(values.into_iter().map(|value| (name(value).into(), value)).collect())
 }
 
-/// Returns a parser that accepts any of `words`.
+/// Returns a parser for a command-line value that must be one of the strings in `words`.
 pub(crate) fn word_of(words: impl IntoIterator<Item = &'static str>) -> Choice<String> {
     Choice(words.into_iter().map(|word| (word.into(), word.to_owned())).collect())
 }

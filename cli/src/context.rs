@@ -46,8 +46,8 @@ pub(crate) struct Answering {
     pub(crate) node: Node,
     /// The node's response to `synod_status`.
     pub(crate) status: StatusView,
-    /// The local test network's genesis hash. It is set only if a node of a different network responded at
-    /// one of the test network's addresses.
+    /// The genesis hash that the client expected, if the node responded at an address of the local test
+    /// network but belongs to a different network. `None` otherwise.
     own_genesis: Option<String>,
 }
 
@@ -55,7 +55,8 @@ pub(crate) struct Answering {
 pub(crate) struct Reading {
     pub(crate) node: Node,
     pub(crate) status: StatusView,
-    /// The "unproven" outcome to report for every result if the wallet has not pinned the node's network.
+    /// The "not verified" result to report for every response, if the node's network is not the one whose
+    /// genesis hash the wallet trusts. Responses cannot be verified without a trusted genesis hash.
     pub(crate) unpinned: Option<Check>,
 }
 
@@ -147,9 +148,9 @@ impl Context {
         if self.rpc.iter().all(String::is_empty) { Ok(Vec::new()) } else { self.nodes() }
     }
 
-    /// Returns a node that responds, with its status. Among the local test network's addresses, prefers a
-    /// node that really belongs to that network, because the network of another home directory may be using
-    /// the same ports.
+    /// Returns a node that responds, with its status. Another test network on this machine may be using the
+    /// ports of the user's own test network. Among those ports, a node with the genesis hash of the user's
+    /// own network is therefore preferred.
     ///
     /// # Errors
     /// Fails if no node responds.
@@ -212,8 +213,8 @@ impl Context {
         others.into_iter().find_map(ask).ok_or(failure)
     }
 
-    /// Opens a wallet session with a responding node of the wallet's network. The wallet pins the first
-    /// network that it connects to.
+    /// Opens a wallet session with a responding node of the wallet's network. On first use, the wallet saves
+    /// the node's genesis hash, which identifies its network from then on.
     ///
     /// # Errors
     /// Fails if no node responds, or if the node belongs to a different network.
@@ -257,8 +258,8 @@ impl Context {
         Ok(Session { node, status, network, names, questions: QueryBudget::default(), decimals })
     }
 
-    /// Selects a node of any network for a read-only command. Responses are verified if the wallet has pinned
-    /// that network. This method never pins a network.
+    /// Selects a node of any network for a read-only command. Responses are verified only if the wallet has
+    /// already saved that network's genesis hash as trusted. This method never saves a genesis hash itself.
     ///
     /// # Errors
     /// Fails if no node responds.
@@ -292,8 +293,8 @@ impl Context {
         Some(Pin::new(&self.wallet().ok()?).read().ok()??.genesis_hash)
     }
 
-    /// If `first` is not on the wallet's pinned network, returns a node from `--rpc` that is. Otherwise, or
-    /// if there is no such node, returns `first`.
+    /// Prefers a node on the network whose genesis hash the wallet trusts. Returns `first` unless it is on
+    /// another network and one of the `--rpc` nodes is on the trusted network.
     fn prefer_pinned(&self, first: Answering) -> Outcome<Answering> {
         let Some(pinned) = self.pinned().filter(|hash| *hash != first.status.genesis_hash) else {
             return Ok(first);

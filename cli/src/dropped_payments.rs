@@ -28,14 +28,14 @@ pub(crate) struct DroppedPayment {
     from: String,
     to: Option<String>,
     value: Wei,
-    /// The payment's status on the new branch.
+    /// The payment's status on the chain after the reorganisation: included again, pending or unknown.
     status: TransactionStatus,
     /// Whether this wallet sent the payment.
     outgoing: bool,
 }
 
-/// Returns the wallet's payments in the dropped blocks, newest first. The search stops at the first block
-/// that the node cannot serve.
+/// Returns the wallet's payments in the blocks that a reorganisation removed, newest first. The search stops
+/// at the first block that the node cannot serve.
 pub(crate) fn find(node: &Node, dropped: &ReorganisationView) -> Vec<DroppedPayment> {
     let accounts = wallet_accounts();
     if dropped.transactions == 0 || accounts.is_empty() {

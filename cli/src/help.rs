@@ -8,7 +8,8 @@ use clap::{Arg, Command};
 const DEFAULT_WIDTH: usize = 100;
 /// The maximum width of help texts in a terminal. Longer lines are hard to read.
 const MAX_WIDTH: usize = 120;
-/// The parts of a help text that clap wraps.
+/// The clap template for a help text without its examples. The examples are appended separately, so that clap
+/// does not wrap them.
 const TEMPLATE: &str = "{before-help}{about-with-newline}\n{usage-heading} {usage}\n\n{all-args}{after-help}";
 
 /// Applies the layout to the root command and all its subcommands.

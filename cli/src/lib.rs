@@ -115,8 +115,8 @@ enum Command {
 }
 
 impl Command {
-    /// Returns true if the command defaults to the node that `synod join` set up. `wallet network` does not,
-    /// because it must be able to find other networks.
+    /// Returns true if, without `--rpc`, the command should query the local node that `synod join` set up.
+    /// `wallet network` should not, because it must be able to switch the wallet to a different network.
     fn asks_joined_node(&self) -> bool {
         !matches!(
             self,
@@ -186,8 +186,8 @@ pub fn run() -> ExitCode {
     }
 }
 
-/// Runs `command` and converts a panic into an error. This is needed because the ledger unwinds silently when
-/// it cannot read its index.
+/// Runs `command` and converts a panic into an error message. If the ledger cannot read its database, it
+/// panics without printing anything, so the user would otherwise see no explanation.
 fn reporting_panic(command: impl FnOnce() -> Outcome<()>) -> Outcome<()> {
     catch_unwind(AssertUnwindSafe(command)).unwrap_or_else(|panic| {
         let message = format!("the command stopped unexpectedly: {}", panic_message(&*panic));

@@ -14,13 +14,15 @@ use crate::home::Home;
 use crate::output::{count, shown};
 use crate::reach::nat_advice;
 
-/// The file in the wallet's directory that lists the reorganisations that a wallet command has already examined.
+/// The name of the file in which the wallet lists the chain reorganisations that it has already checked for
+/// lost payments, so that it warns about each only once.
 const REPORTED_FILE: &str = "reported-reorganisations";
 /// The maximum number of entries in [`REPORTED_FILE`].
 const REPORTED_LIMIT: usize = 128;
 /// The maximum size of [`REPORTED_FILE`].
 const REPORTED_FILE_BYTES: usize = 64 * 1024;
-/// The maximum number of reorganisations that are read from one status. An honest node lists no more.
+/// The maximum number of chain reorganisations to read from a node's status response. An honest node never
+/// lists more than this.
 const STATUS_LIMIT: usize = 16;
 
 /// An event to report to the user, as text or as one JSON object.
@@ -102,7 +104,8 @@ impl Notices {
     }
 }
 
-/// Warns of the reorganisations that concern this wallet or its node, and that no earlier wallet command has reported.
+/// Warns about chain reorganisations that affected this wallet's payments or the queried node, unless an
+/// earlier wallet command has already reported them.
 pub(crate) fn warn_of_new_losses(node: &Node, status: &StatusView, home: &Home) {
     let path = home.wallet().join(REPORTED_FILE);
     // If the file cannot be read or written, the only consequence is a repeated warning.

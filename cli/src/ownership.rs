@@ -19,8 +19,9 @@ use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
 
 const ROOT: u32 = 0;
-/// The entries of a data directory that only the node uses, matched by name up to the first dot. They are
-/// transferred to the node's user even if an earlier, interrupted command left them owned by root.
+/// The files and subdirectories of a data directory that must belong to the Unix user who runs the node,
+/// matched by name up to the first dot. A command run as root gives them to that user, even if they were left
+/// by an earlier, interrupted command.
 const NODES_OWN: &[&str] = &[
     "blocks",
     "certificates",
@@ -44,9 +45,9 @@ const NODES_OWN: &[&str] = &[
 /// The maximum recursion depth when changing ownership. Real data directories are shallower.
 const DEPTH_LIMIT: usize = 8;
 
-/// Runs `write`, which changes the data directory `folder`, and transfers the files that it creates to the
-/// node's user. The transfer also happens if `write` fails. The node's user is the owner of `node.key`, or of
-/// the directory if there is no key yet.
+/// Runs `write`, which changes the data directory `folder`, and gives ownership of the new files to the Unix
+/// user who runs the node. This keeps the directory usable after `sudo`, even if `write` fails. The node's
+/// user is the owner of `node.key`, or of the directory if there is no key yet.
 ///
 /// # Errors
 /// Returns any error from `write`. A user who is neither root nor the node's user is rejected before `write`
@@ -80,8 +81,8 @@ pub(crate) fn keeping_owner<T>(folder: &Path, write: impl FnOnce() -> Outcome<T>
     Ok(value)
 }
 
-/// Sets an open file's owner to that of `like`, and its group too where that affects access. A replacement
-/// file gets its owner in this way before it is renamed into place.
+/// Gives an open file the owner recorded in `like`, and also the group if the file is group-readable. Callers
+/// use this on a temporary file before renaming it over the original.
 pub(crate) fn copy_owner(file: &File, like: &Metadata) -> io::Result<()> {
     let own = file.metadata()?;
     let needs_group = own.gid() != like.gid() && own.mode() & 0o040 != 0;
@@ -104,8 +105,8 @@ fn other_owner(folder: &Path, owner: &Metadata) -> Failure {
     Failure::failed("other_owner", message).hint("run the command as that user, or with sudo")
 }
 
-/// Transfers newly created entries, and the entries in `NODES_OWN`, to the node's user. Other entries that
-/// root already owned, such as a password file, stay with root.
+/// Makes the Unix user who runs the node the owner of the data directory's new entries, and of those listed
+/// in `NODES_OWN`. Other entries that root already owned, such as a password file, stay with root.
 fn give_new_entries(directory: &File, before: &BTreeSet<CString>, owner: &Metadata) -> io::Result<()> {
     let after = owned_by_root(directory)?;
     for name in names_in(directory)? {

@@ -8,7 +8,7 @@ use synod_types::Height;
 use crate::client::Node;
 use crate::output::shown;
 
-/// The lag, in blocks, above which a node that trails all its peers and is not syncing counts as left behind.
+/// The CLI warns if a node is more than this many blocks behind all its peers and is not syncing.
 const BEHIND: u64 = 100;
 /// The hint for a node that lags behind its peers but receives no blocks.
 pub(crate) const ASK_FOR_BLOCKS: &str = "check this machine's clock; if it is right, the peers may have pruned the blocks, so ask for an invitation from a node that keeps everything";
@@ -97,8 +97,9 @@ fn reached(reach: &ReachView, peers: u32) -> String {
     }
 }
 
-/// Returns a warning if connectivity depends on a single node. Voting members are exempt, because separate
-/// checks cover them.
+/// Returns a warning if this node has only one peer, or if none of its peers accepts connections, so that the
+/// network may depend on this node. Voting validators get no warning, because their connections are checked
+/// separately.
 pub(crate) fn warning(status: &StatusView) -> Option<&'static str> {
     let votes = status.facts.get("votes").is_some_and(|votes| votes == "true");
     let reach = status.reach.as_ref().filter(|_| !status.testnet && !votes)?;

@@ -13,14 +13,16 @@ use crate::output::{shell_word, shown};
 /// The gas needed by the largest transaction that changes the committee or the chain rules.
 const CHANGE_GAS: u64 = 1_000_000;
 
-/// The state that a committee's network would have after the proposed command.
+/// The rules, balances and allowlist that a network would have after a proposed genesis or committee change,
+/// collected to warn the operator about mistakes.
 pub(crate) struct Review {
     pub(crate) settings: Settings,
     /// An upper bound on the balance of any account that can sign transactions, in wei.
     pub(crate) most_money: U256,
     /// The nodes on the network's allowlist, by name.
     pub(crate) nodes: BTreeMap<String, NodeId>,
-    /// The members whose keys leave the committee, with the peer ids that they have announced.
+    /// The name of each validator whose key the proposed change removes from the committee, with its peer id
+    /// if known.
     pub(crate) leaving: Vec<(String, Option<String>)>,
 }
 
@@ -29,7 +31,8 @@ pub(crate) fn cost_of_change(settings: &Settings) -> U256 {
     U256::from(CHANGE_GAS) * U256::from(settings.least_base_fee())
 }
 
-/// Returns the balance needed to send the largest committee change. The wallet offers twice the base fee.
+/// Returns the balance that an account needs to send the largest transaction that changes the committee. This
+/// is twice the minimum fee, because the wallet offers twice the base fee.
 fn balance_for_change(settings: &Settings) -> U256 {
     cost_of_change(settings) * U256::from(2)
 }
@@ -48,8 +51,9 @@ pub(crate) enum AccountKind {
     Ethereum,
 }
 
-/// Checks that a network with Ethereum transactions disabled has a native account that can pay for a
-/// committee change. Returns a warning if the outcome depends on accounts that are not in `kinds`.
+/// Checks that someone can pay for a committee change on a network with Ethereum transactions disabled. Only
+/// native (ed25519) accounts can send there. `kinds` holds the known account types; a warning is returned if
+/// the result depends on accounts of unknown type.
 ///
 /// # Errors
 /// Fails if every account with a sufficient balance is known to be an Ethereum account.
@@ -93,8 +97,9 @@ impl Review {
         }
     }
 
-    /// Returns the warnings about the proposed network. `for_money` is the command's advice for when no
-    /// account can afford a committee change.
+    /// Returns warnings about the proposed configuration: that no account could afford a later committee
+    /// change, or that a removed validator keeps access to the network. `for_money` is the advice to append
+    /// to the first warning.
     pub(crate) fn warnings(&self, for_money: &str) -> Vec<String> {
         let needed = balance_for_change(&self.settings);
         let poor = (self.most_money < needed).then(|| {
@@ -107,8 +112,8 @@ impl Review {
         poor.into_iter().chain(self.readers()).collect()
     }
 
-    /// Returns a warning for each departing member whose node stays on a closed network's allowlist, and so
-    /// can still read the chain.
+    /// Returns a warning for each removed validator whose node stays on the peer allowlist of a permissioned
+    /// network. Such a node can still connect and read the chain.
     fn readers(&self) -> impl Iterator<Item = String> {
         self.nodes.iter().filter(|_| self.settings.closed).filter_map(|(listed, id)| {
             let (member, _) = self.leaving.iter().find(|(name, peer)| name == listed || *peer == Some(id.to_string()))?;

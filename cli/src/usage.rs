@@ -76,8 +76,8 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
     }
 }
 
-/// Makes the function argument of `contract call` optional, so that the command's own error can list the
-/// contract's functions.
+/// Returns a copy of the argument parser in which `contract call` does not require a function name. The
+/// command can then report a missing name itself, and list the contract's functions.
 fn without_function(command: &Command) -> Command {
     let relax = |argument: clap::Arg| {
         if argument.get_id() == "function" { argument.required(false) } else { argument }
@@ -94,11 +94,12 @@ const SYNONYMS: [(&str, &[&str], &str); 4] = [
     ("chain", &["backup", "snapshot"], "export"),
     ("contract", &["forget", "delete"], "remove"),
 ];
-/// Destructive subcommands, which are never suggested as a correction from another command group.
+/// Subcommand names that can destroy data. If the user types one under the wrong parent command, the error
+/// does not suggest the other commands of that name.
 const DESTRUCTIVE: [&str; 3] = ["restore", "reset", "remove"];
 
-/// Extends an "unknown subcommand" error with the groups that have this subcommand, such as `synod wallet
-/// send` for `synod send`.
+/// Adds "did you mean" suggestions to an "unknown subcommand" error if the subcommand exists under another
+/// parent command, such as `synod wallet send` for `synod send`.
 fn with_places(mut error: clap::Error, command: &Command, words: &[String]) -> clap::Error {
     let group = words.iter().skip(1).map(String::as_str).find(|word| command.find_subcommand(word).is_some());
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };

@@ -14,13 +14,15 @@ use synod_files::write::sync_folder;
 use crate::error::TestnetError;
 use crate::folder::file_error;
 
-/// The entries that are not copied, because they belong to a running process and not to the node's state.
+/// The entries of a node's data directory that a snapshot omits, because they belong to the running process
+/// and not to the node's state.
 const LEFT_OUT: [&str; 3] = ["lock", "node.pid", "logs"];
 /// The maximum directory depth to copy. A node's data directory has four levels.
 const MOST_LEVELS: usize = 16;
 /// The size of the copy buffer, which is also the smallest hole in a sparse copy.
 const CHUNK: usize = 64 * 1024;
-/// The disk space, in bytes, that a restore must leave free for the nodes that are still running.
+/// The disk space, in bytes, that must stay free when a test network snapshot is restored. The nodes keep
+/// running while the snapshot is copied, and need that space.
 const RESERVE: u64 = 256 << 20;
 const MIB: u64 = 1 << 20;
 static ZEROS: [u8; CHUNK] = [0; CHUNK];

@@ -113,7 +113,8 @@ pub enum TestnetError {
         /// The node's process id.
         pid: i32,
     },
-    /// The network's time would be further ahead than the given maximum, in years.
+    /// The command would move the test network's clock too far ahead of real time. The value is the maximum
+    /// offset, in years.
     #[error("a test network can be at most {0} years ahead; specify how far to move the time, such as +7d")]
     TooFar(u64),
     /// The snapshot name is invalid.

@@ -25,7 +25,8 @@ const INCOMING: &str = "incoming";
 const REPLACED: &str = "replaced";
 const LIST: &str = "exchange.json";
 
-/// Removes all temporary files of an exchange from the network's directory.
+/// Removes the temporary files of an atomic file replacement from the test network's directory: the list of
+/// paths, the staged new files, and the saved old files.
 ///
 /// # Errors
 /// Fails if a file cannot be removed.
@@ -48,7 +49,7 @@ struct Exchanged {
 }
 
 impl<'a> Exchange<'a> {
-    /// Returns a handle to the exchange in the network's directory `root`.
+    /// Returns a handle for atomically replacing files of the test network in the directory `root`.
     pub(crate) fn of(root: &'a Path) -> Self {
         Self { root }
     }
@@ -63,7 +64,8 @@ impl<'a> Exchange<'a> {
         self.root.join(INCOMING)
     }
 
-    /// Returns true if an exchange was begun but not completed.
+    /// Returns true if a replacement of the network's files was begun, but has been neither committed nor
+    /// rolled back.
     pub(crate) fn is_open(&self) -> bool {
         self.root.join(LIST).exists()
     }
@@ -79,7 +81,8 @@ impl<'a> Exchange<'a> {
         self.sync_around(paths.iter())
     }
 
-    /// Writes `exchange.json`, which must be durable before any file is moved.
+    /// Records the paths that are about to be replaced in `exchange.json`. A rollback after a crash needs
+    /// this list, so it is synced before any file is moved.
     fn list(&self, paths: &[PathBuf]) -> Result<(), TestnetError> {
         let exchanged =
             |path: &PathBuf| Exchanged { path: path.clone(), existed: exists(&self.home().join(path)) };
@@ -99,7 +102,7 @@ impl<'a> Exchange<'a> {
         if exists(&new) { rename(&new, &place) } else { Ok(()) }
     }
 
-    /// Commits the exchange, and deletes the old files.
+    /// Commits the file replacement, and deletes the old files that were kept for a rollback.
     ///
     /// # Errors
     /// Fails if a file cannot be removed.
@@ -107,8 +110,8 @@ impl<'a> Exchange<'a> {
         self.end()
     }
 
-    /// Restores the old files if the exchange is incomplete, and removes any temporary files. The call can
-    /// safely be repeated after an interruption.
+    /// Rolls back an unfinished file replacement by restoring the old files, and removes any temporary files.
+    /// The call can safely be repeated after an interruption.
     ///
     /// # Errors
     /// Fails if a file cannot be moved.
@@ -141,7 +144,9 @@ impl<'a> Exchange<'a> {
         Err(TestnetError::Damaged { path, problem: "it names a path outside the home directory".to_owned() })
     }
 
-    /// Removes `exchange.json`, and only then the old files that a rollback would need.
+    /// Ends a file replacement by removing its list of paths, `exchange.json`, and then its temporary files.
+    /// The list is removed first: while it exists, a crash leads to a rollback, which needs the saved old
+    /// files.
     fn end(&self) -> Result<(), TestnetError> {
         if self.is_open() {
             remove(&self.root.join(LIST))?;

@@ -124,8 +124,8 @@ pub struct Network {
     pub links: Vec<Link>,
     /// The fault proxy's control address, while the proxy is running.
     pub proxy_control: Option<SocketAddr>,
-    /// The network directory for which the fault proxy was started. This keeps a copy of the directory from
-    /// using the original's proxy.
+    /// The test network directory for which the fault-injection proxy was started. If the directory is
+    /// copied, this path no longer matches, so the copied network does not control the original's proxy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy_root: Option<PathBuf>,
 }
@@ -191,8 +191,9 @@ impl Folder {
         first.is_some_and(|root| holder::identity(root) != holder::identity(&self.root))
     }
 
-    /// Removes the files of a network whose creation or deletion was interrupted. Existing blocks are removed
-    /// only if [`Folder::clear`] had already begun to delete the network.
+    /// Removes the files of a test network whose creation or deletion was interrupted. To avoid destroying a
+    /// chain by accident, nodes with stored blocks are removed only if [`Folder::clear`] had already begun to
+    /// delete the network.
     ///
     /// # Errors
     /// Fails with [`TestnetError::Damaged`] if the nodes have a chain but `network.json` is missing.
@@ -351,8 +352,8 @@ impl Folder {
         folders.filter(|folder| folder.is_dir()).collect()
     }
 
-    /// Returns the network's nodes. If the endpoints cannot be read, falls back to an entry without addresses
-    /// for each data directory.
+    /// Returns the test network's nodes, even if `endpoints.json` cannot be read or rebuilt. In that case,
+    /// the nodes are found by their data directories, and have no network addresses.
     pub fn nodes_at_hand(&self) -> Vec<Endpoint> {
         if let Ok(endpoints) = self.endpoints() {
             return endpoints.nodes;

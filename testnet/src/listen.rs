@@ -25,13 +25,14 @@ pub struct Listen {
 }
 
 impl Listen {
-    /// Reads the setting of the network in `root`. Returns `None` if the network listens only on loopback.
+    /// Reads the stored `--listen` setting of the test network in `root`. Returns `None` if the network
+    /// listens only on loopback.
     pub fn read(root: &Path) -> Option<Self> {
         read_json(&root.join(FILE)).ok()
     }
 
-    /// Stores the setting, or removes it if `listen` is `None`. Only nodes that start afterwards are
-    /// affected.
+    /// Stores the test network's `--listen` setting, or removes it if `listen` is `None`. Only nodes that
+    /// start afterwards are affected.
     ///
     /// # Errors
     /// Fails if the file cannot be written or removed.

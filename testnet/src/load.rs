@@ -18,7 +18,8 @@ use crate::error::TestnetError;
 
 /// The block depth at which a transfer counts as acknowledged under proof of work.
 pub const ACKNOWLEDGED_DEPTH: u64 = 6;
-/// The condition under which a transfer counts as acknowledged.
+/// The condition under which the load generator considers a transfer confirmed (acknowledged). The network
+/// must never lose such a transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Acknowledged {
     /// The transfer's block is [`ACKNOWLEDGED_DEPTH`] blocks deep. Used under proof of work.
@@ -54,7 +55,8 @@ pub struct Load {
     acknowledged: BTreeMap<TransactionId, u64>,
     /// The ids of the acknowledged transfers, in order of acknowledgement.
     order: Vec<TransactionId>,
-    /// The time and the new height of each increase in the highest acknowledged block height.
+    /// The chain's progress as the load generator saw it. An entry of time and block height is added whenever
+    /// a transfer is confirmed in a higher block than before.
     told: Vec<(Instant, u64)>,
     /// The block heights of the first sending account's transfers, by nonce.
     first: BTreeMap<u64, u64>,
@@ -62,9 +64,9 @@ pub struct Load {
 }
 
 impl Load {
-    /// Creates a load that sends from the first `payers` dev accounts, starting at their current nonces. The
-    /// last dev account is reserved for other commands, because a transfer could never be included if another
-    /// transaction used its nonce.
+    /// Creates a load generator that sends from the first `payers` dev accounts, starting at their current
+    /// nonces. The last dev account is left to other commands. If they shared an account with the generator,
+    /// they could use up the nonce of one of its transfers.
     ///
     /// # Errors
     /// Fails if the node does not respond.
@@ -105,8 +107,8 @@ impl Load {
         &self.acknowledged
     }
 
-    /// Returns each new highest acknowledged block height with the time at which it was observed, in
-    /// ascending order.
+    /// Returns the chain's progress as the load generator saw it, oldest first: the time and block height
+    /// whenever a transfer was confirmed in a higher block than before.
     pub fn told(&self) -> &[(Instant, u64)] {
         &self.told
     }
@@ -121,8 +123,8 @@ impl Load {
         self.payers.iter().map(|payer| payer.waiting.len()).sum()
     }
 
-    /// Submits transfers through `client` until every account has a full window in flight. Rejections and
-    /// unreachable nodes are ignored, because the next call safely resubmits the same transactions.
+    /// Submits transfers through `client` until every account has `WINDOW` unconfirmed transfers. Rejections
+    /// and unreachable nodes are ignored, because the next call safely resubmits the same transactions.
     pub async fn submit(&mut self, client: &Client) {
         let Ok(fees) = client.fees().await else { return };
         let fee = fees.next_base_fee.max(fees.base_fee).saturating_mul(4).saturating_add(fees.suggested_tip);
@@ -180,9 +182,9 @@ impl Load {
         }
     }
 
-    /// Checks the newest `count` acknowledged transfers, and returns those that the node does not report as
-    /// included. If the node started from a snapshot, earlier transfers are skipped, because only its state
-    /// root reflects them.
+    /// Checks the newest `count` confirmed transfers, and returns those that the node does not report as
+    /// included. If the node started from a snapshot, transfers from before the snapshot are skipped, because
+    /// the node does not have their blocks.
     ///
     /// # Errors
     /// Fails if the node does not respond.

@@ -106,8 +106,9 @@ impl Testnet {
         Ok(folder)
     }
 
-    /// Locks the network's directory before nodes are started. If the directory was moved, kills its old
-    /// processes, which are about to exit and must not count as running.
+    /// Locks the test network's directory before nodes are started. If the directory was moved, also kills
+    /// the nodes that were started at its old path. Those nodes would soon exit by themselves, and must not
+    /// be mistaken for running ones.
     fn lock_to_start(&self) -> Result<Folder, TestnetError> {
         let folder = self.lock()?;
         if folder.has_moved() {
@@ -117,8 +118,9 @@ impl Testnet {
         Ok(folder)
     }
 
-    /// Moves the network to the base ports in `wanted`, or returns displaced nodes to their original ports.
-    /// If any node is running, changes nothing and returns false.
+    /// Reassigns the nodes' ports, starting from the base ports in `wanted`. Nodes that once moved because of
+    /// a port conflict get their original ports back if those are free. If any node is running, changes
+    /// nothing and returns false.
     ///
     /// # Errors
     /// Fails if there is no network, no port is free, or a file cannot be read or written.
@@ -252,7 +254,8 @@ impl Testnet {
         if network.links.is_empty() { Ok(()) } else { self.launch_proxy(folder, &mut network).map(drop) }
     }
 
-    /// Clears the node faults that a killed fault proxy has left behind.
+    /// If the fault-injection proxy has died, ends the faults that it had applied to nodes, such as pauses
+    /// and clock offsets.
     fn end_orphaned_faults(folder: &Folder) -> Result<(), TestnetError> {
         let network = folder.network()?;
         if network.proxy_control.is_some() && !network.proxy(folder.root()).is_some_and(proxy::answers) {
@@ -269,8 +272,9 @@ impl Testnet {
         Ok(control)
     }
 
-    /// Returns the fault proxy's control address. A network without proxied links needs the proxy only for
-    /// node faults, so this method starts it on demand.
+    /// Returns the address at which the fault-injection proxy accepts commands. In a network created without
+    /// `--faults`, the proxy carries no traffic and is needed only for faults such as pausing a node, so this
+    /// method starts it on demand.
     ///
     /// # Errors
     /// Fails if the network is stopped ([`TestnetError::NotRunning`]), or if the proxy cannot be started.

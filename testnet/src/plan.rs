@@ -66,8 +66,8 @@ pub struct Options {
     /// The chain id. If `None`, it is derived from the genesis salt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chain_id: Option<u64>,
-    /// The EVM hard fork, or `None` for the newest. A Cancun network uses only chain rules that earlier
-    /// releases also support.
+    /// The EVM hard fork, or `None` for the newest. Choosing Cancun also leaves newer features out of the
+    /// genesis, so that earlier Synod releases can run the network.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<ForkName>,
     /// The chain rule `code_bytes`: the maximum size of a contract's code. `None` means 24 KiB.
@@ -82,8 +82,8 @@ pub struct Options {
     pub consortium: Consortium,
 }
 
-/// Returns the consensus protocol for option files without that field, which date from when only proof of
-/// work was supported.
+/// Returns the consensus protocol to assume if a test network's stored options name none. Such options come
+/// from releases that supported only proof of work.
 fn default_ordering() -> Ordering {
     Ordering::Pow
 }

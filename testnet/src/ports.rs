@@ -14,7 +14,7 @@ use crate::folder::{Endpoint, Endpoints, Network, file_error, write_text};
 use crate::plan::Options;
 use crate::proxy;
 
-/// The number of ports above the preferred port that are tried.
+/// If a node's preferred port is in use, this many following ports are tried before giving up.
 const REACH: u16 = 200;
 
 /// An allocator of free loopback ports. It keeps each port bound until it is dropped, so that no port is
@@ -82,9 +82,9 @@ pub fn of_node(node: &Endpoint) -> [Option<SocketAddr>; 4] {
     [of_url(&node.rpc), Some(node.p2p), of_url(&node.web), node.getwork.as_deref().and_then(of_url)]
 }
 
-/// Reassigns the ports of a stopped network as for a new network. A kind of port (RPC, peer, web or getwork)
-/// is reassigned if its base port differs in `wanted`, or if more nodes would then get their preferred port.
-/// Returns true if anything changed.
+/// Reassigns the ports of a stopped test network, giving node `i` the base port plus `i` where possible. Each
+/// kind of port (RPC, peer, web or getwork) is reassigned only if `wanted` changes its base port, or if more
+/// nodes would then get their preferred port. Returns true if anything changed.
 ///
 /// # Errors
 /// Fails if no port is free, or if a file cannot be read or written.
@@ -174,8 +174,8 @@ pub(crate) fn move_taken(
     Ok(moved)
 }
 
-/// Replaces the moved addresses in every `node.toml`. All other text is preserved, because users edit these
-/// files.
+/// Updates every node's `node.toml` after a change of ports; `places` maps each old address to its new one.
+/// All other text is preserved, because users edit these files.
 fn rewrite_files(
     root: &Path,
     endpoints: &Endpoints,
@@ -193,7 +193,8 @@ fn rewrite_files(
     Ok(())
 }
 
-/// Returns a string value of `node.toml`, updated if it is a listen address or peer address that has moved.
+/// Rewrites one string value of `node.toml` after a change of ports. A listen address or peer address that
+/// `places` maps to a new port is updated; any other value is returned unchanged.
 fn replaced(value: &str, places: &BTreeMap<SocketAddr, SocketAddr>) -> String {
     let dialled = |address: &SocketAddr| format!("/ip4/{}/tcp/{}/", address.ip(), address.port());
     let new = match value.parse::<SocketAddr>() {

@@ -287,8 +287,8 @@ pub fn is_ready(endpoint: &Endpoint) -> bool {
     response.is_some_and(|response| response.starts_with("HTTP/1.1 200"))
 }
 
-/// Returns true if the node is ready, or is only waiting for other members. A node that waits for disk space
-/// does not count.
+/// Returns true if the node has finished starting: it is ready, or is only waiting for other validators.
+/// Returns false if the node is waiting for free disk space.
 fn is_up(endpoint: &Endpoint) -> bool {
     let begun = Instant::now();
     is_ready(endpoint)

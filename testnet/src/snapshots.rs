@@ -34,7 +34,8 @@ use crate::plan::MOST_NODES;
 use crate::process;
 
 const DESCRIPTION: &str = "snapshot.json";
-/// The version of the snapshot layout. Nodes check the format of their own files at startup.
+/// The format version of a test network snapshot. It covers only the snapshot's own layout; each node checks
+/// the format of its data files when it starts.
 const FORMAT: u32 = 1;
 /// The maximum length of a snapshot's name.
 const NAME_LIMIT: usize = 64;
@@ -184,8 +185,8 @@ impl Testnet {
         }
     }
 
-    /// Stops one node, and restores only that node from a snapshot. This is meant for attacks: the member
-    /// forgets its later votes, and may contradict them.
+    /// Stops one node, and restores only that node from a snapshot. Attack demonstrations use this to make a
+    /// validator forget the votes that it cast after the snapshot, so that it can contradict them.
     ///
     /// # Errors
     /// Fails if the snapshot or the node does not exist, or if a file cannot be copied.

@@ -11,10 +11,11 @@ use crate::folder::{Folder, read_json, write_json};
 use crate::network::{Testnet, milliseconds};
 use crate::plan::now;
 
-/// The delay before a time jump takes effect, which lets all nodes read the new offset first.
+/// The delay before a forward jump of the test network's clock takes effect. It gives all nodes time to read
+/// the new offset, so that they jump together.
 const NOTICE: Duration = Duration::from_millis(500);
-/// The maximum number of years by which a network can be ahead. Block header timestamps overflow in the year
-/// 2106.
+/// The maximum number of years by which a test network's clock can be moved ahead of real time. The limit
+/// keeps block timestamps before the year 2106, when they would overflow.
 const MOST_YEARS: u64 = 50;
 
 impl Testnet {

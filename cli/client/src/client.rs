@@ -214,8 +214,8 @@ impl Client {
         self.node.take_warnings()
     }
 
-    /// Runs `call` on its own fork of the client. If the call abandons a node, later calls skip that node
-    /// too.
+    /// Runs `call` on a separate copy of the RPC client. If the copy switches away from a faulty node, later
+    /// calls skip that node too.
     fn call<T>(&self, call: impl FnOnce(&Node) -> Result<T, Failure>) -> Result<T, Failure> {
         let node = self.node.fork();
         let result = call(&node);

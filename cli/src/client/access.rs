@@ -17,8 +17,8 @@ const TOKENS_LIMIT: usize = 64 * 1024;
 // For comparison, Debian's bundle of CA certificates has 200 KiB.
 const CERTIFICATES_LIMIT: usize = 1024 * 1024;
 
-/// The options for nodes that require a token or use TLS. Each file is read on first use and only once,
-/// because it may be a pipe.
+/// The command-line options for nodes that require an access token or use TLS. The token file and the
+/// certificate file are each read only once, on first use, because they may be pipes.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Access {
     /// File with the node's RPC token; for several nodes, one `URL TOKEN` line per node

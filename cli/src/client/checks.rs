@@ -57,8 +57,9 @@ impl Args for Checking {
     }
 }
 
-/// Returns a line to append to a result, with a leading newline: the assumption behind the proof, or the
-/// reason why there is no proof. The string is empty if there is nothing to report.
+/// Returns a note on verification to print below a command's result, with a leading newline. The note says
+/// why the result has no proof, or which extra trust assumption its proof needs. The string is empty if there
+/// is nothing to report.
 pub(crate) fn remark(check: &Check) -> String {
     match check {
         Check::Proven(Some(weakest)) => {
@@ -72,7 +73,8 @@ pub(crate) fn remark(check: &Check) -> String {
     }
 }
 
-/// Returns the description `finality` unchanged, or "not checked" if the block could not be verified.
+/// Returns the text to print for a block's finality: the given description, or "not checked" if the block
+/// could not be verified.
 pub(crate) fn or_not_checked(finality: String, check: &Check) -> String {
     if matches!(check, Check::Unproven(_)) { "not checked".to_owned() } else { finality }
 }

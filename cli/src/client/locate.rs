@@ -17,11 +17,11 @@ const DEFAULT_URL: &str = "http://127.0.0.1:8545";
 
 /// The hint shown when no node is specified and nothing is listening at the default address.
 pub(crate) const START_ANY_NODE: &str = "start a local network with `synod testnet up`, start one node with `synod node --config node.toml`, or name a running node with --rpc";
-/// The hint shown when the home directory has a test network, but none of its nodes is listening.
+/// The hint shown when a local test network exists, but none of its nodes is listening.
 pub(crate) const START_TESTNET: &str = "the local network is not running; start it with `synod testnet up`";
 
-/// The smallest bare number that is read as a local port. A smaller number selects a node of the test
-/// network.
+/// If the user names a node by a plain number, this is the smallest number that is read as a local port. A
+/// smaller number is the index of a node in the test network.
 const FIRST_PORT: u16 = 1024;
 
 /// The fields of the test network's `endpoints.json` that are needed to locate its nodes.

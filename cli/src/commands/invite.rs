@@ -22,8 +22,8 @@ use crate::failure::{Failure, Outcome};
 use crate::reach::nat_advice;
 use crate::wallet::password::PasswordSource;
 
-/// The maximum number of the node's own addresses in an invitation, not counting one extra IPv6 address. The
-/// remaining entries are left for other peers.
+/// The maximum number of the node's own addresses in an invitation code, not counting one extra IPv6 address.
+/// The code holds up to four addresses, so this limit leaves space for other peers.
 const OWN_ADDRESSES: usize = 2;
 const MAPPING_TIMEOUT: Duration = Duration::from_secs(15);
 const MAPPING_POLL: Duration = Duration::from_millis(200);
@@ -53,7 +53,7 @@ struct Invited {
     invitation: String,
     genesis_hash: B256,
     peers: Vec<String>,
-    /// The widest scope of this node's addresses: `loopback`, `private` or `public`.
+    /// How widely this node's addresses in the invitation can be reached: `loopback`, `private` or `public`.
     scope: &'static str,
 }
 
@@ -178,8 +178,8 @@ impl Invite {
         Ok(())
     }
 
-    /// Returns advice on port forwarding, if any applies. A router needs no mention if the operator has
-    /// specified an address.
+    /// Returns advice on port forwarding to print with the invitation, if any applies. The general advice for
+    /// a node behind a router is omitted if the operator has set the node's address explicitly.
     fn router_advice(&self, nat: &NatView, config: &Config) -> Option<String> {
         match nat {
             NatView::BehindRouter if !self.address.is_empty() || !config.p2p.announce.is_empty() => None,
@@ -191,8 +191,8 @@ impl Invite {
         }
     }
 
-    /// Returns the peer id of the data directory's node key. Also returns the running node, if it responds at
-    /// the configured RPC address or at `--rpc`.
+    /// Returns the peer id of the node that `config` describes. If that node is running and responds at its
+    /// configured RPC address or at `--rpc`, also returns a client for it and its status.
     fn find_node(
         &self,
         context: &Context,
@@ -214,7 +214,7 @@ impl Invite {
     }
 
     /// Returns this node's addresses for the invitation: `--address` if given, otherwise `p2p.announce`,
-    /// otherwise the local addresses with the widest scope.
+    /// otherwise the most widely reachable addresses of this machine.
     fn own_addresses(&self, config: &Config) -> Outcome<Vec<Endpoint>> {
         if self.address.len() > Invitation::PEERS || self.address.iter().any(|one| one.scope().is_none()) {
             return Err(Failure::usage(
@@ -250,14 +250,15 @@ fn reach_once_mapped(node: &Node, status: StatusView) -> Option<ReachView> {
     Some(reach)
 }
 
-/// Returns the best addresses of this machine's interfaces on which the node listens.
+/// Returns the most widely reachable addresses of the network interfaces on which the node listens for peers.
 fn machine_addresses(config: &Config) -> Vec<Endpoint> {
     let local = config.p2p.listen.iter().copied().flat_map(interface_addresses).collect();
     pick_addresses(local).into_iter().map(Endpoint::from).collect()
 }
 
-/// Picks the local addresses with the widest scope. Many invited nodes have no IPv6, so private IPv4
-/// addresses are kept even if there is a public IPv6 address.
+/// Picks this machine's most widely reachable addresses for an invitation: public before private before
+/// loopback. Many invited nodes have no IPv6, so private IPv4 addresses are kept even if there is a public
+/// IPv6 address.
 fn pick_addresses(local: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let scope = |socket: &SocketAddr| Scope::of(socket.ip());
     let Some(widest) = local.iter().filter_map(scope).max() else { return Vec::new() };
@@ -298,10 +299,12 @@ fn warn_of_missing_families(context: &Context, own: &[Endpoint], listeners: &[So
     }
 }
 
-/// Returns the addresses of the connected committee members, or nothing if the network is closed.
+/// Returns the addresses of the connected validators, for use in an invitation. Returns nothing if the
+/// network is closed (permissioned).
 ///
-/// An invited node dials these addresses without further checks. Host names are therefore resolved here, and
-/// a member that is connected over a public address may not advertise a private one.
+/// An invited node dials these addresses without further checks, so they are checked here. Host names are
+/// resolved, and a private address is dropped if the validator that advertises it is connected over a public
+/// address.
 fn members(node: &Node) -> Vec<PeerAddress> {
     let is_open = node.rules(None, None).is_ok_and(|rules| !rules.settings.closed);
     let peers = node.peers().unwrap_or_default();

@@ -16,8 +16,8 @@ use crate::wallet::network::{Network, Pin};
 
 const FILE_LIMIT: usize = 16 * 1024;
 
-/// The location of the node that most recently joined a network. The record is stored next to the network's
-/// default data directory.
+/// The data directory and RPC URL of the local node that `synod join` most recently started for a network.
+/// The record is stored next to that network's default data directory.
 #[derive(Serialize, Deserialize)]
 struct JoinedNode {
     folder: PathBuf,
@@ -29,8 +29,9 @@ pub(super) fn usual_folder(genesis: B256) -> Outcome<PathBuf> {
     Ok(Home::locate()?.networks().join(&genesis.to_string()[2..10]))
 }
 
-/// Records the node's location, and pins the wallet to its network if the wallet has no network yet. If the
-/// wallet is pinned to a different network, returns the command that switches it.
+/// Saves the node's data directory and RPC URL so that the wallet can find the node. If the wallet is not yet
+/// bound to a network, binds it to this one. If the wallet is bound to a different network, returns the
+/// command that switches it.
 pub(super) fn connect(config: &Config, genesis: &Genesis) -> Outcome<Option<String>> {
     let home = Home::locate()?;
     let hash = genesis.hash();
@@ -57,7 +58,8 @@ pub(crate) fn joined_config() -> Option<PathBuf> {
     Some(joined_node()?.folder.join(super::init::nodes::CONFIG_FILE)).filter(|file| file.exists())
 }
 
-/// Replaces a generic "start a node" hint with the command that restarts the user's own joined node.
+/// If the failure's hint is the generic advice to start a node, replaces it with the command that restarts
+/// the node that the user set up with `synod join`.
 pub(crate) fn with_restart_hint(failure: Failure) -> Failure {
     if !matches!(failure.next_step(), Some(START_ANY_NODE | START_TESTNET)) {
         return failure;

@@ -12,7 +12,8 @@ pub(crate) fn parse_key(text: &str) -> Result<PublicKey, String> {
         .ok_or_else(|| "a key must be 64 hex digits and a valid public key for signatures".to_owned())
 }
 
-/// Returns an explanation if `members` exceeds the size limit of `ordering`. Only EPaxos has its own limit.
+/// Returns an error message if `members` is too many validators for the consensus protocol named `ordering`.
+/// Only EPaxos has its own limit.
 pub(crate) fn too_many(ordering: &str, members: usize) -> Option<String> {
     let most = *epaxos::SIZES.end();
     (ordering == Ordering::EPaxos.name() && members > most).then(|| {

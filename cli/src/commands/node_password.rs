@@ -24,7 +24,8 @@ use crate::ownership::copy_owner;
 use crate::wallet::keystore::seal;
 use crate::wallet::password::PasswordChange;
 
-/// The key files that a node opens. The data directory may also contain retired keys.
+/// The key files that a running node needs, and whose password must therefore be changed. The data directory
+/// may also contain retired keys.
 const IN_USE: [&str; 3] = [NODE_KEY_FILE, VALIDATOR_KEY_FILE, NEXT_VALIDATOR_KEY_FILE];
 /// The maximum size of a key file, in bytes. Real key files are far smaller.
 const LENGTH_LIMIT: usize = 16 * 1024;
@@ -112,8 +113,9 @@ impl ChangePassword {
         Ok(sealed)
     }
 
-    /// Fails if the node is running. A running node decrypts its next validator key with the password that it
-    /// was started with, and may rename its key files at any time.
+    /// Fails if the node is running, because its password cannot be changed safely then. During a key
+    /// rotation, a running node decrypts the new validator key with the password that it was started with,
+    /// and renames its key files.
     fn demand_stopped(&self) -> Outcome<()> {
         match self.folder.join("lock").exists() && home::is_locked(&self.folder) {
             true => Err(Failure::failed("locked", format!("a node is running in {}", self.folder.display()))
@@ -123,8 +125,9 @@ impl ChangePassword {
     }
 }
 
-/// Decrypts a key, or returns `None` if the password is wrong. If the password opens only the staging file of
-/// an interrupted change, that file is moved into place.
+/// Decrypts a key file, or returns `None` if the password is wrong. An interrupted password change may have
+/// left a re-encrypted copy beside the file. If the password opens only that copy, the copy replaces the
+/// file.
 fn open(path: &Path, file: &KeyFile, password: &Password) -> Outcome<Option<SecretKey>> {
     match file.open_with(password) {
         Err(KeyFileError::Password) => identity::open_resealed(path, file, password)
@@ -134,8 +137,8 @@ fn open(path: &Path, file: &KeyFile, password: &Password) -> Outcome<Option<Secr
     }
 }
 
-/// Writes the re-encrypted key to its staging file. The file gets the original's owner, so that the node can
-/// read it after `sudo synod node password`.
+/// Writes the key, encrypted with the new password, to a temporary file beside the original. The file gets
+/// the original's owner, so that the node can read it after `sudo synod node password`.
 fn write_sibling_file(path: &Path, key: &SecretKey, password: &Password) -> Outcome<()> {
     let text = seal(&key.seed(), password)?.to_json();
     let beside = identity::resealed_path(path);

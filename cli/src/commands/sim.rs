@@ -25,7 +25,8 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 
-/// The maximum size of a `--report` file, in bytes. A report with a million findings fits.
+/// The maximum size of a `--report` file, in bytes. It is enough for a report with a million invariant
+/// violations.
 const REPORT_LIMIT: usize = 256 << 20;
 
 /// Simulate whole networks in virtual time, with injected faults
@@ -69,7 +70,8 @@ pub(crate) struct Sim {
     /// The timing assumption for a committee's network
     #[arg(long, value_parser = one_of(Timing::ALL.iter().copied(), Timing::name))]
     timing: Option<Timing>,
-    /// Height at which fault injection ends; later blocks check that the network recovers [default: 24]
+    /// Height at which fault injection ends; the run continues, to check that the network recovers [default:
+    /// 24]
     #[arg(long)]
     blocks: Option<u64>,
     /// The storage to simulate: a fast model, or the real ledger and block log on simulated disks
@@ -99,7 +101,7 @@ pub(crate) struct Sim {
     /// Run two copies of one of four members, under every network partition over two rounds (pbft, bpcon)
     #[arg(long, conflicts_with_all = ["seed", "seeds", "mutants"])]
     twins: bool,
-    /// Run only this case of `--twins`
+    /// Run only the `--twins` scenario with this number
     #[arg(long, requires = "twins")]
     case: Option<u64>,
     /// Print the messages and bytes per decision for several numbers of members (under a committee)
@@ -114,7 +116,7 @@ fn fault_or_none() -> Choice<NamedFault> {
     one_of(Fault::ALL.iter().copied().map(Some).chain([None]), |fault| fault.map_or("none", Fault::name))
 }
 
-/// The teaching subcommands of `synod sim`.
+/// The subcommands of `synod sim` that demonstrate and compare consensus protocols for teaching.
 #[derive(Debug, Subcommand)]
 enum Lesson {
     Show(show::Show),
@@ -123,8 +125,8 @@ enum Lesson {
     Regions(regions::Regions),
 }
 
-/// The contents of a `--report` file: the search parameters, the time spent so far, and each worker's
-/// progress.
+/// The contents of a `--report` file, from which the simulation of a range of seeds can resume: the range and
+/// options, the time spent so far, and each worker thread's progress.
 #[derive(Debug, Serialize, Deserialize)]
 struct Saved {
     from: u64,
@@ -212,7 +214,8 @@ impl Sim {
         }
     }
 
-    /// Returns a warning for each given flag that has no effect on this kind of run.
+    /// Returns a warning for each given flag that has no effect in the selected simulator mode, such as
+    /// `--jobs` with a single `--seed`.
     fn idle_flags(&self) -> Vec<String> {
         let fixed = [(self.mutants, "--mutants"), (self.twins, "--twins"), (self.figures, "--figures")];
         let fixed = fixed.into_iter().find_map(|(given, flag)| given.then_some(flag));
@@ -352,7 +355,8 @@ impl Sim {
         }
     }
 
-    /// Runs seeds on all workers for the duration `slice`. Returns their total CPU time in milliseconds.
+    /// Lets each worker thread simulate its next random seeds for the duration `slice`. Returns the threads'
+    /// total CPU time in milliseconds.
     fn work_for(&self, slice: Duration, workers: &mut [RangeReport], to: u64) -> u64 {
         let end = Instant::now() + slice;
         let stride = workers.len() as u64;
@@ -455,7 +459,8 @@ fn violated(found: usize, first: &str) -> Failure {
     Failure::new(Exit::Violation, "violation", format!("{}{which} {first}", count(found as u64, "violation")))
 }
 
-/// Returns a warning if a run was shorter, or much longer, than `--blocks` suggests.
+/// Returns a warning if the simulation did not reach the height given by `--blocks`, or produced more than
+/// twice as many blocks.
 fn other_length(report: &Report) -> Option<String> {
     let asked = report.options.blocks;
     let made = report.blocks;
@@ -478,7 +483,8 @@ fn warn(formatter: &mut fmt::Formatter<'_>, width: usize, warnings: &[String]) -
     warnings.iter().try_for_each(|warning| writeln!(formatter, "{:width$}{warning}", "WARNING"))
 }
 
-/// Runs one simulation, on the model or on the real ledger.
+/// Runs one simulation, with either the simplified model of the ledger or the real ledger, as `options`
+/// selects.
 fn simulate(options: &Options) -> Report {
     if options.real { synod_testnet::simulation::run(options) } else { sim::run(options) }
 }
@@ -509,7 +515,7 @@ fn mutant_table(subject: Subject, context: &Context) -> Outcome<()> {
 struct One {
     #[serde(flatten)]
     report: Report,
-    /// The ways in which the actual run differs from the requested run.
+    /// Warnings about command-line options that the simulation could not follow exactly.
     warnings: Vec<String>,
 }
 
@@ -561,7 +567,7 @@ struct Many {
     processor_seconds: f64,
     events_per_second_and_core: f64,
     jobs: u16,
-    /// The ways in which the actual runs differ from the requested runs.
+    /// Warnings about command-line options that the simulations could not follow exactly.
     warnings: Vec<String>,
 }
 

@@ -43,7 +43,8 @@ fn scan_here(puzzle: &Puzzle, nonces: Range<u64>, found: &mut dyn FnMut(u32) -> 
 #[derive(Clone, Copy)]
 struct Zmm(__m512i);
 
-/// The truth tables for `vpternlogd`. Bit `4a + 2b + c` is the result for these three bits.
+/// The truth table that makes the AVX-512 instruction `vpternlogd` compute a three-way XOR. In this table and
+/// those below, bit `4a + 2b + c` is the result for the input bits `a`, `b` and `c`.
 const XOR3: i32 = 0b1001_0110;
 const CHOOSE: i32 = 0b1100_1010;
 const MAJORITY: i32 = 0b1110_1000;

@@ -15,7 +15,8 @@ use synod_types::U256;
 
 use super::puzzle::{NONCES, Puzzle};
 
-/// The maximum number of nonces in a work unit. Hashing them takes a fraction of a second.
+/// The maximum number of nonces that a mining thread claims at a time (one work unit). Hashing them takes a
+/// fraction of a second.
 const UNIT_NONCES: u64 = 1 << 22;
 
 /// The byte range of the header's timestamp, a 32-bit little-endian number.
@@ -31,7 +32,8 @@ pub struct JobId(pub u64);
 /// The mining threads call the template once every few million hashes. Different extra nonces must produce
 /// different headers; otherwise work is duplicated.
 pub trait Template: Send + Sync {
-    /// Returns the header whose commitment contains `extra_nonce`.
+    /// Returns the 80-byte block header for `extra_nonce`. The extra nonce changes the header's commitment
+    /// hash, which takes the place of Bitcoin's Merkle root.
     fn header(&self, extra_nonce: u64) -> [u8; 80];
 }
 
@@ -44,7 +46,7 @@ impl<F: Fn(u64) -> [u8; 80] + Send + Sync> Template for F {
 /// A mining job: the headers to search and the target to meet.
 #[derive(Clone)]
 pub struct Job {
-    /// The id in every report about this job.
+    /// The id of this mining job. The miner includes it when it reports a solution or an exhausted search.
     pub id: JobId,
     /// The template that produces the header for each extra nonce.
     pub template: Arc<dyn Template>,
@@ -101,7 +103,8 @@ impl Active {
         Self { job, units_a_header, units, next: 0.into(), finished: 0.into(), over: false.into() }
     }
 
-    /// Claims the next work unit. Returns `None` once all units are claimed.
+    /// Claims the next range of nonces (work unit) for the calling mining thread. Returns `None` once all of
+    /// the job's ranges are claimed.
     pub(super) fn take(&self) -> Option<Work> {
         let index = self.has_untaken().then(|| self.next.fetch_add(1, Ordering::Relaxed))?;
         (index < self.units).then(|| self.work(index))
@@ -117,7 +120,8 @@ impl Active {
         self.units == 0
     }
 
-    /// Records that a work unit was searched completely. Returns true for the job's last unit.
+    /// Records that a thread has searched one range of nonces (work unit) completely. Returns true if all of
+    /// the job's ranges have now been searched.
     pub(super) fn finish_unit(&self) -> bool {
         self.finished.fetch_add(1, Ordering::AcqRel) + 1 == self.units
     }

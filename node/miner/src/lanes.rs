@@ -20,10 +20,10 @@ pub(super) trait Lanes: Copy {
     /// Returns a vector whose lanes hold `first`, `first + 1` and so on.
     fn count_from(first: u32) -> Self;
     fn add(self, other: Self) -> Self;
-    /// Adds a value that is computed late. The compiler must not regroup this sum, so that the values that
-    /// are known early are added while `late` is still being computed. (LLVM would otherwise add the round
-    /// constants last, which lengthens the critical path of a round. AVX-512 lost a sixth of its speed to
-    /// that.)
+    /// Adds `late`, an operand that becomes available late in a SHA-256 round. An implementation can stop the
+    /// compiler from regrouping this sum, so that the other operands are summed while `late` is still being
+    /// computed. LLVM would otherwise add the round constants last, which lengthens the round's critical path
+    /// and costs the AVX-512 kernel a sixth of its speed.
     #[inline(always)]
     fn add_late(self, late: Self) -> Self {
         self.add(late)
@@ -74,8 +74,8 @@ fn last_word<L: Lanes>(puzzle: &Puzzle, nonces: L) -> L {
     last_word_of_second_hash(first)
 }
 
-/// Computes the header's first SHA-256 digest for the nonce words `w3`, by running rounds 4 to 63 of the
-/// second chunk.
+/// Computes the first hash of the header's double SHA-256, for one nonce per SIMD lane (`w3`). Only rounds 4
+/// to 63 of the header's second 64-byte chunk are run; everything earlier is precomputed in `puzzle`.
 #[inline(always)]
 fn first_hash<L: Lanes>(puzzle: &Puzzle, w3: L) -> [L; 8] {
     let mut s: [L; 8] = splat_all(puzzle.after_round_3);
@@ -122,8 +122,8 @@ fn second_chunk_words<L: Lanes>(puzzle: &Puzzle, w3: L) -> [L; 16] {
     w
 }
 
-/// Computes the last word of the SHA-256 of a 32-byte digest, which is `e` after round 60 plus the initial
-/// state's last word.
+/// Computes only the last 32-bit word of the SHA-256 of a 32-byte digest. That word is the working variable
+/// `e` after round 60 plus the initial state's last word, so rounds 61 to 63 are skipped.
 #[inline(always)]
 fn last_word_of_second_hash<L: Lanes>(digest: [L; 8]) -> L {
     // Round 0 starts from constants, and its word is only added.
@@ -209,7 +209,8 @@ fn round_without_h<L: Lanes>(s: [L; 8], word_constant_h: L) -> [L; 8] {
     [t1.add(t2), a, b, c, d.add(t1), e, f, g]
 }
 
-/// Runs a SHA-256 round without computing the new `a`, which the last four rounds do not need.
+/// Runs a SHA-256 round without computing the new working variable `a`. In rounds 57 to 60, `a` cannot affect
+/// the digest's last word, which is the only word that the miner needs.
 #[inline(always)]
 fn round_without_a<L: Lanes>(s: [L; 8], word_plus_constant: L) -> [L; 8] {
     let [a, b, c, d, e, f, g, h] = s;

@@ -7,17 +7,22 @@
 use core::ops::Range;
 use core::time::Duration;
 
-/// The target time for hashing one chunk of nonces.
+/// The target time for which a mining thread hashes before it checks for new commands. The nonces hashed in
+/// that time are called a chunk.
 const CHUNK_TIME: Duration = Duration::from_millis(1);
-/// The minimum number of nonces in a chunk. It keeps the overhead of timing and counting negligible.
+/// The minimum number of nonces that a mining thread hashes between two checks for commands. It keeps the
+/// overhead of timing and counting negligible.
 const SMALLEST_CHUNK: u64 = 1 << 10;
-/// The maximum number of nonces in a chunk, even if the clock is wrong. Such a chunk takes 2.6 ms at 50 MH/s.
+/// The maximum number of nonces that a mining thread hashes between two checks for commands, even if a faulty
+/// clock inflates its measured hash rate. Hashing this many takes 2.6 ms at 50 MH/s.
 pub(super) const LARGEST_CHUNK: u64 = 1 << 17;
-/// The maximum sleep time that a throttled thread can accumulate, in nanoseconds, even if the machine was
-/// suspended.
+/// The maximum time, in nanoseconds, that a throttled mining thread may have to sleep to make up for its
+/// hashing. Without the limit, suspending the machine would count as hashing time and cause a very long
+/// sleep.
 const LARGEST_DEBT: i64 = 1_000_000_000;
 
-/// The chunk size and the throttling state of one mining thread.
+/// The pacing of one mining thread: how many nonces it hashes between checks for commands, and how long it
+/// must sleep to stay within its CPU limit.
 #[derive(Debug)]
 pub(super) struct Pace {
     chunk: u64,
@@ -39,8 +44,9 @@ impl Pace {
         chunk
     }
 
-    /// Updates the chunk size and the sleep debt from the last chunk's duration. The size at most halves or
-    /// doubles, because a preempted chunk gives a misleading rate.
+    /// Uses the duration of the last batch of hashes to adjust the next batch's size, and to add the sleep
+    /// time that the thread's CPU limit requires. The size at most halves or doubles, because the measured
+    /// rate is misleading if the thread was preempted.
     pub(super) fn learn(&mut self, hashes: u64, took: Duration, share: Share) {
         let took_ns = took.as_nanos().clamp(1, LARGEST_DEBT as u128) as u64;
         let wanted = u128::from(hashes) * CHUNK_TIME.as_nanos() / u128::from(took_ns);
@@ -57,7 +63,8 @@ impl Pace {
         (self.owed_ns >= CHUNK_TIME.as_nanos() as i64).then(|| Duration::from_nanos(self.owed_ns as u64))
     }
 
-    /// Subtracts the actual duration of a sleep from the sleep debt.
+    /// Subtracts the actual duration of a sleep from the time that the throttled mining thread must still
+    /// sleep.
     pub(super) fn rested(&mut self, took: Duration) {
         let took_ns = took.as_nanos().min(LARGEST_DEBT as u128) as i64;
         self.owed_ns = (self.owed_ns - took_ns).max(-LARGEST_DEBT);
@@ -69,15 +76,15 @@ impl Pace {
 pub struct Share(u32);
 
 impl Share {
-    /// The share of a thread that hashes continuously.
+    /// A CPU share of 100 %: the mining thread hashes without pausing.
     pub const FULL: Self = Self(1000);
 
-    /// Creates a share from thousandths, clamped to the range 1 to 1000.
+    /// Creates a mining thread's CPU share from a value in thousandths, clamped to the range 1 to 1000.
     pub fn per_mille(thousandths: u32) -> Self {
         Self(thousandths.clamp(1, 1000))
     }
 
-    /// Returns the share in thousandths.
+    /// Returns the fraction of time for which a mining thread may hash, in thousandths.
     pub fn as_per_mille(self) -> u32 {
         self.0
     }

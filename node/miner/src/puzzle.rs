@@ -21,10 +21,11 @@ use synod_types::hash::words::{INITIAL_STATE, PADDING, ROUND_CONSTANTS, round, s
 /// One past the last nonce. Ranges of nonces are within `0..NONCES`.
 pub const NONCES: u64 = 1 << 32;
 
-/// The length of a header in bits. It is the last word of the padding.
+/// The length of a block header in bits. SHA-256 appends this length as the last word of its padding.
 const HEADER_BITS: u32 = 640;
 
-/// A header without its nonce, and a target, prepared for the kernels.
+/// A block header and a proof-of-work target, with all parts of the hash that do not depend on the nonce
+/// precomputed.
 #[derive(Clone, Debug)]
 pub struct Puzzle {
     header: [u8; 80],
@@ -37,8 +38,8 @@ pub struct Puzzle {
     pub(super) tail: [u32; 3],
     /// The SHA-256 state after rounds 0 and 1 of the header's second chunk.
     pub(super) after_round_1: [u32; 8],
-    /// The SHA-256 state after rounds 0 to 3 of the second chunk, for a nonce of zero. Kernels add the nonce
-    /// to `a` and `e`.
+    /// The SHA-256 state after rounds 0 to 3 of the header's second 64-byte chunk, for a nonce of zero.
+    /// Adding a nonce to the working variables `a` and `e` gives the state for that nonce.
     pub(super) after_round_3: [u32; 8],
     /// The sum of the round constant, the message word and `h` for SHA-256 rounds 4 to 6. These sums do not
     /// depend on the nonce.
@@ -51,9 +52,9 @@ pub struct Puzzle {
 pub(super) struct Schedule {
     pub(super) w16: u32,
     pub(super) w17: u32,
-    /// Message schedule word 18 without its term σ0(nonce word).
+    /// Word 18 of the SHA-256 message schedule, without its only nonce-dependent term, σ0(nonce word).
     pub(super) w18_rest: u32,
-    /// Message schedule word 19 without its nonce term.
+    /// Word 19 of the SHA-256 message schedule, without the nonce word, which is added for each attempt.
     pub(super) w19_rest: u32,
     /// The constant part of message schedule word 31: σ0(word 16) + word 15.
     pub(super) w31_rest: u32,
@@ -107,8 +108,9 @@ impl Puzzle {
         digest(&self.header(nonce)) <= self.target
     }
 
-    /// Fully checks the candidate nonces that passed a kernel's top-word filter, and reports the solutions.
-    /// Stops if `found` returns `Break`.
+    /// Checks candidate nonces against the full 256-bit target, and passes the solutions to `found`. The fast
+    /// hashing loop selects the candidates by comparing only the top 32 bits of each digest. Stops if `found`
+    /// returns `Break`.
     #[cold]
     #[inline(never)]
     pub(super) fn settle(
@@ -125,8 +127,8 @@ pub fn digest(header: &[u8; 80]) -> U256 {
     U256::from_le_bytes::<32>(Sha256::digest(Sha256::digest(header)).into())
 }
 
-/// The nonces whose digests passed a kernel's top-word filter. Bit `i` of `mask` stands for the nonce
-/// `first + i`.
+/// Nonces that may be solutions, because the top 32 bits of their digests do not exceed those of the target.
+/// Bit `i` of `mask` stands for the nonce `first + i`.
 #[derive(Clone, Copy)]
 pub(super) struct Candidates {
     pub(super) first: u32,

@@ -143,7 +143,8 @@ impl Miner {
         self.shared.wait_until_idle();
     }
 
-    /// Returns the number of running threads. The number drops only if a template or the callback panics.
+    /// Returns the number of running mining threads. A thread ends early only if the caller's code, the
+    /// header template or the report callback, panics.
     pub fn live_threads(&self) -> usize {
         self.shared.lock().live
     }

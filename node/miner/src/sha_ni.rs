@@ -65,9 +65,11 @@ struct Start {
     cdgh: Pair,
     midstate_abef: Pair,
     midstate_cdgh: Pair,
-    /// Message schedule words 20 to 23 without their σ1 terms.
+    /// The precomputed part of words 20 to 23 of the SHA-256 message schedule: everything except their σ1
+    /// terms, which depend on the nonce.
     before_20: Pair,
-    /// The terms of message schedule words 28 to 31 that come from words 12 to 16.
+    /// The precomputed part of words 28 to 31 of the SHA-256 message schedule: the terms that come from words
+    /// 12 to 16, which do not depend on the nonce.
     before_28: Pair,
 }
 
@@ -248,7 +250,8 @@ impl Pair {
         Self([quad, quad])
     }
 
-    /// Creates a pair by applying `words` to each hash's input word.
+    /// Builds one vector for each of the two interleaved SHA-256 computations. The function `words` expands a
+    /// computation's 32-bit input into the four elements of its vector.
     #[inline(always)]
     fn each([one, two]: [u32; 2], words: impl Fn(u32) -> [u32; 4]) -> Self {
         let Self([one, _]) = Self::quad(words(one));

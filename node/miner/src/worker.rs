@@ -114,7 +114,8 @@ pub(super) struct Worker {
     shared: Arc<Shared>,
     index: usize,
     pace: Pace,
-    /// The work unit that a command interrupted, together with its job.
+    /// The unfinished range of nonces that this thread was searching when a pause or another command
+    /// interrupted it, together with the range's mining job.
     held: Option<(Arc<Active>, Work)>,
 }
 
@@ -175,15 +176,15 @@ impl Worker {
         self.held.as_ref().is_some_and(|(of, _)| Arc::ptr_eq(of, active))
     }
 
-    /// Takes the work unit that a pause interrupted, if it belongs to `active`. A unit of another job is
-    /// dropped.
+    /// Returns the range of nonces that this thread left unfinished at a pause, if the range belongs to the
+    /// mining job `active`. A range from an earlier job is discarded.
     fn held_of(&mut self, active: &Arc<Active>) -> Option<Work> {
         let (of, work) = self.held.take()?;
         Arc::ptr_eq(&of, active).then_some(work)
     }
 
-    /// Hashes a work unit chunk by chunk, until the unit is finished, the job is solved, or a command
-    /// arrives.
+    /// Searches a range of nonces in short batches, until the range is finished, the job is solved, or the
+    /// miner receives a command such as a pause or a new job.
     fn hash(&mut self, active: &Active, work: &mut Work, generation: u64) {
         let shared = self.shared.clone();
         while !work.nonces.is_empty() && shared.generation() == generation && !active.is_over() {

@@ -27,8 +27,8 @@ const FOLDER_PAUSE: Duration = Duration::from_millis(200);
 struct Controller {
     table: Table,
     links: watch::Sender<Links>,
-    /// The controller of the node processes. `None` in tests that use only links, and while a blocking task
-    /// has taken it.
+    /// The handle through which faults are applied to node processes. `None` in tests that inject only
+    /// network faults, and while the handle is lent to a blocking task.
     nodes: Option<Nodes>,
 }
 

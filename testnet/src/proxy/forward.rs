@@ -29,7 +29,7 @@ const PACKET: usize = 1_448;
 const RETRANSMISSION: Duration = Duration::from_millis(200);
 /// The maximum number of consecutive simulated losses of one packet.
 const RETRIES: u32 = 8;
-/// The number of chunks per second in which a bandwidth-limited link forwards its data.
+/// A bandwidth-limited link forwards its data in this many pieces per second, so that the data flows evenly.
 const PIECES: u64 = 20;
 /// The minimum chunk size on a bandwidth-limited link, in bytes.
 const LEAST: usize = 256;
@@ -85,8 +85,8 @@ pub(super) async fn accept(listener: TcpListener, link: Link, links: watch::Rece
     }
 }
 
-/// Leaves a new connection unanswered while either direction of the link is held, because a TCP handshake
-/// needs both directions.
+/// Leaves a new connection unanswered while a fault blocks the data in either direction between the two
+/// nodes. A real TCP handshake could not complete then, because it needs both directions.
 async fn starve(mut near: TcpStream, link: &Link, mut links: watch::Receiver<Links>) {
     let is_held = |links: &Links, from, to| links.get(&(from, to)).is_some_and(|one| one.held);
     let works =

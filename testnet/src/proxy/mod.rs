@@ -64,7 +64,8 @@ pub enum Effect {
 /// An injected fault, with the links or nodes that it affects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// The name of the subcommand that injected the fault, such as `delay`. Faults are healed by this name.
+    /// The name of the subcommand that injected the fault, such as `delay`. `synod testnet fault heal` uses
+    /// this name to select the faults to end.
     pub name: String,
     /// The fault's effect on its links or nodes.
     pub effect: Effect,
@@ -113,7 +114,7 @@ pub enum Order {
 /// The fault proxy's response to a command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
-    /// The links that are cut, held or delayed: (from, to, rule).
+    /// The directed network links that are cut, stalled or delayed, as `(from node, to node, effect)`.
     pub rules: Vec<(usize, usize, Rule)>,
     /// All active faults. The list is empty if the proxy belongs to an older release that does not report
     /// them.

@@ -48,8 +48,8 @@ impl Nodes {
         }
     }
 
-    /// Returns true if the network's directory was deleted or moved. In that case, resumes paused nodes so
-    /// that they can notice and exit too.
+    /// Returns true if the test network's directory was deleted or moved. Nodes exit when their directory
+    /// disappears, so any paused nodes are then resumed to let them do so.
     pub(super) fn release_if_gone(&self) -> bool {
         let is_gone = self.lock.as_ref().is_some_and(|lock| home::is_gone(&self.root, lock));
         for pid in self.paused.values().filter(|pid| is_gone && process::is_paused(**pid)) {

@@ -21,7 +21,8 @@ const TRANSFER_GAS: u64 = 21_000;
 /// The additional gas cost of a transaction that changes the committee.
 const CHANGE_GAS: u64 = 500_000;
 
-/// The reference ledger's full state after one block.
+/// The expected state after one block, computed by the simple reference ledger against which the real ledger
+/// is checked.
 #[derive(Debug, Clone)]
 struct Book {
     height: u64,
@@ -38,7 +39,8 @@ struct Book {
     listed: BTreeSet<Address>,
 }
 
-/// The reference ledger: the expected state after every block that any node has executed in a run.
+/// A simple reference ledger against which the real ledger is checked. It holds the expected state after
+/// every block that any node has executed in the simulation.
 pub(super) struct Books {
     genesis: Genesis,
     books: BTreeMap<BlockHash, Rc<Book>>,
@@ -147,9 +149,9 @@ impl Book {
         Ok(())
     }
 
-    /// Returns the amendments in a transaction, if it is a valid change for the current epoch. Counting
-    /// signatures suffices, because the simulated operator signs with either all members or less than a
-    /// quorum.
+    /// Returns the chain rule changes that a transaction contains, if it is valid for the current epoch. The
+    /// validators' signatures are only counted, not verified. That suffices because the simulation has each
+    /// change signed either by all validators or by fewer than a quorum.
     fn amendments_in(&self, transaction: &NativeTransaction, genesis: &Genesis) -> Option<Vec<Amendment>> {
         let signed = SignedChange::from_bytes(&transaction.data).ok()?;
         let is_valid = signed.change.epoch.0 == self.epoch && signed.approvals.len() == genesis.members.len();

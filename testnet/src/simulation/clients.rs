@@ -19,7 +19,8 @@ const RIVALS: usize = 3;
 /// The maximum payment in wei, which is a thousandth of a client's initial balance.
 const PAYMENT: u64 = 1_000_000_000_000_000_000;
 
-/// The transfers that one client has signed with one nonce, and the time of the first.
+/// The competing transfers that one simulated client has signed with the same nonce, and the time at which it
+/// signed the first.
 #[derive(Debug)]
 struct Wish {
     since: Time,
@@ -72,8 +73,8 @@ impl Clients {
         wish.transfers[random.below(last) as usize].clone()
     }
 
-    /// Returns the transfers that a node would have received by gossip: each client's first transfer with the
-    /// next nonce in that node's state.
+    /// Returns the pending transfers that a node would have received by gossip. For each client, this is the
+    /// first transfer that it signed with the nonce that the node expects next (`nonce_of`).
     pub(super) fn gossiped(&self, nonce_of: impl Fn(Address) -> u64) -> Vec<VerifiedTransaction> {
         let first = |client| {
             let address = account(client);

@@ -83,7 +83,8 @@ impl fmt::Debug for Transfer {
 /// The simulator's `Chain` implementation whose members run the real ledger.
 pub(super) struct RealChain<P>(Rc<Common>, Operator, PhantomData<P>);
 
-/// The payload validation that a member performs before it votes, using the production code.
+/// The checks that a simulated validator applies to a proposed batch of transactions before it votes. They
+/// use the production code.
 #[derive(Debug)]
 struct Checks {
     limits: Limits,
@@ -176,8 +177,8 @@ impl<R: Clone + fmt::Debug + PartialEq + Serialize + DeserializeOwned + Send + '
 pub(super) struct MemberNode<R> {
     below: NodeLedger,
     seed: u64,
-    /// The generation number in the vote journal's directory name. It increases each time the journal is
-    /// lost.
+    /// The number of times that this validator has lost its on-disk journal of votes. The number is part of
+    /// the journal's directory name, so increasing it gives the validator an empty journal.
     journal: u32,
     votes: Option<Votes<R>>,
     records: Vec<R>,

@@ -21,12 +21,12 @@ use synod_types::{Block, BlockHash, Genesis};
 
 use super::books::wrong;
 
-/// The size of a log segment. It is small so that runs fill several segments, but still holds a commit of
-/// sixteen full blocks.
+/// The size of a log segment file, in bytes. It is small so that a simulation fills several segments, but
+/// large enough for one commit of sixteen full blocks.
 const SEGMENT_BYTES: u32 = 128 * 1024;
 /// The number of zero bytes written per step when the next log segment is preallocated.
 const STEP_BYTES: u32 = 16 * 1024;
-/// The number of writes that fail on a full disk.
+/// The number of consecutive writes that are cut short when the simulator imitates a full disk.
 const SHORT_WRITES: u64 = 400;
 /// The block log's directory on the simulated disk.
 const FOLDER: &str = "blocks";
@@ -40,9 +40,10 @@ pub(super) type Votes<R> = DiskRecords<SimDisk, R>;
 /// A simulated node's disks, and a record of what must be durable on them.
 pub(super) struct Storage {
     disk: SimDisk,
-    /// The disk that holds the ledger's index. It loses power together with the block log, but is never
-    /// restored or replaced with it. The ledger thus encounters indexes that are behind the log, ahead of it,
-    /// or on another branch.
+    /// The simulated disk that holds the ledger's state database (index). A power cut affects both this disk
+    /// and the block log's disk, but only the block log's disk is ever replaced or restored from a backup.
+    /// This tests recovery from a database that is behind the log, ahead of it, or on another branch of the
+    /// chain.
     pub(super) index: SimDisk,
     choices: Choices,
     boots: u64,
@@ -53,7 +54,8 @@ pub(super) struct Storage {
     has_staged: bool,
 }
 
-/// The blocks that commits made durable, each with the number of its commit.
+/// The blocks that the block log has reported as durable, and that must therefore survive a crash. Each is
+/// stored with the sequence number of the commit that wrote it.
 #[derive(Debug, Clone, Default)]
 struct Committed {
     blocks: BTreeMap<BlockHash, (u64, Block)>,
@@ -77,7 +79,8 @@ impl Storage {
         }
     }
 
-    /// Returns a fresh salt for opening a log, derived from the boot count and the run's randomness.
+    /// Returns a new random salt, which the block log and the vote journal need each time they are opened. It
+    /// is derived from the node's boot count and the simulation's seed.
     fn salt(&mut self) -> Salt {
         let mut salt = [0; 16];
         salt[..8].copy_from_slice(&self.boots.to_be_bytes());
@@ -134,8 +137,9 @@ impl Storage {
         self.has_staged = true;
     }
 
-    /// Records and checks the result of a commit. After an I/O error other than a full disk, `again` retries
-    /// the commit, and the retry must fail too.
+    /// Records the result of committing the block log to disk. After an I/O error other than a full disk, the
+    /// log must refuse all further commits. This is checked by retrying with `again`, and a successful retry
+    /// is reported as a violation.
     pub(super) fn committed(
         &mut self,
         result: Result<(), HistoryError>,
@@ -200,8 +204,8 @@ impl Storage {
         self.index.power_cut(PowerCut::Tear, &mut Choices::new(self.boots));
     }
 
-    /// Checks after a boot that every committed block is still present (A5). Uncommitted blocks may have
-    /// survived too.
+    /// Checks after a simulated restart that every block that was committed to disk is still present.
+    /// Uncommitted blocks are allowed to survive too.
     pub(super) fn check(&mut self, blocks: &Blocks) -> Result<(), Complaint> {
         self.check_commits(blocks, u64::MAX)?;
         let commit = self.committed.commits + 1;
@@ -251,8 +255,8 @@ impl Storage {
         }
     }
 
-    /// Flips one bit of the block log while the node is down (S-D5). Returns false if there was no data to
-    /// corrupt.
+    /// Flips one bit of the block log while the node is down, to simulate disk corruption. Returns false if
+    /// there was no data to corrupt.
     pub(super) fn flip(&mut self, random: &mut Random) -> bool {
         let folder = self.disk.folder(FOLDER);
         let names = folder.list().unwrap_or_default();
@@ -267,8 +271,9 @@ impl Storage {
         false
     }
 
-    /// Checks a log that still opened after a bit flip. Only the last commit may be lost, because damage
-    /// there looks like a torn write. Returns true if that commit was lost.
+    /// Checks the contents of a block log that opened successfully although one of its bits was flipped. Only
+    /// the last commit may be missing, because the log cannot tell damage there from a torn write, and
+    /// discards it. Returns true if that commit was lost.
     pub(super) fn check_flipped(&mut self, blocks: &Blocks) -> Result<bool, Complaint> {
         self.check_commits(blocks, self.committed.commits)?;
         let last = self.committed.commits;

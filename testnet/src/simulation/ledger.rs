@@ -21,8 +21,8 @@ use super::books::wrong;
 use super::clients::Clients;
 use super::disk::{Blocks, Storage};
 
-/// The number of recent block states kept in memory. It is small, so that some reorganisations go deeper than
-/// these states.
+/// The number of recent blocks whose states the ledger keeps in memory. It is small, so that the simulation
+/// also tests reorganisations that reach further back.
 const LAYERS: usize = 6;
 /// The capacity of a node's cache of verified signatures.
 const REMEMBERED: usize = 512;
@@ -35,8 +35,9 @@ pub(super) struct NodeLedger {
     /// The node's in-memory ledger state, which is `None` only during a restart.
     running: Option<Running>,
     pub(super) pool: Pool,
-    /// The clock by which the mempool measures waiting times under a committee. The consensus timers depend
-    /// on these times, so block timestamps, which may be wrong, cannot be used.
+    /// The current simulated time, by which a validator's mempool measures how long transactions have waited.
+    /// If `None`, the latest block's timestamp is used. Validators cannot use that timestamp, because it may
+    /// be wrong and their consensus timeouts depend on the waiting times.
     pub(super) pool_time: Option<UnixMillis>,
     pub(super) known: VerifiedCache,
     complaint: Option<Complaint>,
@@ -150,8 +151,8 @@ impl NodeLedger {
         }
     }
 
-    /// Checks that the whole state equals the reference ledger's (A2, A4, A12), and that its root matches the
-    /// block header (A14).
+    /// Checks that the node's whole state equals the state that the simple reference ledger computed, and
+    /// that the recomputed state root matches the tip block's.
     fn check_state(&mut self) {
         let head = self.running().ledger.head();
         let verdict = self.common.books.borrow().compare(head.hash, &head.view);

@@ -46,7 +46,8 @@ use self::clients::Clients;
 use self::committee::RealChain;
 use self::ledger::NodeLedger;
 
-/// The data that all nodes of a run share.
+/// The data that all nodes of one simulation share: the genesis, the chain rules, the reference ledger and
+/// the simulated clients.
 struct Common {
     genesis: Genesis,
     rules: Rules,

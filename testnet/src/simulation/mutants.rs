@@ -17,9 +17,9 @@ const fn drill(
     Mutant { id, meaning, caught: Caught::Drill { rule, place, holds } }
 }
 
-/// The mutants (deliberate bugs) of the storage code. Simulated runs of whole nodes catch most of them. Those
-/// runs do not cover sled or the repair of a damaged log by peers, so such mutants are caught by the ledger's
-/// fixed test scenarios (drills), on a real sled database and on the simulated disk.
+/// The mutants (deliberately injected bugs) of the storage code, each with the kind of test that must detect
+/// it. Simulations of whole nodes detect most of them. Bugs in the use of the sled database, or in repairing
+/// a log from peers, are outside the simulation, so dedicated tests (drills) detect those.
 pub const MUTANTS: &[Mutant] = &[
     running("gen-4-continue-after-eio", "the log goes on after a failed write or sync"),
     running("pow-9-layer-order", "layers are dropped in the wrong order"),

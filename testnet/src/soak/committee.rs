@@ -29,10 +29,11 @@ use crate::error::TestnetError;
 use crate::folder::file_error;
 use crate::process::{self, Signal};
 
-/// The soak test results that are specific to a committee.
+/// The soak test results that apply only to a network with validators, such as leader failover times.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct CommitteeReport {
-    /// The time from each kill of a primary until the first certified block of a later term, in milliseconds.
+    /// The failover times in milliseconds, each measured from killing the leader until the first block
+    /// becomes final under a new leader.
     pub gaps_ms: Vec<u64>,
     /// The time until the next certified block after all members were killed and restarted, in milliseconds.
     pub after_all_ms: Option<u64>,
@@ -44,7 +45,7 @@ pub struct CommitteeReport {
     pub paused_caught_up_ms: Option<u64>,
     /// The time from restoring a lost quorum until the next certified block, in milliseconds.
     pub after_outage_ms: Option<u64>,
-    /// The number of completed reads that were checked for linearizability (A3) in this run.
+    /// The number of account reads that were completed during the soak test and checked for linearizability.
     #[serde(default)]
     pub reads: u64,
     /// True if the member that lost its disk voted again after rejoining, and its vote counted towards a
@@ -62,9 +63,10 @@ impl CommitteeReport {
     }
 }
 
-/// The minimum duration of the load before each kill.
+/// The minimum time for which the soak test sends transfers before it kills a node.
 const LEAST_LOAD: Duration = Duration::from_millis(100);
-/// The duration of the load after a kill, under a protocol without a leader.
+/// How long the soak test keeps sending transfers after it kills a validator under EPaxos. EPaxos has no
+/// leader change to wait for, so the test measures the longest stall within this period.
 const AFTER_A_KILL: Duration = Duration::from_millis(500);
 /// The interval between status queries while waiting for a node to make progress.
 pub(super) const GLANCE: Duration = Duration::from_millis(5);
@@ -259,7 +261,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.judge(report).await
     }
 
-    /// Deletes the last member's data, and lets it rejoin.
+    /// Simulates a lost disk at the highest-numbered validator. Checks that the validator does not vote until
+    /// the committee has readmitted it, and that it votes again afterwards.
     async fn lose_disk(
         &mut self,
         report: &mut SoakReport,
@@ -339,8 +342,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.next_block_after(None, node, before, begun, report).await
     }
 
-    /// Like [`Self::next_block`], but if `term` is given, only a block certified in a later leader term
-    /// counts.
+    /// Returns the milliseconds from `begun` until `node` has a final block above height `before`. If `term`
+    /// (a view or ballot number) is given, only blocks that become final in a later term count.
     async fn next_block_after(
         &mut self,
         term: Option<u64>,
@@ -422,8 +425,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     }
 }
 
-/// Extracts the current term (a view, a ballot's round or a Zab epoch) and its leader's member index from a
-/// node's status facts.
+/// Extracts the current leader's term (a view, a ballot's round or a Zab epoch) and its validator index from
+/// the key-value details in a node's status.
 pub fn leads(facts: &BTreeMap<String, String>) -> Option<(u64, u64)> {
     // A ballot is written as ROUND.LEADER.
     let number = |name: &str| facts.get(name)?.split('.').next()?.parse::<u64>().ok();

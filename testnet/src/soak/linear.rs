@@ -20,7 +20,7 @@ use crate::error::TestnetError;
 /// The time between two reads from one node.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// A completed read of the monitored account.
+/// A completed read of one sender's account during a soak test, recorded for the linearizability check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Read {
     /// The index of the node that served the read.
@@ -46,8 +46,8 @@ pub(super) struct Readers {
 }
 
 impl Readers {
-    /// Starts one reader per node, all on one separate thread, since the soak's own thread blocks while it waits for
-    /// processes.
+    /// Starts a task for each node that repeatedly reads the account `payer`. The tasks share a separate
+    /// thread, because the soak test's main thread blocks while it waits for node processes.
     pub(super) fn start(clients: &[Client], payer: Address) -> std::io::Result<Self> {
         let over = Arc::new(AtomicBool::new(false));
         let reads = Arc::<Mutex<Vec<Read>>>::default();
@@ -109,8 +109,9 @@ async fn read(node: usize, client: &Client, payer: Address) -> Result<Read, Test
     Ok(Read { node, begun, ended: Instant::now(), height: height.0, nonce: account.nonce })
 }
 
-/// Returns a description of each read that is not linearizable. `told` lists when the load saw each height
-/// acknowledged, and `included` maps each of the sender's nonces to its block height.
+/// Returns a description of each account read that is not linearizable. `told` lists the times at which the
+/// load generator saw block heights become final. `included` maps each of the account's nonces to the height
+/// of the block that used it.
 pub(super) fn judge(reads: &[Read], told: &[FinalAt], included: &BTreeMap<u64, u64>) -> Vec<String> {
     let mut wrong = Vec::new();
     let ends = reads.iter().map(|read| (read.ended, read.height));

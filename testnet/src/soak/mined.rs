@@ -10,7 +10,8 @@ use crate::error::TestnetError;
 use crate::load::ACKNOWLEDGED_DEPTH;
 
 impl<F: FnMut(&SoakReport)> Soak<'_, F> {
-    /// Runs rounds until the requested number of kills is reached, or a violation is found.
+    /// Runs the soak test for proof of work: repeatedly kills and restarts nodes under load, until the
+    /// requested number of kills is reached or a check fails.
     pub(super) async fn mined(
         &mut self,
         options: &SoakOptions,
@@ -64,7 +65,8 @@ async fn has_grown(client: &Client, height: u64) -> bool {
     client.status().await.is_ok_and(|status| status.head.height.0 > height)
 }
 
-/// Waits until the chain has grown since the kill, and all nodes have the same block six below the lowest tip.
+/// Waits until the nodes have converged after a restart: the chain has grown, and all nodes have the same
+/// block six blocks below the shortest chain's tip.
 async fn agree(clients: &[Client], report: &mut SoakReport) -> Result<(), TestnetError> {
     let begun = Instant::now();
     let wanted = report.height + 1;

@@ -67,7 +67,8 @@ pub struct SoakReport {
 
 /// The timeout for the nodes to agree and make progress after a fault.
 const AGREEMENT: Duration = Duration::from_secs(120);
-/// The number of most recently acknowledged transfers that are checked after each round.
+/// After each injected failure, the soak test checks that every node still has this many of the most recently
+/// confirmed transfers.
 const LATELY: usize = 500;
 const POLL: Duration = Duration::from_millis(100);
 
@@ -121,7 +122,8 @@ struct Soak<'a, F> {
 }
 
 impl<F: FnMut(&SoakReport)> Soak<'_, F> {
-    /// Saves and reports the results after a round.
+    /// Saves the soak test's results so far, so that an interrupted test can resume, and passes them to the
+    /// progress callback.
     fn note(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
         self.count(report);
         save(&self.state, report)?;
@@ -134,8 +136,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         report.acknowledged = self.earlier.1 + self.load.acknowledged().len() as u64;
     }
 
-    /// Waits until all pending transfers are acknowledged, and runs the final check. A test without any
-    /// acknowledged transfer has checked nothing, which counts as a violation.
+    /// Waits until all pending transfers are confirmed, and checks that every node has every confirmed
+    /// transfer. The soak test also fails if no transfer was confirmed, because it has then checked nothing.
     async fn settle(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
         let begun = std::time::Instant::now();
         self.load.offer_again(&self.clients[0]).await;
@@ -154,8 +156,9 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         self.judge_newest(usize::MAX, report).await
     }
 
-    /// Checks after a round that every node still has the most recently acknowledged transfers. Only the
-    /// final check covers all transfers, because its cost grows with the length of the test.
+    /// Checks after an injected failure that every node still has the most recently confirmed transfers. All
+    /// transfers are checked only at the end of the soak test, because the cost of that check grows with the
+    /// test's length.
     async fn judge(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
         self.judge_newest(LATELY, report).await
     }

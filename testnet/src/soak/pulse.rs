@@ -51,8 +51,10 @@ impl Pulse {
     }
 }
 
-/// Keeps one payment pending at all times, from the dev account that the main load does not use. The main
-/// load pauses while it fetches receipts, and that idle time must not count as a consensus stall.
+/// Keeps one payment pending at all times, so that the validators always have a reason to produce a block.
+/// The main load generator pauses while it fetches receipts, and the resulting gap between blocks would
+/// otherwise look like a consensus stall. The payments come from the one dev account that the generator does
+/// not use.
 async fn keep_paying(client: &Client) -> Result<(), TestnetError> {
     let key = dev_key(DEV_ACCOUNTS - 1);
     let status = client.status().await?;

@@ -33,7 +33,8 @@ impl Committees {
         !self.records.is_empty()
     }
 
-    /// Overwrites the fields of a node's status that follow from the genesis with their proven values.
+    /// Replaces the chain id and the test network flag in a node's status with the values from the verified
+    /// genesis. Also corrects a false claim about whether the network uses proof of work.
     pub(super) fn correct(&self, status: &mut StatusView) {
         status.chain_id = self.chain_id;
         status.testnet = self.testnet;
@@ -75,7 +76,8 @@ impl Node {
         self.committees().is_ok_and(|proven| proven.records.last().is_some_and(|last| last.epoch > epoch))
     }
 
-    /// Returns the genesis that has the trusted hash. Reads it from a file if the node does not provide it.
+    /// Returns the genesis whose hash equals the genesis hash that the client trusts. Reads the genesis from
+    /// a file if the node does not provide it.
     pub(super) fn proven_genesis(&self) -> Result<&Genesis, Fault> {
         if let Some(genesis) = self.checks.genesis.get() {
             return Ok(genesis);
@@ -157,7 +159,9 @@ impl Node {
         Ok(self.proven_in(epoch))
     }
 
-    /// Returns the `Check` for a proof that relies on the committees up to and including `epoch`.
+    /// Returns the verification result for a response that is proven by the committees (validator sets) up to
+    /// and including `epoch`. The result names the first of these epochs, if any, whose protocol assumes that
+    /// no validator is Byzantine.
     pub fn proven_in(&self, epoch: Epoch) -> Check {
         let Ok(committees) = self.committees() else { return Check::Skipped };
         Check::Proven(committees.records.iter().take_while(|record| record.epoch <= epoch).find_map(

@@ -21,7 +21,8 @@ use super::{Check, Checked, Fault, epoch_record, not_checked, refuted, unproven}
 use crate::failure::Outcome;
 use crate::node::{CallError, Node};
 
-/// The maximum number of end-of-epoch proofs that one call returns. `HEADERS` is the limit for headers.
+/// The maximum number of end-of-epoch proofs to request in one RPC call. Each proof shows which committee
+/// (validator set) took over after an epoch.
 const EPOCHS: u64 = 500;
 const HEADERS: u64 = 2_000;
 /// The maximum number of headers between a block and the certified block that proves it final.
@@ -95,7 +96,8 @@ impl Node {
         Ok(self.certified(&block.header, block.height(), &certificate)?.check)
     }
 
-    /// Checks that a certificate covers a block, and returns the headers between them.
+    /// Checks that a finality certificate is valid for this block or for one of its descendants. Returns the
+    /// headers that link the block to the certified block.
     pub(super) fn certified(
         &self,
         header: &Header,
@@ -117,7 +119,8 @@ impl Node {
         Ok(Checked { value: headers, check })
     }
 
-    /// Fetches the end-of-epoch proofs for a non-empty prefix of `epochs`.
+    /// Fetches the proofs of which committee (validator set) took over at the end of each epoch in `epochs`.
+    /// The result may cover only the start of the range, but is never empty.
     pub(super) fn epoch_ends(&self, epochs: Range<Epoch>) -> Result<Vec<Succession>, Fault> {
         let count = EPOCHS.min(epochs.end.0 - epochs.start.0);
         let all: Vec<Bytes> = match self.call("synod_epochs", json!([epochs.start.0, count])) {
@@ -141,8 +144,9 @@ impl Node {
         Ok(ends)
     }
 
-    /// Builds the end-of-epoch proof of `epoch` if the block of `proof` is that epoch's last block. An
-    /// account proof lists the end of an epoch only after the next epoch has a block.
+    /// Builds the proof of the committee change at the end of `epoch`, if the account proof `proof` is for
+    /// that epoch's last block. The client must build it here because a node includes a committee change in
+    /// account proofs only after the next epoch has a block.
     fn end_at_tip(&self, proof: &ProofView, epoch: Epoch) -> Result<Option<Succession>, Fault> {
         let certificate = certificate_in(proof.certificate.as_ref())?;
         if certificate.statement.position.epoch != epoch {

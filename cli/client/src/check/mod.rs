@@ -51,8 +51,9 @@ pub struct Checked<T> {
 /// The result of verifying a node's response. A refuted response is never returned to the caller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Check {
-    /// A certificate or the genesis proves the response. The value is the first epoch in the chain of proofs,
-    /// if any, whose protocol assumes that no member is Byzantine.
+    /// A finality certificate or the genesis proves the response. A proof is weaker if it relies on an epoch
+    /// whose consensus protocol assumes that no validator is Byzantine. The value describes the first such
+    /// epoch, if there is one.
     Proven(Option<WeakestView>),
     /// The response cannot be proven at the moment, for the given reason.
     Unproven(String),
@@ -87,7 +88,8 @@ impl Check {
         self.require().map_err(Failure::for_program)
     }
 
-    /// Like [`Self::demand`], but the error has a hint for CLI users.
+    /// Returns an error unless the response is proven. Unlike in [`Self::demand`], the error's hint is
+    /// written for CLI users.
     #[doc(hidden)]
     pub fn require(&self) -> Outcome<()> {
         match self {
@@ -127,17 +129,19 @@ pub fn not_checked(reason: &str) -> Failure {
 #[derive(Debug, Clone, Default)]
 pub struct Trust {
     pub genesis_hash: B256,
-    /// The directory that caches proven facts. If `None`, they are kept only in memory.
+    /// The directory that caches the verified committees, block height and account nonces. If `None`, they
+    /// are kept only in memory.
     pub folder: Option<PathBuf>,
     /// Files that may hold the genesis, in case it is too large for the RPC.
     pub genesis_files: Vec<PathBuf>,
 }
 
-/// The light client's verification state, shared by all forks of a `Node`.
+/// The light client's verification state, shared by a `Node` client and all copies made with `Node::fork`.
 #[derive(Debug, Default)]
 pub(crate) struct Checks {
     trust: Trust,
-    /// The proven committees, or the reason why the genesis is unavailable. `None` if verification is off.
+    /// The committees (validator sets) that have been verified, starting from the genesis. Holds an error
+    /// message if the genesis could not be obtained, and `None` if verification is off.
     committees: Option<Result<Mutex<Committees>, String>>,
     genesis: OnceLock<Genesis>,
     store: Store,
@@ -192,8 +196,8 @@ impl Node {
         self
     }
 
-    /// Enables verification if the genesis defines a committee. Also overwrites the fields of `status` that
-    /// follow from the genesis with their proven values.
+    /// Enables the verification of responses if the genesis defines a committee (validator set). Also
+    /// replaces fields of `status`, such as the chain id, with the values from the verified genesis.
     pub fn start_checks(&mut self, trust: Trust, status: &mut StatusView) -> Outcome<()> {
         self.checks_mut().store = Store::new(trust.folder.clone());
         self.checks_mut().trust = trust;
@@ -268,8 +272,9 @@ impl Node {
         }
     }
 
-    /// Returns an extra hint on test networks. Restoring a test network from another home directory
-    /// invalidates the proofs cached in this home directory.
+    /// Returns advice to append to a report that a node is behind or gave a false response. The advice is
+    /// empty except on test networks. A test network may have been restored from a backup under another
+    /// `SYNOD_HOME`, which invalidates the proofs that this wallet has cached.
     fn restore_hint(&self) -> &'static str {
         match self.committees().is_ok_and(|committees| committees.testnet) {
             true => {
@@ -279,7 +284,8 @@ impl Node {
         }
     }
 
-    /// Queries one node after another until a response is not refuted by `prove`.
+    /// Sends a request with `ask` and verifies the response with `prove`. If the response is shown to be
+    /// false, repeats the request at the next node.
     fn checked<T>(
         &self,
         ask: impl Fn() -> Result<T, CallError>,

@@ -18,7 +18,8 @@ pub struct PaymentProof {
     pub inclusion: InclusionView,
     /// The headers after the payment's block, up to and including the certified block.
     pub headers: Vec<Bytes>,
-    /// The end-of-epoch proof of each epoch before the certificate's epoch, oldest first.
+    /// The proofs of all committee changes from the genesis up to the committee that signed the payment's
+    /// certificate, oldest first.
     pub epochs: Vec<Bytes>,
 }
 
@@ -82,7 +83,8 @@ pub fn inclusion(view: &InclusionView) -> Result<Excerpt, String> {
     Ok(Excerpt { header, commitment, entries })
 }
 
-/// Checks that the headers `above` a block lead to the block that a certificate names.
+/// Checks that the headers in `above` form a hash chain from `block` to the block that `certificate`
+/// certifies.
 pub fn link(block: &Header, above: &[Bytes], certificate: &Certificate) -> Result<(), String> {
     let mut hash = block.hash();
     let certified = certificate.statement;

@@ -73,8 +73,9 @@ impl Node {
         self.check_transactions(ids, || self.transactions(ids))
     }
 
-    /// Returns the transactions that are proven to be at the given positions. After a refuted response the
-    /// result is empty, because the next node did not report these positions.
+    /// Verifies that each transaction is at the block position that the node reported, and returns the proven
+    /// transactions. If the node's proof is false, the client switches to the next node and returns an empty
+    /// list.
     pub fn proven_at(&self, places: &[Place]) -> Result<Transactions, CallError> {
         match self.prove_places(places.iter().copied()) {
             Ok(all) => Ok(all.into_values().flatten().collect()),
@@ -142,8 +143,8 @@ impl Node {
         )
     }
 
-    /// Returns the commitment of the node's highest certified block, or `None` if the node cannot prove that
-    /// block.
+    /// Returns the commitment (extended header, with the state root and base fee) of the node's highest
+    /// certified block. Returns `None` if the node cannot prove that block.
     pub fn proven_commitment(&self) -> Result<Option<Commitment>, CallError> {
         let prove = |commitment: &mut Option<Commitment>| {
             let Checked { value, check } = self.excerpt(self.status()?.settled_height, &[])?;

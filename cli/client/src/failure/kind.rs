@@ -12,7 +12,8 @@ pub enum ErrorKind {
     InvalidInput,
     /// The reference (idempotency key) is already used by a different payment.
     ReferenceTaken,
-    /// The request was rejected with this code. A rejected payment can still execute, so repeat it with the same reference.
+    /// The node rejected the request with this error code. A rejected payment may still execute, so retry it
+    /// with the same reference (idempotency key) to avoid paying twice.
     Rejected(ErrorCode),
     /// The transaction fails in a simulation, so nothing was sent.
     WouldFail,
@@ -33,7 +34,8 @@ pub enum ErrorKind {
     Unreachable,
     /// The node requires an access token, or rejects the given token.
     Unauthorized,
-    /// The node or the home directory belongs to another network.
+    /// The node, or the directory that holds the wallet's files, belongs to a different network than the
+    /// caller specified.
     WrongNetwork,
     /// A node's response contradicts a proof.
     FalseResponse,

@@ -40,7 +40,8 @@ pub enum Exit {
     /// The simulator found a violation of a protocol invariant.
     #[doc(hidden)]
     Violation = 7,
-    /// The node's chain differs from its committee's chain, so the node must not be restarted.
+    /// The node's chain has forked from the chain that the validators certified, so the node must not be
+    /// restarted.
     #[doc(hidden)]
     Forked = 8,
     /// The user pressed Ctrl-C.
@@ -175,8 +176,8 @@ impl Failure {
         self
     }
 
-    /// Adjusts the exit code when a payment may already have been submitted. A failed verification then means
-    /// that the payment's outcome is unknown.
+    /// Changes the exit code from "verification failed" to "outcome unknown". Use this once a payment may
+    /// have been submitted, because the payment can execute even if the node's response was false.
     #[must_use]
     pub fn with_payment_in_flight(mut self) -> Self {
         if self.0.exit == Exit::Verification {

@@ -50,8 +50,9 @@ impl Node {
         Ok(self.answers(calls)?.into_iter().map(output).collect())
     }
 
-    /// Like `outputs`, but also returns the outcome and the gas of each call. An untrusted contract may
-    /// return too much data for a batch, so calls that exceed the limit are repeated one at a time.
+    /// Runs each read-only contract call on the state of its block, and returns its outcome, gas and the
+    /// first bytes of its output. An untrusted contract may return too much data for a batch, so calls that
+    /// exceed the node's response limit are repeated one at a time.
     pub fn answers(
         &self,
         calls: &[(CallRequest, BlockReference)],

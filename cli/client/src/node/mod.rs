@@ -40,7 +40,7 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 const TOO_LARGE: &str = "request_too_large";
 /// The error code for a response that cannot be parsed.
 const UNREADABLE: &str = "not_a_node";
-/// How often a pause checks for Ctrl-C.
+/// The interval at which `Node::pause` checks for Ctrl-C while it sleeps.
 const PAUSE_SLICE: Duration = Duration::from_millis(50);
 
 /// When set, aborts all RPC calls and pauses in this process. The CLI sets the flag on Ctrl-C.
@@ -67,7 +67,7 @@ impl Located {
     }
 }
 
-/// An RPC client for one node, with fallback nodes to use after a false response.
+/// An RPC client that queries one node, and switches to a fallback node if a response is proven false.
 #[derive(Debug)]
 pub struct Node {
     pub(crate) candidates: Vec<Located>,
@@ -212,7 +212,7 @@ impl Node {
         self.call("synod_peers", json!([]))
     }
 
-    /// Calls `synod_readIndex`.
+    /// Calls `synod_readIndex`, which returns the block height to use for a linearizable read.
     pub fn read_index(&self) -> Result<ReadIndexView, CallError> {
         self.call("synod_readIndex", json!([]))
     }
@@ -339,8 +339,8 @@ impl Node {
         }
     }
 
-    /// Discards the hints in all later error responses. A paying command must not relay an untrusted node's
-    /// advice.
+    /// Discards the hint text in all later error responses from nodes. A command that sends payments must not
+    /// show an untrusted node's advice to the user.
     pub fn ignore_hints(&self) {
         self.checks.ignores_hints.store(true, Ordering::Relaxed);
     }
@@ -435,8 +435,9 @@ impl From<CallError> for Failure {
     }
 }
 
-/// Converts a node's error response into a failure with the same code. Text from the node is attributed to
-/// the node. The hint for a rejected transaction depends only on the code.
+/// Converts a node's error response into a failure with the same error code. The node's text is prefixed with
+/// "the node reports" or "the node advises". For a rejected transaction, a built-in hint replaces the node's
+/// hint.
 pub fn refused(refusal: &Refusal) -> Failure {
     let node_hint = refusal
         .hint

@@ -9,9 +9,10 @@ use synod_api::types::StatusView;
 
 use super::{CallError, Node};
 
-/// How long the other nodes may take to show that they are ahead.
+/// How long the client waits for the other nodes' status when it selects the node with the highest block.
 const COMPARISON_TIMEOUT: Duration = Duration::from_secs(1);
-/// The RPC methods whose results depend on no earlier response, so that a call can fail over to any node.
+/// The RPC methods that can be retried at another node after a failure, because their results do not depend
+/// on an earlier response from the same node.
 const INDEPENDENT: [&str; 6] =
     ["synod_account", "synod_call", "synod_code", "synod_estimate_gas", "synod_fees", "synod_rules"];
 
@@ -44,8 +45,8 @@ impl Node {
         nodes
     }
 
-    /// Uses all candidate nodes from now on, and switches to the node with the highest block. `status` must
-    /// be the current node's status, and is updated if the current node changes.
+    /// Makes the client submit payments to every configured node, and read from the node with the highest
+    /// block. `status` must be the current node's status, and is updated if the client switches nodes.
     pub fn use_all(&mut self, status: &mut StatusView) {
         self.uses_all = true;
         let others = self.each().split_off(1);
@@ -77,8 +78,8 @@ impl Node {
         }
     }
 
-    /// Returns the node's status if the node is on the same network and has a higher block than `known`.
-    /// Under a committee, only a proven height counts.
+    /// Returns the node's status if the node is on the same network and has a higher block than `known`. If
+    /// responses are verified, the node must prove its height with a finality certificate.
     fn status_if_ahead(&self, known: &StatusView) -> Option<StatusView> {
         let mut status = self.status().ok().filter(|status| status.genesis_hash == known.genesis_hash)?;
         if self.checks_answers() && status.head.height > known.head.height {

@@ -28,10 +28,10 @@ use crate::progress::Progress;
 
 /// The number of connections that submit transactions in parallel.
 const LANES: usize = 8;
-/// The number of transfers per sender, and of events that the log query returns. Every mempool accepts 64
-/// transactions per sender.
+/// The number of transfers that each sender makes. It is below 64, the number of pending transactions per
+/// sender that every mempool accepts. The measured `eth_getLogs` query also returns this many events.
 const EACH: u64 = 50;
-/// The pause between two read requests.
+/// The pause between the `eth_call` and `eth_getLogs` requests whose latency is measured.
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Measure how many Ethereum transactions one node accepts per second, and its read latency under that load
@@ -132,8 +132,8 @@ impl EthereumBench {
     }
 }
 
-/// Deploys a token and makes it emit events. Returns the method and parameters of the two read requests to
-/// measure.
+/// Deploys a token and makes it emit events. Returns the `eth_call` and `eth_getLogs` requests (method and
+/// parameters) whose latency the benchmark measures.
 fn deploy(
     owner: &EthereumKey,
     terms: &Terms,

@@ -28,8 +28,8 @@ use crate::progress::Progress;
 
 /// The timeout for one transfer to become final.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The interval between checks for finality. It does not affect accuracy, because each notification is
-/// timestamped on arrival.
+/// The interval between checks of whether a transfer is final. The interval does not affect the measured
+/// latency, because the node's notification of each final block is timestamped on arrival.
 const PAUSE: Duration = Duration::from_micros(200);
 
 /// Measure a single transfer's latency from RPC submission to finality

@@ -139,8 +139,8 @@ impl Growth {
             .map_err(|_| failed(format!("the process that should {part} the chain has failed")))
     }
 
-    /// Runs one phase of the benchmark as a child process. The text output is JSON, so the parent can parse
-    /// it without passing `--json`, which would hide the progress.
+    /// Runs one phase of the benchmark inside a child process. The result is printed as JSON even without
+    /// `--json`: the parent must parse it, and that flag would hide the child's progress messages.
     fn run_part(&self, part: Part, folder: &Path, progress: &Progress) -> Outcome<Figures> {
         let config = Config::read(&folder.join("node.toml")).map_err(failed)?;
         let reached = |doing: &str, done: u64, all: u64| {

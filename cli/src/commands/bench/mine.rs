@@ -13,7 +13,7 @@ use synod_types::U256;
 use super::{Figures, Micros};
 use crate::failure::{Failure, Outcome};
 
-/// The time for which the miner runs before each measured stop.
+/// How long the miner hashes before each cancellation, when the benchmark measures how quickly mining stops.
 const BETWEEN_STOPS: Duration = Duration::from_millis(5);
 
 /// Measure the hash rate of the mining kernels, and how quickly mining stops

@@ -34,11 +34,13 @@ use synod_api::client::Url;
 const MINER: Address = Address::repeat_byte(9);
 /// The timeout for the node to start mining or to provide its first block template.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The time between two solutions. Block times are whole seconds, and must be later than the median of the last
-/// eleven blocks. With more than five blocks per second, a template would have to wait for the clock.
+/// The pause between two proof-of-work solutions that the benchmark submits. Block timestamps are whole
+/// seconds, and must be later than the median of the last eleven blocks. With more than five blocks per
+/// second, the node would have to delay the next block template until its clock passed that median.
 const BETWEEN_SOLUTIONS: Duration = Duration::from_millis(250);
-/// The number of initial solutions that are not timed. In a chain of fewer than eleven blocks, the median
-/// block time is so recent that templates must wait for the clock.
+/// The number of warm-up blocks that are mined before timing starts. A block's timestamp must be later than
+/// the median of the last eleven blocks. In a shorter chain, that median is so recent that the node must
+/// delay new block templates, which would distort the measurement.
 const YOUNG: u32 = 12;
 
 /// Measure a mining node: the time from a solution to a block, and RPC latency while mining
@@ -180,7 +182,8 @@ impl Started {
         let _ = self.runtime.block_on(self.running);
     }
 
-    /// Submits `count` solutions, and times each.
+    /// Submits `count` proof-of-work solutions after a warm-up, and measures the time from each submission
+    /// until the next block template arrives.
     fn solutions(&self, count: u32) -> Outcome<Micros> {
         let begun = Instant::now();
         let mut template = loop {

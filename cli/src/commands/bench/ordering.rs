@@ -36,13 +36,14 @@ use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 use synod_api::client::Url;
 
-/// Bytes per payload.
+/// The size in bytes of each payload, the dummy request that this benchmark submits to the consensus
+/// protocol.
 const PAYLOAD: usize = 512;
-/// The maximum number of connections that submit payloads.
+/// The maximum number of RPC connections over which the benchmark submits its requests.
 const LANES: u32 = 32;
 // The maximum number of payloads per call. More would exceed the request size limit (RPC-1).
 const CALL: usize = 1_000;
-/// The timeout for payloads that are still in flight when a load step ends.
+/// How long the benchmark waits for unanswered requests after the measurement period ends.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Measure how fast a committee orders opaque payloads of 512 bytes
@@ -107,14 +108,15 @@ struct OrderingResult {
     #[serde(skip_serializing_if = "Option::is_none")]
     disk: Option<DiskSync>,
     steps: Vec<StepResult>,
-    /// The highest throughput of any load step, in finalised payloads per second.
+    /// The highest throughput at any of the measured load levels, in finalised requests per second.
     best_per_second: f64,
-    /// The measurements after the leader was killed.
+    /// The failover time and the numbers of lost and duplicated requests after the leader was killed. `None`
+    /// without `--kill-leader`.
     #[serde(skip_serializing_if = "Option::is_none")]
     leader_killed: Option<gap::Gap>,
 }
 
-/// The way in which a load step paces its payloads.
+/// The load that the benchmark applies: a fixed request rate, or a fixed number of outstanding requests.
 #[derive(Debug, Clone, Copy, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Load {
@@ -131,7 +133,8 @@ struct StepResult {
     committed_per_second: f64,
     /// The total number of payloads sent, including the warm-up.
     sent: u64,
-    /// The number of payloads found afterwards in the logs of at least a quorum of members.
+    /// The number of submitted payloads (benchmark requests) that were found afterwards in the logs of at
+    /// least a quorum of validators.
     counted: u64,
     /// The number of duplicate payloads within a member's log, summed over all members.
     twice: u64,
@@ -139,24 +142,26 @@ struct StepResult {
     lost: u64,
     /// The number of payloads in each member's log, by member index.
     held: Vec<u64>,
-    /// The number of slots that each member skipped because it fell behind and resumed from a later
-    /// certificate.
+    /// For each validator, the number of consensus decisions that are missing from its log because it fell
+    /// behind and jumped ahead to a later certified decision.
     skipped: Vec<u64>,
-    /// The number of consensus slots that were decided.
+    /// The number of consensus decisions (log slots). Each decision orders one batch of requests.
     slots: u64,
-    /// The time from when a payload was due until the response confirmed it as final, in microseconds.
+    /// The time from a request's scheduled submission until the response confirmed it as final, in
+    /// microseconds.
     final_after: Micros,
     /// The median time from the leader's proposal to its decision, in microseconds.
     decided_after_p50: u64,
     decided_after_p99: u64,
-    /// The average cost of deciding one slot, summed over all members, or `None` if nothing was decided.
+    /// The average number of messages, bytes and disk syncs per consensus decision, summed over all
+    /// validators. `None` if nothing was decided.
     decision: Option<Decision>,
     cpu: Vec<Cpu>,
     load_cpu: f64,
 }
 
-/// The average cost of deciding one slot during the measurement period: the sum over all members, divided by
-/// the number of slots.
+/// The average batch size and cost of one consensus decision during the measurement period. Messages, bytes
+/// and disk syncs are summed over all validators.
 #[derive(Serialize)]
 struct Decision {
     payloads: f64,
@@ -165,11 +170,11 @@ struct Decision {
     syncs: f64,
 }
 
-/// The measurements of one submitting connection.
+/// The request counts and latencies measured on one of the benchmark's RPC connections.
 #[derive(Default)]
 struct Lane {
     sent: u64,
-    /// The latency of each payload that was due during the measurement period.
+    /// The latency of each request that was scheduled to be sent during the measurement period.
     times: Vec<Duration>,
     /// The number of payloads that became final during the measurement period.
     steady: u64,
@@ -182,7 +187,7 @@ struct Line<'a> {
     urls: &'a [Url],
     at: usize,
     connection: Connection,
-    /// True if a failed connection should be retried with the other members.
+    /// True if, after a connection error, the benchmark should try the other validators instead of failing.
     keep_running: bool,
 }
 
@@ -420,8 +425,9 @@ impl StepResult {
         ) + &self.behind()
     }
 
-    /// Returns a line that lists the members that fell behind, if any. The results then reflect only the
-    /// remaining members' work.
+    /// Returns a line for the report that lists the validators that fell behind and skipped consensus
+    /// decisions, or an empty string. The line matters because those validators did not sustain the reported
+    /// throughput.
     fn behind(&self) -> String {
         let skipped = self.skipped.iter().enumerate().filter(|(_, slots)| **slots > 0);
         let each: Vec<String> = skipped
@@ -524,7 +530,8 @@ fn write_payload(body: &mut Vec<u8>, lane: u32, number: u64) {
     body.extend_from_slice(&[b'0'; 2 * PAYLOAD][..end - body.len()]);
 }
 
-/// The counts of payloads and slots found in the members' logs.
+/// The result of reading the validators' logs after the benchmark: the numbers of stored and duplicated
+/// requests, and of consensus decisions.
 struct Found {
     counted: u64,
     twice: u64,
@@ -533,16 +540,18 @@ struct Found {
     slots: u64,
 }
 
-/// One consensus slot, as recorded in the members' logs.
+/// The record of one consensus decision, combined from the logs of all validators.
 #[derive(Default)]
 struct Decided {
     digest: Option<B256>,
-    /// The number of members that skipped this slot and resumed from a later certificate.
+    /// The number of validators whose logs lack this decision, because they fell behind and jumped ahead to a
+    /// later certified decision.
     skipped: usize,
 }
 
-/// Reads all members' logs, checks that they agree, and counts the payloads that a quorum holds. A member
-/// that skipped a payload's slot counts towards the quorum, because it holds a later certificate instead.
+/// Reads all validators' logs, checks that they agree, and counts the submitted requests that a quorum has
+/// stored. A lagging validator that skipped a request still counts towards the quorum, because it holds the
+/// certificate of a later decision instead.
 fn count(folders: impl Iterator<Item = PathBuf>, sent: &[Lane], quorum: usize) -> Outcome<Found> {
     // For each payload, how many members hold it, and in which slot.
     let mut holders: Vec<Vec<(usize, usize)>> =

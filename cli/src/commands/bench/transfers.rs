@@ -28,11 +28,11 @@ use crate::progress::Progress;
 
 /// The number of connections to each node.
 const LANES: usize = 4;
-/// The number of lone payments per second. These probe the latency that an occasional sender sees during the
-/// load.
+/// The number of probe payments per second. They come from otherwise idle accounts, and measure the latency
+/// that an ordinary user sees during the load.
 const LONE_RATE: u32 = 4;
-/// The number of accounts that send the occasional probe payments, chosen so that each pays once every 30
-/// seconds.
+/// The number of accounts that send the payments used to sample latency during the load. The number is chosen
+/// so that each account pays once every 30 seconds.
 const LONE_SENDERS: u32 = 30 * LONE_RATE;
 /// The number of times that signature throughput is sampled before the load, and again after it. Single
 /// samples vary by a third on a shared machine.
@@ -217,8 +217,9 @@ impl Transfers {
     }
 }
 
-/// Measures the signature checks per second on all cores together: key recoveries if `token` is set, and
-/// otherwise native batch verification as in `bench verify`.
+/// Measures how many signatures all cores together can check per second. If `token` is set, measures
+/// secp256k1 key recovery, as used for Ethereum transactions. Otherwise measures ed25519 batch verification,
+/// as `bench verify` does.
 fn checks_per_second(token: bool, terms: &Terms) -> f64 {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let measure = || match token {

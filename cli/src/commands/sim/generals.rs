@@ -13,7 +13,8 @@ use super::violated;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
-/// The maximum number of messages in a run. Larger runs are rejected as too long to print.
+/// The maximum number of messages that `synod sim generals` prints. Arguments that would lead to more
+/// messages are rejected.
 const MOST_MESSAGES: u64 = 10_000;
 
 /// Show how the Byzantine generals agree despite traitors, message by message
@@ -132,7 +133,8 @@ impl Story {
         generals.into_iter().map(|general| self.name(*general)).collect::<Vec<_>>().join(" ")
     }
 
-    /// Formats the messages that share one relay path, listing each order with its recipients.
+    /// Formats one line of output for messages that were relayed by the same sequence of generals. The line
+    /// lists each order (attack or retreat) with its recipients.
     fn line(&self, messages: &[PassedOrder]) -> String {
         let mut receivers: BTreeMap<&str, Vec<u8>> = BTreeMap::new();
         for message in messages {

@@ -23,7 +23,7 @@ use crate::output::count;
     after_help = "Examples:\n  synod sim table\n  synod sim table --only zab --seeds 20\n  synod sim table --only paxos-2-of-5-lie-synchronous --seed 3"
 )]
 pub(super) struct Models {
-    /// Number of runs for each table cell that is safe in theory
+    /// Number of simulations for each combination of protocol, faults and timing that is safe in theory
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(2..))]
     seeds: u64,
     /// Run only the table cells whose names have this prefix, such as zab or paxos-2-of-5-lie
@@ -37,7 +37,8 @@ pub(super) struct Models {
 }
 
 impl Models {
-    /// Simulates the selected cells and prints the table.
+    /// Simulates the selected combinations of protocol, faults and timing assumption, and prints a table of
+    /// which are safe and live.
     ///
     /// # Errors
     /// Fails with exit code 7 if the simulator contradicts the theory.

@@ -14,9 +14,11 @@ use crate::chart::{self, Words};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
-/// The protocols in which every member proposes. The interference table and chart compare these.
+/// The protocols in which every validator can propose. Their speed depends on how often concurrent payments
+/// conflict, so they are measured at several conflict rates.
 const LEADERLESS: [Subject; 2] = [Subject::FastPaxos, Subject::EPaxos];
-/// The interference levels to measure: the percentage of payments that touch another region's accounts.
+/// The conflict rates to simulate, as the percentage of each geographic region's payments that touch another
+/// region's accounts.
 const INTERFERENCE: [u32; 6] = [0, 2, 10, 30, 60, 100];
 /// The maximum pause between a client's payments in the latency measurement. It is long enough that payments
 /// rarely overlap.
@@ -68,10 +70,11 @@ struct Step {
 }
 
 impl Regions {
-    /// Runs the simulations and prints both tables.
+    /// Runs the simulations and prints two tables: payment latency by region, and throughput and latency by
+    /// conflict rate.
     ///
     /// # Errors
-    /// Fails with exit code 7 if a run violates a rule.
+    /// Fails with exit code 7 if a simulation violates a protocol invariant.
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("measuring");
         let payments = self.payments as usize;

@@ -18,9 +18,9 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
 
-/// The maximum size of a scene script, in bytes.
+/// The maximum size, in bytes, of a script file for `synod sim show`.
 const SCRIPT_LIMIT: usize = 64 << 10;
-/// The column at which the printed narrative wraps.
+/// The column at which the text output of `synod sim show` wraps.
 const WIDTH: usize = 100;
 
 /// Play a scripted scene of one protocol on the real consensus code, message by message
@@ -47,11 +47,11 @@ pub(super) struct Show {
 }
 
 impl Show {
-    /// Plays the selected scene, or lists all scenes.
+    /// Plays the selected scene (a scripted exchange of protocol messages), or lists all scenes.
     ///
     /// # Errors
-    /// Fails with exit code 2 if a script line cannot be played, and with 7 if a built-in scene does not meet
-    /// its expectations.
+    /// Fails with exit code 2 if a script line cannot be played, and with 7 if an `expect` line of a built-in
+    /// scene does not hold.
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let Some(name) = &self.scene else { return self.list(context) };
         if self.mutant.is_some() && !cfg!(feature = "mutants") {

@@ -14,12 +14,12 @@ use super::{simulate, violated};
 use crate::context::Context;
 use crate::failure::Outcome;
 
-/// The CPU time after which an undetected mutant counts as a survivor: 1% of the 30 CPU-minutes of a regular
-/// search.
+/// The CPU time within which the simulator must detect each mutant (deliberately injected bug). It is 1% of
+/// the 30 CPU-minutes that a regular search for bugs takes.
 const LIMIT: Duration = Duration::from_secs(18);
 
-/// Simulates each mutant of a protocol until it is caught, and prints the table. Fails if any mutant
-/// survives.
+/// Runs the simulator with each of a protocol's mutants (deliberately injected bugs) until the bug is
+/// detected, and prints the results as a table. Fails if any mutant stays undetected.
 pub(super) fn print(subject: Subject, context: &Context) -> Outcome<()> {
     let progress = context.output.progress("hunting mutants");
     let mut fates = Vec::new();
@@ -41,7 +41,8 @@ pub(super) fn print(subject: Subject, context: &Context) -> Outcome<()> {
     Err(violated(survivors.len(), &format!("{} survived", survivors.join(", "))))
 }
 
-/// Returns a protocol's mutants, each with the simulator options that should catch it.
+/// Returns a protocol's mutants (deliberately injected bugs), each with the simulator options that should
+/// detect it.
 fn preys(subject: Subject) -> Vec<(&'static Mutant, Options)> {
     match subject {
         Subject::Pow => {

@@ -31,7 +31,8 @@ use crate::wallet::text::bar;
 
 /// The maximum number of blocks that one command may request.
 const MOST: u64 = 100_000;
-/// The polling interval under a committee, where a block takes a few milliseconds.
+/// The interval between polls for a new block on a network with validators, where a block takes only a few
+/// milliseconds.
 const COMMITTEE_LOOK: Duration = Duration::from_millis(2);
 /// The polling interval while waiting for a mined block.
 const MINED_LOOK: Duration = Duration::from_millis(100);

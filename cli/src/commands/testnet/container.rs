@@ -14,8 +14,8 @@ use crate::client::interrupt;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
-/// The foreground command exits once no node has been running for this long. A restart or a reset takes less
-/// time.
+/// How long `synod testnet up --foreground` keeps running after all nodes have stopped. The delay lets the
+/// command survive a restart or reset of the network.
 const IDLE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
@@ -26,7 +26,7 @@ pub(super) struct ContainerFlags {
     /// Serve the RPC and the explorer on 0.0.0.0 or :: until the network stops [default: 127.0.0.1]
     #[arg(long, value_name = "IP", value_parser = ip, conflicts_with = "faults")]
     listen: Option<IpAddr>,
-    /// Let remote callers, too, have the nodes sign with the well-known test accounts
+    /// Let remote callers send transactions that the nodes sign with the well-known test accounts
     #[arg(long, requires = "listen")]
     unlock_test_accounts: bool,
 }

@@ -82,8 +82,9 @@ impl Faucet {
         }
     }
 
-    /// Returns the dev account from which an earlier command sent the same payment without reporting its
-    /// outcome. A retry must use that account, even if its balance is now too low for it to be chosen.
+    /// Returns the dev account from which an earlier, unfinished faucet command sent the same payment. A
+    /// retry must resume that payment from the same account, even if the account's balance is now too low for
+    /// a new payment.
     fn earlier_payer(&self, context: &Context, session: &Session, to: &Account) -> Outcome<Option<u8>> {
         let call = Call { to: Some(to.address), value: self.amount, data: Bytes::new() };
         for (number, (_, address)) in (0..).zip(dev_accounts()) {

@@ -160,8 +160,9 @@ impl Flags {
         }
     }
 
-    /// Rejects committee flags under proof of work, and mining flags under a committee. `to_mine` is the hint
-    /// for a user who wants proof of work.
+    /// Rejects flags that do not apply to the consensus protocol `ordering`: validator flags under proof of
+    /// work, and mining flags under any other protocol. `to_mine` is the error hint that explains how to get
+    /// a proof-of-work network.
     pub(super) fn check(&self, ordering: Ordering, to_mine: &str) -> Outcome<()> {
         if self.heartbeat.is_some() && !ordering.has_committee() {
             let message = "--heartbeat needs a committee, but this network is mined";
@@ -228,16 +229,16 @@ impl Flags {
         .hint(format!("start it unchanged with `synod testnet up`, or {}", self.anew(made))))
     }
 
-    /// Returns a hint with the `synod testnet reset` command that applies these flags to a network created
-    /// with the options `made`.
+    /// Returns a hint with the `synod testnet reset` command that recreates the test network with these
+    /// flags. `made` holds the existing network's options, so that unchanged options can be omitted.
     pub(super) fn anew(&self, made: &Options) -> String {
         let flags = self.beyond(&Options { seed: None, ..made.clone() }).into_iter().map(|(flag, _)| flag);
         let ports = self.ports().into_iter().flatten().map(|(flag, port)| format!("{flag} {port}"));
         anew(&flags.chain(ports).collect::<Vec<_>>().join(" "))
     }
 
-    /// Returns the flags that differ from the options `has`, each with a note on the existing value. Port
-    /// flags are ignored.
+    /// Returns the command-line flags whose values differ from the existing network's options (`has`), each
+    /// with a note that gives the existing value. Port flags are ignored.
     fn beyond(&self, has: &Options) -> Vec<(String, String)> {
         fn value<T: PartialEq + std::fmt::Display>(
             flag: &str,

@@ -157,7 +157,7 @@ struct Tail {
     path: PathBuf,
     /// The file's inode, and how far it has been read.
     place: Option<(u64, u64)>,
-    /// The beginning of an unfinished line.
+    /// The bytes read so far of a log line whose newline has not been read yet.
     rest: Vec<u8>,
 }
 

@@ -21,7 +21,8 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shown};
 
-/// The timeout for a status request whose response a command needs in order to proceed.
+/// How long a `synod testnet` command waits for a node to respond to a status request. The timeout is
+/// generous, because it applies where the command cannot continue without the status.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Show the state of every node
@@ -254,7 +255,8 @@ impl fmt::Display for Rows {
     }
 }
 
-/// The output of a command that starts, stops or deletes something: the affected names and their new state.
+/// The output of a command that starts or stops nodes, or deletes a snapshot: the names of the nodes or the
+/// snapshot, and their new state.
 #[derive(Serialize)]
 pub(super) struct Done {
     nodes: Vec<String>,

@@ -8,8 +8,8 @@ use crate::client::Settle;
 use crate::context::Session;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// Returns the first of `numbers` whose dev account (`dev0` to `dev9`) satisfies `fits` and is permitted to
-/// send.
+/// Selects a funded test account (`dev0` to `dev9`) to pay from, and returns its number. The candidates in
+/// `numbers` are tried in order, until one satisfies `fits` and is permitted by the chain's rules to send.
 ///
 /// # Errors
 /// Fails if the network is not a test network, or if no account qualifies.

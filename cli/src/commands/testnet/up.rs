@@ -27,7 +27,7 @@ use crate::output::{count, shell_word};
 
 /// The duration of the hash rate measurement that determines a new network's initial difficulty.
 const CALIBRATION: Duration = Duration::from_millis(200);
-/// The hint shown when mining flags are given for a new committee network.
+/// The hint shown when mining flags are given for a new network that would not use proof of work.
 const TO_MINE: &str = "add --ordering pow";
 
 /// Create and start the test network, or start its stopped nodes
@@ -139,9 +139,9 @@ impl Up {
         )))
     }
 
-    /// Rejects flags that conflict with the committee's current consensus protocol or chain rules. A
-    /// committee can change these, so the running nodes are queried. If none responds, the genesis values are
-    /// used.
+    /// Rejects flags that conflict with the existing network's consensus protocol or chain rules. Validators
+    /// can change both while the chain runs, so the current values are queried from the nodes. If no node
+    /// responds, the genesis values are used.
     fn check_committee(&self, made: &Options, endpoints: &mut Endpoints, context: &Context) -> Outcome<()> {
         if endpoints.has_miners() {
             return Ok(());
@@ -244,8 +244,8 @@ fn prepared(flags: &Flags, mut options: Options) -> Outcome<Options> {
     Ok(options)
 }
 
-/// A port flag that was not honoured: the index of the port's kind, the flag, the requested port, and the
-/// first node's actual port.
+/// A port flag whose requested port the network does not use. The fields are the flag's index in
+/// `Flags::ports`, its name, the requested port, and the first node's actual port.
 type Missed = (usize, &'static str, u16, u16);
 
 /// Returns the port flags whose values differ from the first node's actual ports.

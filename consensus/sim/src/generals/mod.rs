@@ -61,7 +61,8 @@ pub struct Army {
 /// A message from one general to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Message<'a> {
-    /// The generals who passed the order on, from the commander to the sender. Its length is the round.
+    /// The generals who relayed the order, from the commander to the sender. The length of this list equals
+    /// the number of the round in which the message is sent.
     pub path: &'a [General],
     /// The general who receives the message.
     pub to: General,
@@ -83,8 +84,8 @@ impl Army {
         (1..self.generals).map(General)
     }
 
-    /// Returns the interactive consistency condition (IC1 or IC2) that the loyal lieutenants' decisions
-    /// violate, if any.
+    /// Returns the correctness condition that the decisions violate, if any: all loyal lieutenants must obey
+    /// the same order (IC1), and must obey a loyal commander's order (IC2).
     pub fn broken(&self, decisions: &Decisions) -> Option<&'static str> {
         let orders: BTreeSet<Order> = decisions.values().copied().collect();
         if orders.len() > 1 {

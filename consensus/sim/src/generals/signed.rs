@@ -43,9 +43,9 @@ impl Seal {
 }
 
 impl Signed {
-    /// True if the order belongs to this battle and has exactly `round` distinct signatures, starting with
-    /// the commander's. Otherwise a traitor could reveal an order in the last round, when nobody can relay it
-    /// any more.
+    /// True if the order was signed for this execution of the algorithm (`battle`), and has exactly `round`
+    /// distinct signatures, starting with the commander's. Without the check of the count, a traitor could
+    /// reveal an order to one lieutenant in the last round, too late for him to relay it.
     fn is_valid(&self, battle: u64, round: usize) -> bool {
         let different: BTreeSet<General> = self.signers.iter().copied().collect();
         let is_of_battle = self.battle == battle || mutant!("lsp-2-other-battle");
@@ -119,9 +119,11 @@ fn choice(orders: &BTreeSet<Order>) -> Order {
     }
 }
 
-/// Returns the traitors' messages in a round: for each loyal lieutenant, a chosen subset of the orders that
-/// he would accept. One signature chain per order is enough, because he relays the order to everyone who has
-/// not signed it, and the signers already know it.
+/// Returns the messages that the traitors send in a round. For each loyal lieutenant, `choices` selects which
+/// of the validly signed orders (attack, retreat) he receives.
+///
+/// Only one chain of signatures is tried for each order. Other chains would have the same effect: the
+/// lieutenant relays the order to everyone who has not signed it, and the signers already know it.
 fn lies<'a>(
     seen: &BTreeSet<Signed>,
     traitors: &[&Seal],

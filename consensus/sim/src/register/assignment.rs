@@ -14,7 +14,8 @@ use super::memory::{Answer, Memory};
 /// Shared memory that can write several words atomically. Only the simulated memory supports this, because
 /// processors do not.
 pub trait Assign: Memory {
-    /// Writes all of `words` atomically.
+    /// Writes several shared-memory locations in one atomic operation. Each entry of `words` is an address
+    /// and its new value.
     ///
     /// # Errors
     /// Fails if the process crashes.
@@ -59,7 +60,8 @@ fn first(memory: &mut dyn Assign, candidate: usize, processes: usize) -> Answer<
     Ok(Some(proposal))
 }
 
-/// Returns the address of the word that two processes share. These words come after the proposals.
+/// Returns the address of the memory word that records which of two processes wrote last. Each pair of
+/// processes has one such word, located after the words that hold the proposals.
 fn pair(one: usize, other: usize) -> usize {
     let low = one.min(other);
     let high = one.max(other);

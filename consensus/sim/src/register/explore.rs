@@ -17,7 +17,7 @@ struct Process {
     decided: Option<u64>,
 }
 
-/// One state of memory and processes.
+/// One state in the exhaustive search: the contents of shared memory, and the progress of each process.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct World {
     words: BTreeMap<usize, u64>,
@@ -54,8 +54,9 @@ impl World {
         self.processes[who].answers.len()
     }
 
-    /// Returns how many steps a process needs to decide if it runs alone from this state, or `None` if it
-    /// exceeds the given step limit. A process that was stopped without a decision resumes.
+    /// Returns how many steps process `who` needs to decide if no other process runs from this state on, or
+    /// `None` if it needs more than `time_limit` steps. If the process had given up without a decision, it is
+    /// resumed first.
     pub(super) fn alone(&self, algorithms: &[Algorithm<'_>], who: usize, time_limit: usize) -> Option<usize> {
         let mut world = self.clone();
         world.processes[who].decided = None;
@@ -73,7 +74,8 @@ impl World {
     }
 }
 
-/// The result of an exploration.
+/// The result of exploring every interleaving of the processes: the reachable states, and any disagreement
+/// that was found.
 pub(super) struct Explored {
     pub(super) worlds: BTreeSet<World>,
     /// True if some process reached the step limit, so that the exploration is incomplete.
@@ -140,8 +142,8 @@ pub(super) fn delay(algorithms: &[Algorithm<'_>], limit: usize) -> usize {
     limit
 }
 
-/// A memory wrapper for algorithms that spin. It discards a failed compare-and-swap, because the process
-/// retries from the same state. A spin loop therefore counts as one state instead of infinitely many.
+/// A shared-memory wrapper that keeps the state space of spin loops finite. A failed compare-and-swap is not
+/// recorded in the process's history, so every retry starts from the same state.
 pub(super) struct Waiting<'a, 'b>(pub(super) &'a mut Step<'b>);
 
 impl Memory for Waiting<'_, '_> {

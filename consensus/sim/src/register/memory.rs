@@ -12,15 +12,17 @@ pub enum Stopped {
     /// The process crashed, and takes no further step.
     #[error("the process crashed")]
     Crashed,
-    /// A sequence number has reached its maximum. Wrapping around would reuse earlier numbers.
+    /// The algorithm's sequence or version number has reached its maximum. Wrapping around is unsafe, because
+    /// a reused number would make an old write look like a new one.
     #[error("the sequence numbers are used up")]
     UsedUp,
 }
 
-/// The result of an operation or of a whole algorithm.
+/// The result of a shared-memory operation or algorithm. An error means that the process stopped, for example
+/// in a simulated crash.
 pub type Answer<T = u64> = Result<T, Stopped>;
 
-/// One atomic operation on one word.
+/// An atomic operation on one 64-bit word of shared memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Operation {
     /// Returns the word's value.
@@ -73,8 +75,8 @@ pub trait Memory {
     }
 }
 
-/// An atomic word, either of the real machine or of `loom`, which explores every ordering that the memory
-/// model allows.
+/// A 64-bit atomic integer. The trait lets the algorithms run on both the standard library's atomics and
+/// those of the `loom` model checker.
 pub trait Atomic {
     /// Loads the value, like [`AtomicU64::load`].
     fn load(&self, order: Ordering) -> u64;

@@ -22,8 +22,9 @@
 //! - SHM-4 [`reused`], [`many_writers`]: numbers only grow, so a word that looks unchanged is unchanged (ABA). A number
 //!   that is used up is an error.
 //!
-//! `tests` tries every interleaving of a few processes on simulated memory (`explore`), and `tests/loom.rs` on the
-//! atomics of a real machine with all that its memory model allows. `docs/registers.md` leads from here to Paxos.
+//! `tests` tries every interleaving of a few processes on simulated memory (`explore`), and
+//! `consensus/tests/it/threads.rs` on the atomics of a real machine with all that its memory model allows.
+//! `docs/registers.md` leads from here to Paxos.
 //!
 //! ```
 //! use std::sync::atomic::AtomicU64;

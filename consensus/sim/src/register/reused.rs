@@ -10,14 +10,15 @@ use super::memory::{Answer, Memory, Stopped};
 
 const WORD: usize = 0;
 
-/// Packs a decision's sequence number and its value into one word. The value is 0 while undecided.
+/// Packs the sequence number of a consensus instance and its decided value into one 64-bit word. The value is
+/// 0 while the instance is undecided.
 fn word(number: u32, value: u32) -> u64 {
     let number = if mutant!("shm-4-no-number") { 0 } else { number };
     u64::from(number) << 32 | u64::from(value)
 }
 
-/// Proposes `value` in decision `number`, and returns the decided value. Returns `None` if the word has moved
-/// on to a later decision.
+/// Proposes `value` in consensus instance `number`, and returns the decided value. All instances reuse one
+/// word of shared memory, so the result is `None` if a later instance has already taken it over.
 ///
 /// # Errors
 /// Fails if the process crashes.
@@ -31,10 +32,11 @@ pub fn decide(memory: &mut dyn Memory, number: u32, value: u32) -> Answer<Option
     Ok((held == word(number, decided)).then_some(decided))
 }
 
-/// Resets the word for the next decision, after decision `number` has chosen `value`.
+/// Resets the shared memory word for the next consensus instance, after instance `number` has decided
+/// `value`. Returns the next instance's number.
 ///
 /// # Errors
-/// Fails if the process crashes, or after 2³² decisions.
+/// Fails if the process crashes, or after 2³² instances.
 pub fn open_next(memory: &mut dyn Memory, number: u32, value: u32) -> Answer<u32> {
     let next = if mutant!("shm-4-wraps") { number.wrapping_add(1) } else { successor(number)? };
     memory.compare_and_swap(WORD, word(number, value), word(next, 0))?;

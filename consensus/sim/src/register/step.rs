@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 use super::memory::{Answer, Memory, Operation, Stopped};
 
-/// Memory as one process sees it during one step.
+/// Simulated shared memory that advances a process by exactly one operation. It replays the results of the
+/// process's earlier operations, performs one new operation, and then interrupts the process.
 pub(crate) struct Step<'a> {
     words: &'a mut BTreeMap<usize, u64>,
     pub(super) answers: &'a mut Vec<u64>,

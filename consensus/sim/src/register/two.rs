@@ -8,7 +8,7 @@ use super::memory::{Answer, Memory, Operation};
 
 const ORDER: usize = 0;
 
-/// The operation that tells the first process that it is the first.
+/// The atomic operation with which two racing processes find out which of them came first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Object {
     /// Sets a bit, and returns whether the bit was already set.

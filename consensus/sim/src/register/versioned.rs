@@ -21,10 +21,11 @@ struct Register {
     value: u32,
 }
 
-/// Makes one attempt to decide, with a version number that no other process uses. Returns `None` if a higher
-/// number pre-empted the attempt.
+/// Makes one Paxos-style attempt to decide a value, with a version (ballot) number that no other process
+/// uses. Returns `None` if a process with a higher number pre-empted the attempt.
 ///
-/// `machines` are the registers to use: either the only register, or any majority of several.
+/// `machines` lists the registers that act as acceptors: either the only register, or any majority of
+/// several.
 ///
 /// # Errors
 /// Fails if the process crashes.
@@ -95,8 +96,9 @@ pub fn decide(memory: &mut dyn Memory, machines: &[usize], me: u16, processes: u
     }
 }
 
-/// A **deliberately incorrect** variant that keeps the version and the value in separate words, to
-/// demonstrate the race. Returns 0 if the attempt is aborted.
+/// A **deliberately incorrect** consensus algorithm, for teaching. It checks the version number and writes
+/// the value in separate operations, so two racing processes can decide different values. Returns 0 if a
+/// higher version aborts the attempt.
 ///
 /// # Errors
 /// Fails if the process crashes.

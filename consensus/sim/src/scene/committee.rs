@@ -23,15 +23,16 @@ use crate::pow::EPOCH_MS;
 use crate::swarm::{Fault, Swarm};
 use crate::words::{Names, Written, committee_event, list};
 
-/// The attacks that a script can name, each with its fault and its narration. Crash-fault-tolerant protocols
-/// support only the first attack.
+/// The Byzantine behaviours that a script's `lie` line can select, as (name in the script, simulator fault,
+/// text shown to the reader). Protocols that tolerate only crashes support only `equivocate`.
 const LIES: [(&str, Fault, &str); 3] = [
     ("equivocate", Fault::Equivocate, "will tell another story to"),
     ("silence", Fault::Silence, "will say nothing to"),
     ("forge", Fault::BadCertificate, "will send forged proofs to"),
 ];
-/// The seed with which a forging member replaces or omits accepted values. Other forgeries would simply fail
-/// the signature check.
+/// The random seed for the `forge` attack. It is chosen so that the Byzantine validator replaces or omits
+/// previously accepted values in its messages. Other kinds of forgery would teach nothing, because they
+/// simply fail the signature check.
 const FORGERY: u64 = 2;
 
 pub(super) struct Members<P: Simulated> {
@@ -42,7 +43,8 @@ pub(super) struct Members<P: Simulated> {
 
 struct Node<P: Simulated> {
     signer: Signer,
-    /// The pending payloads, each with a flag for whether it has been proposed, and its arrival time.
+    /// The validator's mempool: the values that wait to be decided, each with whether it has been proposed
+    /// and when it arrived.
     pool: Vec<(Payload, bool, Time)>,
     chain: Vec<(String, BlockHash)>,
     certificate: Option<Certificate>,
@@ -50,14 +52,15 @@ struct Node<P: Simulated> {
     liar: Option<(P::Liar, Vec<usize>)>,
 }
 
-/// Builds a scene's payload from a timestamp, the letter that names the payload, and the one account that it
-/// touches.
+/// Builds a dummy value for validators to agree on in a scripted scenario. It consists of a timestamp, the
+/// letter that names the value, and the one account that it touches.
 fn payload(letter: u8, account: &[u8]) -> Payload {
     let bytes = [&EPOCH_MS.to_be_bytes()[..], &[letter], account].concat();
     Payload::new(bytes.into()).expect("it has a time")
 }
 
-/// Returns the conflicting payload that an equivocating member proposes, named by the next letter: B for A.
+/// Returns the second, conflicting value that an equivocating validator proposes. Values are named by
+/// letters, and the conflicting value gets the next letter: B for A.
 fn another(first: &Payload) -> Payload {
     payload(b'A' + (first.bytes()[8] - b'A' + 1) % 26, b"liar's")
 }
@@ -155,7 +158,8 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         self.feed(at, Input::Demand { oldest_since: since, turn_since: since, bytes });
     }
 
-    /// Takes the blocks up to a certificate from a connected member that has them.
+    /// Simulates block sync: validator `at` copies its missing blocks, up to the block that `goal` certifies,
+    /// from a connected validator that has them.
     fn fetch(&mut self, at: usize, goal: &Certificate, log: &mut Log) {
         let goal = goal.statement;
         let has = self.host.nodes[at].chain.len();

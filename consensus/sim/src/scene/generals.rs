@@ -10,7 +10,8 @@ use crate::choices::Choices;
 use crate::generals::{Army, Decisions, General, Order, oral};
 use crate::words::list;
 
-/// The messages that a traitor can send, in the order in which the `oral` module numbers them.
+/// The three things that a traitor can send. Their positions in this array match the choice numbers that the
+/// `oral` module uses.
 const ORDERS: [&str; 3] = ["attack", "retreat", "nothing"];
 
 pub(super) struct Generals {

@@ -18,7 +18,8 @@ use crate::ledger::{Ledger as _, ModelLedger, SharedArchive, Template};
 use crate::pow::{genesis, grind, parameters, recipient};
 use crate::words::{Names, Vertex, mining_event};
 
-/// The maximum number of blocks in a scene. More would not fit into the diagram of the block tree.
+/// The maximum number of blocks that a scripted scenario may mine. More would not fit into the diagram of the
+/// block tree.
 const BLOCKS: usize = 40;
 
 pub(super) struct Miners {
@@ -29,13 +30,13 @@ pub(super) struct Miners {
 
 struct Node {
     ledger: ModelLedger,
-    /// The protocol's last request for a block.
+    /// The miner's current job: the consensus protocol's latest request to build and mine a block.
     job: Option<Job>,
     pool: BTreeMap<u8, Transaction>,
 }
 
-/// Builds a signed payment. Two payments from the same account have the same nonce, so no chain can contain
-/// both.
+/// Builds a signed payment that the script calls `letter`. Every payment uses nonce 0, so two payments from
+/// the same account are a double spend, and no chain can contain both.
 fn payment(letter: u8, account: &[u8]) -> Transaction {
     let key = SecretKey::from_seed(&synod_types::hash::sha256(&[account]).0);
     let payment = NativeTransaction {
@@ -54,7 +55,8 @@ fn payment(letter: u8, account: &[u8]) -> Transaction {
     Transaction::Native(payment.sign(B256::ZERO, &key))
 }
 
-/// Returns a block's label with the letters of its payments, such as `2a` or `2a with A`.
+/// Returns a block's display label: its name, such as `2a` for the first block mined at height 2, followed by
+/// the letters that name its payments, as in `2a with A`.
 fn label((name, block): &(String, Block)) -> String {
     let letters: String = block.transactions.iter().map(|it| char::from(it.body().data[0])).collect();
     if letters.is_empty() { name.clone() } else { format!("{name} with {letters}") }
@@ -197,7 +199,8 @@ impl Host for Miners {
         state.decided = Some(self.chain(at).into_iter().map(label).collect());
     }
 
-    /// Returns the tree of all blocks for the diagram. A block's first child is drawn in the same row.
+    /// Returns the tree of all mined blocks, laid out for a diagram. A block's first child is drawn in its
+    /// parent's row, and each further child starts a new row.
     fn graph(&self) -> Vec<Vertex> {
         let vertex = |id: &str, label, column, row, after, is_firm| Vertex {
             id: id.to_owned(),

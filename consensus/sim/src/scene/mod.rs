@@ -46,9 +46,9 @@ use crate::words::Vertex;
 /// A built-in scene: a scripted scenario that demonstrates a protocol.
 #[derive(Debug, Clone, Copy)]
 pub struct Scene {
-    /// The section of the course that the scene belongs to.
+    /// The topic under which `synod sim show` lists this scenario, such as "Paxos" or "mining".
     pub subject: &'static str,
-    /// The scene's name on the command line.
+    /// The name that selects this scenario in `synod sim show NAME`.
     pub name: &'static str,
     /// The source text of the scene's script.
     pub script: &'static str,
@@ -64,7 +64,7 @@ macro_rules! scenes {
     };
 }
 
-/// All built-in scenes (scripted scenarios), in the order of the course.
+/// All built-in scenes (scripted protocol scenarios), in the order in which `docs/course.md` teaches them.
 pub const SCENES: &[Scene] = scenes! {
     "one machine": "lock", "cas", "versions";
     "models": "flp", "late-message", "too-few";
@@ -87,9 +87,11 @@ impl Scene {
 trait Stage {
     /// Returns the names of all participants that send or receive messages.
     fn cast(&self) -> Vec<String>;
-    /// Executes a script line. Returns true if the line must be executed again as a further step.
+    /// Executes one line of the scenario's script. Some lines, such as `run`, take several steps; the method
+    /// returns true if it must be called again with the same line.
     fn perform(&mut self, line: &Line, log: &mut Log) -> Result<bool, String>;
-    /// Returns examples of script lines that are valid next.
+    /// Returns examples of script lines that are valid in the current state, to suggest after an invalid
+    /// line.
     fn possible(&self) -> Vec<String>;
     fn states(&self) -> Vec<State>;
     fn graph(&self) -> Vec<Vertex> {
@@ -116,9 +118,9 @@ const PROTOCOLS: [(&str, usize, Open); 13] = [
     ("synchronous", 3, |count, _| rounds::Rounds::open(count)),
 ];
 
-/// The maximum number of members in a scene. More would not fit into a diagram.
+/// The maximum number of validators in a scripted scenario. More would not fit into its sequence diagram.
 const MEMBERS: usize = 7;
-/// The maximum number of steps in a scene. `EVENTS` limits the total number of events in those steps.
+/// The maximum number of steps in a scripted scenario. A step is a group of events that are shown together.
 const STEPS: usize = 500;
 const EVENTS: usize = 50_000;
 
@@ -140,12 +142,14 @@ pub fn play(name: &str, script: &str, all: bool) -> (Story, Option<Refusal>) {
     (play.end(), refusal)
 }
 
-/// A script that is being played.
+/// The state of the interpreter that executes a scenario's script: the running protocol, and the events
+/// recorded so far.
 struct Play {
     story: Story,
     stage: Option<Box<dyn Stage>>,
     log: Log,
-    /// The text of the script's `say` lines, which is attached to the next step.
+    /// The commentary from the script's latest `say` lines, which will be shown with the scenario's next
+    /// step.
     note: Vec<String>,
     steps: usize,
     events: usize,
@@ -194,7 +198,8 @@ impl Play {
         self.end_step(line)
     }
 
-    /// Records the events since the last step as a new step. A script line without events adds no step.
+    /// Groups the newly logged events into one step of the scenario's output, together with each
+    /// participant's current state. A script line that caused no events adds no step.
     fn end_step(&mut self, line: &Line) -> Result<(), String> {
         let (Some(stage), Some(act)) = (&self.stage, self.story.acts.last_mut()) else { return Ok(()) };
         let events = self.log.take();

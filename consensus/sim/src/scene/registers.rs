@@ -35,7 +35,8 @@ pub(super) struct Registers {
     processes: Vec<Process>,
 }
 
-/// A memory wrapper that records the last operation, for the narration.
+/// A shared-memory wrapper that records the last operation and its result, so that they can be shown to the
+/// reader.
 struct Watched<'a> {
     step: Step<'a>,
     last: Option<(usize, Operation, u64)>,

@@ -27,8 +27,8 @@ pub(super) struct Rounds {
     wishes: BTreeSet<String>,
 }
 
-/// Returns the script line that is needed to cause this message, or `None` for an honest message that arrives
-/// on time.
+/// Returns the `lie` or `delay` line that a script must contain for this message to be sent as given. Returns
+/// `None` for an honest message that arrives on time, which needs no script line.
 fn wish(sent: &Sent) -> Option<String> {
     let Sent { from: Name(from), to: Name(to), message, is_late } = sent;
     if *is_late {
@@ -64,7 +64,8 @@ impl Rounds {
         self.round.checked_sub(1).map_or(Phase::Input, |round| ITERATION[round % ITERATION.len()])
     }
 
-    /// Returns all possible executions of the next round.
+    /// Returns every possible outcome of the next round, over all Byzantine messages and delays. Each outcome
+    /// is the resulting network state and the messages sent.
     fn ways(&self) -> Vec<(Network, Vec<Sent>)> {
         let (Some(network), mut ways) = (&self.network, Vec::new()) else { return Vec::new() };
         Choices::every(10_000, |choices| {

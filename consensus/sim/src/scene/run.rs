@@ -6,10 +6,11 @@ use super::teller;
 use crate::report::Report;
 use crate::words::is_housekeeping;
 
-/// The maximum number of trace lines that are included in the narration.
+/// The maximum number of lines of a simulation's trace that are shown in a sequence diagram or in the HTML
+/// player.
 const LINES: usize = 1_000;
 
-/// One line of a trace.
+/// A parsed line of the simulator's event trace.
 struct Entry<'a> {
     number: usize,
     time: &'a str,
@@ -75,9 +76,9 @@ impl Entry<'_> {
 }
 
 impl Story {
-    /// Builds the narration of a traced simulation run. For a long run, it covers only the beginning, or the
-    /// events that led to the violation. If `all` is true, housekeeping messages such as heartbeats are
-    /// included.
+    /// Converts a simulation's trace into steps that can be drawn or replayed. For a long simulation, only
+    /// the beginning is kept or, if an invariant was violated, the events just before the violation. If `all`
+    /// is true, background messages such as heartbeats are included.
     pub fn of_run(report: &Report, all: bool) -> Self {
         let entries: Vec<Entry<'_>> =
             report.trace.iter().zip(1..).map(|(line, number)| read(line, number)).collect();

@@ -18,12 +18,12 @@ pub struct Refusal {
     pub possible: Vec<String>,
 }
 
-/// A parsed line of a scene script.
+/// A parsed line of a scenario script: a command (verb), such as `deliver`, and its arguments.
 #[derive(Debug)]
 pub(super) struct Line {
     pub(super) number: usize,
     pub(super) verb: String,
-    /// The text after the verb, as written.
+    /// The rest of the script line after its first word (the command), exactly as written.
     pub(super) text: String,
     lowered: String,
 }
@@ -42,7 +42,7 @@ pub(super) fn lines(script: &str) -> Vec<Line> {
 }
 
 impl Line {
-    /// Returns the words after the verb, in lower case.
+    /// Returns the script line's arguments (all words after the command), in lower case.
     pub(super) fn words(&self) -> Vec<&str> {
         words(&self.lowered)
     }
@@ -66,7 +66,8 @@ impl Line {
         (first, parts)
     }
 
-    /// Parses a line such as `submit A to 0 1` into the payload's letter and the members.
+    /// Parses a script line such as `submit A to 0 1`. Returns the letter that names the submitted value, and
+    /// the indexes of the participants that receive it.
     pub(super) fn submitted(&self, count: usize) -> Result<(u8, Vec<usize>), String> {
         let (name, [to]) = self.parts(["to"]);
         Ok((letter(&name)?, members(&to.unwrap_or_default(), count)?))
@@ -82,7 +83,8 @@ fn words(text: &str) -> Vec<&str> {
     words.filter(|word| !word.is_empty() && *word != "and").collect()
 }
 
-/// True if the message's name is the first `wanted` word, and its text contains all the other `wanted` words.
+/// True if a message matches a filter from a script line. The first word of `wanted` must be the message's
+/// type, and all further words must occur in the message's text.
 pub(super) fn fits(message: &str, wanted: &[&str]) -> bool {
     let message = message.to_lowercase();
     let has = words(&message);
@@ -115,7 +117,7 @@ pub(super) fn member(words: &[&str], count: usize) -> Result<usize, String> {
     }
 }
 
-/// Parses a payload's one-letter name, and returns it in upper case.
+/// Parses the single letter by which a script names a proposed value, and returns it in upper case.
 pub(super) fn letter(words: &[&str]) -> Result<u8, String> {
     match words.concat().as_bytes() {
         [letter] if letter.is_ascii_alphabetic() => Ok(letter.to_ascii_uppercase()),

@@ -7,25 +7,30 @@ use serde::Serialize;
 
 use crate::words::Vertex;
 
-/// The step-by-step record of a scripted scene or a simulation run.
+/// The step-by-step record of a scripted protocol scenario or a simulation, from which the text output and
+/// the diagrams are rendered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Story {
-    /// The name of the scene, or of its script file.
+    /// The name of the built-in scenario, or of the script file, that produced this record.
     pub name: String,
     /// The title shown to the reader.
     pub title: String,
-    /// The section of the course, if this record is shown among the course's scenes.
+    /// The topic, such as "Paxos", under which the HTML player lists this scenario. Set only when all
+    /// built-in scenarios are shown together.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subject: Option<&'static str>,
-    /// The acts (sections) of the scene, one for each `protocol` line of the script.
+    /// The sections of the scenario. Each `protocol` line of the script starts a new section, with fresh
+    /// participants.
     pub acts: Vec<Act>,
-    /// The author's summary of what the scene demonstrates. It is accurate only if `unmet` is empty.
+    /// The script author's summary of what the scenario demonstrates. It is accurate only if all of the
+    /// script's `expect` assertions held, that is, if `unmet` is empty.
     pub shows: String,
-    /// The `expect` lines that did not come true, with what happened instead.
+    /// The script's `expect` assertions that failed, each with what happened instead.
     pub unmet: Vec<String>,
 }
 
-/// A section of a scene, in which one set of members runs one protocol from its initial state.
+/// A section of a scripted scenario, in which one set of participants runs one protocol from its initial
+/// state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Act {
     /// The name of the protocol that the members run.
@@ -43,9 +48,9 @@ pub struct Act {
 pub struct Step {
     /// The number of the script line or trace line that caused this step.
     pub line: usize,
-    /// The author's commentary, which is shown before the step.
+    /// Commentary to show before this step, such as the text of the script's `say` lines.
     pub note: String,
-    /// The narration of the step's events.
+    /// The step's events, described in English sentences for the reader.
     pub told: Vec<Paragraph>,
     /// The step's events, in order.
     pub events: Vec<Event>,
@@ -56,7 +61,7 @@ pub struct Step {
     pub graph: Vec<Vertex>,
 }
 
-/// A paragraph of narration, which describes an event and its effects.
+/// A paragraph of a scenario's text output, which describes a protocol event and its effects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Paragraph {
     /// The opening sentence, such as `Member 1 gets PREPARE(ballot 1.0) from 0`.
@@ -72,8 +77,8 @@ pub struct Event {
     pub kind: Kind,
     /// The member at which the event happens. For a lost or delayed message, this is the sender.
     pub member: usize,
-    /// The description of the message or journal record. For other events, a clause with the member as its
-    /// subject.
+    /// The text shown for the event. It describes the message or the record written to disk, if there is one.
+    /// Otherwise it is a phrase that follows the participant's name, such as "crashes".
     pub text: String,
     /// For a message event, the member at the other end.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -124,7 +129,7 @@ pub struct State {
     pub decided: Option<Vec<String>>,
 }
 
-/// Collects the events of a step.
+/// Collects the events, such as messages and decisions, of the current step of a scripted scenario.
 pub(super) struct Log {
     all: bool,
     events: Vec<Event>,
@@ -178,8 +183,9 @@ impl Log {
         self.mark(Kind::Receive, &ticket);
     }
 
-    /// Inserts the receipt of a hidden housekeeping message, if the events from index `first` onwards would
-    /// otherwise have no visible cause.
+    /// Adds the receipt of a normally hidden message, such as a heartbeat, to the event log. The receipt is
+    /// added only if it triggered the events from index `first` onwards, and the reader would otherwise see
+    /// no cause for them.
     pub(super) fn reveal(&mut self, first: usize, from: usize, to: usize, text: String) {
         let (before, effects) = self.events.split_at(first);
         let has_cause = |event: &Event| event.member == to && matches!(event.kind, Kind::Act | Kind::Receive);
@@ -190,7 +196,8 @@ impl Log {
         }
     }
 
-    /// Records a shared-memory operation. `memory` is the index of the memory among the participants.
+    /// Records that a process performed a shared-memory operation. Diagrams show the memory as an extra
+    /// participant, whose index is `memory`.
     pub(super) fn operate(&mut self, member: usize, memory: usize, text: String) {
         self.events.push(Event {
             kind: Kind::Operate,

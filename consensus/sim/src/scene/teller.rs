@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use super::story::{Act, Event, Kind, Paragraph};
 use crate::words::list;
 
-/// Events of one member that differ only in their peer.
+/// One phrase of the text output, which merges a validator's events that differ only in the peer, as in
+/// "sends PREPARE to 1 and 2".
 struct Clause<'a> {
     event: &'a Event,
     peers: Vec<usize>,
 }
 
-/// Members that perform the same actions, and therefore share a paragraph.
+/// Validators that perform the same actions in one step of a scenario. The text output describes them
+/// together, in one paragraph.
 struct Group<'a> {
     members: Vec<usize>,
     clauses: Vec<Clause<'a>>,
@@ -84,15 +86,16 @@ fn by_member<'a>(events: &[&'a Event], in_order: bool) -> Vec<Group<'a>> {
 }
 
 impl Group<'_> {
-    /// Moves the received messages ahead of the actions that they caused.
+    /// Reorders the phrases of this paragraph so that received messages are mentioned before the actions that
+    /// they caused.
     fn put_causes_first(&mut self) {
         if self.clauses[0].event.kind == Kind::Receive {
             self.clauses.sort_by_key(|clause| clause.event.kind != Kind::Receive);
         }
     }
 
-    /// True if the member in `other` performs the same actions as this group, with the same peers apart from
-    /// itself.
+    /// True if the validator in `other` can be described in the same paragraph as this group. It must perform
+    /// the same actions towards the same peers, except that no validator counts as its own peer.
     fn is_like(&self, other: &Self) -> bool {
         let is_same = |(ours, theirs): (&Clause<'_>, &Clause<'_>)| {
             let with = |peers: &[usize], member: usize| {
@@ -109,8 +112,9 @@ impl Group<'_> {
             && self.clauses.iter().zip(&other.clauses).all(is_same)
     }
 
-    /// Renders the group as a paragraph. An explanation appears only in its own member's paragraph, because
-    /// another member may do the same thing for a different reason.
+    /// Describes the actions of this group of validators in one paragraph. A "because" explanation is
+    /// included only if it belongs to one of these validators, since another validator may do the same thing
+    /// for a different reason.
     fn paragraph(&self, cast: &[String], reasons: &mut Vec<&Event>) -> Paragraph {
         let mut lines = Vec::new();
         for clause in &self.clauses {

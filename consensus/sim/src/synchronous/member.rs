@@ -26,7 +26,8 @@ pub enum Phase {
 /// The current round, which is the same for all members because they run in lock-step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Round {
-    /// The iteration number, starting at 1. The input round has iteration 0.
+    /// The number of the current iteration, starting at 1. An iteration is one leader's attempt to decide,
+    /// and takes four rounds. The initial round, in which members broadcast their inputs, has iteration 0.
     pub iteration: u32,
     /// The iteration's leader; `None` before the first iteration.
     pub leader: Option<Name>,
@@ -92,8 +93,8 @@ impl Member {
         self.input
     }
 
-    /// Returns the message that this member sends at the start of a round. After deciding, the member sends
-    /// the proof once and then stays silent.
+    /// Returns the message that this member sends at the start of a round. After deciding, the member
+    /// broadcasts the signatures that prove its decision once, and then stays silent.
     pub fn speak(&mut self, round: Round) -> Option<(To, Message)> {
         if let Some(decision) = self.decided {
             let is_news = !std::mem::replace(&mut self.has_told, true);

@@ -27,7 +27,7 @@ pub struct Signed<T> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Quorum<T>(T);
 
-/// A vote for a value. In iteration 0, the member's own input.
+/// A vote for a value. A vote in iteration 0, before the first leader, announces the voter's own input value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Vote {
     /// The iteration in which the vote was cast. A certificate from a higher iteration is newer.
@@ -39,7 +39,7 @@ pub struct Vote {
 /// A leader's proposal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Proposal {
-    /// The leader's iteration.
+    /// The iteration (the leader's term) in which this proposal is made.
     pub iteration: u32,
     /// The proposed value.
     pub value: Value,
@@ -54,9 +54,11 @@ pub struct Notice(pub Value);
 /// A message of the synchronous agreement protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Message {
-    /// A member's input, as a vote in iteration 0.
+    /// Announces the sender's input value before the first leader is chosen. The value is encoded as a vote
+    /// in iteration 0.
     Input(Signed<Vote>),
-    /// The newest certificate that a member knows, for the leader.
+    /// Tells the new leader the most recent certificate (quorum of votes for one value) that the sender
+    /// knows.
     Status(Quorum<Vote>),
     /// The leader's proposal.
     Propose(Signed<Proposal>),

@@ -18,12 +18,13 @@ pub struct Network {
     liars: Vec<Key>,
     iteration: u32,
     leader: Option<Name>,
-    /// The newest honest vote for each value. Together with the Byzantine members' votes, it forms a
-    /// certificate.
+    /// For each value, the newest vote that an honest member has cast for it. The f Byzantine members can add
+    /// their own votes to it to form a certificate of f + 1 votes.
     votes: BTreeMap<Value, Signed<Vote>>,
     /// An honest leader's proposal in this iteration.
     proposal: Option<Signed<Proposal>>,
-    /// The phase in which one message may still be delayed beyond the bound Δ.
+    /// The protocol phase in which the adversary may delay one message beyond the assumed maximum network
+    /// delay. `None` if no delay is allowed, or if it has already been used.
     late: Option<Phase>,
 }
 

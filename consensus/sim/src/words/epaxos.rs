@@ -13,7 +13,8 @@ fn instance(id: Id) -> String {
     format!("{}.{}", id.at.member, id.at.number)
 }
 
-/// Returns the name of each member's highest instance that the vector covers.
+/// Formats an EPaxos dependency vector, which holds the highest instance number for each replica, as names of
+/// the form `replica.number`. Zero entries are omitted.
 fn covered(vector: &Vector) -> Vec<String> {
     let rows = vector.iter().filter(|(_, number)| *number > 0);
     rows.map(|(member, number)| format!("{member}.{number}")).collect()
@@ -40,8 +41,9 @@ fn phase(phase: Phase) -> &'static str {
     }
 }
 
-/// Describes a message about an instance. All messages about seals (instances that select the next blocks)
-/// are shown under the single name SEAL.
+/// Builds the readable description of a message about an EPaxos instance. Some instances, called seals, only
+/// decide which commands go into the next blocks. All their messages are named SEAL, so that they can be
+/// hidden together.
 fn about(name: &'static str, id: Id, detail: &str, why: &'static str) -> Words {
     let detail = format!("instance {}, {detail}", instance(id));
     match id.kind {

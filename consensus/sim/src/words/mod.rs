@@ -78,7 +78,8 @@ impl fmt::Display for Words {
     }
 }
 
-/// A readable description of a journal record. A later record with the same subject replaces it.
+/// A readable description of a record that a replica writes to disk, as a subject and a value. In the
+/// replica's displayed state, a later record with the same subject replaces it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fact {
     /// What the record is about, such as `accepted in slot 1`.
@@ -96,13 +97,16 @@ pub struct Vertex {
     pub id: String,
     /// The text shown for the vertex: an instance's command, or a block's name and payments.
     pub label: String,
-    /// The instance's number, or the block's height.
+    /// The vertex's column in the diagram: the EPaxos instance's number, or the mined block's height.
     pub column: u64,
-    /// The instance's coordinator, or the block's branch.
+    /// The vertex's row in the diagram: the index of the replica that owns the EPaxos instance, or of the
+    /// chain branch that contains the mined block.
     pub row: u64,
-    /// The IDs of an instance's dependencies, or of a block's parent.
+    /// The IDs of the vertices that this vertex has edges to: an EPaxos instance's dependencies, or a mined
+    /// block's parent.
     pub after: Vec<String>,
-    /// True if the instance is committed, or the block is on some miner's best chain.
+    /// True if the vertex is a committed EPaxos instance, or a mined block that is on some miner's best
+    /// chain.
     pub is_firm: bool,
 }
 
@@ -118,7 +122,8 @@ pub trait Written {
     fn fact(&self, names: &mut Names) -> Option<Fact>;
 }
 
-/// The short names of a run's payloads and blocks.
+/// Short display names that replace hashes in a simulation's output, such as `A` for a proposed value and
+/// `2a` for a mined block.
 #[derive(Debug, Default)]
 pub struct Names {
     known: BTreeMap<B256, String>,
@@ -130,15 +135,15 @@ impl Names {
         self.known.insert(digest, name);
     }
 
-    /// Returns a payload's short name, assigning the next letter to a new payload. The empty payload is named
-    /// "no-op".
+    /// Returns the short display name of the proposed value with this digest. A new value gets the next
+    /// unused letter, and an empty proposal is named "no-op".
     pub(crate) fn payload(&mut self, digest: impl Into<Option<B256>>) -> String {
         let Some(digest) = digest.into() else { return "no-op".to_owned() };
         let next = self.known.len();
         self.known.entry(digest).or_insert_with(|| letters(next)).clone()
     }
 
-    /// Returns the short name of the payload with these bytes.
+    /// Returns the short display name, such as `A`, of the proposed value with these bytes.
     pub(crate) fn body(&mut self, bytes: &alloy_primitives::Bytes) -> String {
         self.payload(Payload::new(bytes.clone()).ok().map(|payload| payload.digest()))
     }
@@ -224,7 +229,8 @@ fn sync_status(executed: Slot, certified: Slot) -> Words {
     Words::new("STANDING", format!("executed {executed}, certified {certified}"))
 }
 
-/// Describes an event of a committee member, as a clause with the member as its subject.
+/// Describes a validator's consensus event in a phrase that can follow the validator's name, such as "knows
+/// that block 3 is final".
 pub(crate) fn committee_event(event: &Event, names: &mut Names) -> String {
     match event {
         Event::Certified(certificate) => {

@@ -39,7 +39,7 @@ impl Written for Record {
     }
 }
 
-/// Describes an event of a miner, as a clause with the miner as its subject.
+/// Describes a miner's event in a phrase that can follow the miner's name, such as "undoes 2 blocks".
 pub(crate) fn mining_event(event: &Event, names: &mut Names) -> String {
     match event {
         Event::Reorganised { fork, depth, .. } => {

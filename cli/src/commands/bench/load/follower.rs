@@ -14,7 +14,7 @@ use crate::failure::{Exit, Failure, Outcome};
 /// The timeout for setting up the subscription.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A settled block, as the subscription reports it.
+/// A notification from the node that a block has become final.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Settled {
     /// The height of the block.
@@ -23,7 +23,8 @@ pub(crate) struct Settled {
     pub(crate) at: Instant,
 }
 
-/// A background subscription to one node's settled blocks. Dropping the value ends the subscription.
+/// A background subscription that records when each block becomes final at one node. Dropping the value ends
+/// the subscription.
 pub(crate) struct Follower {
     settled: Arc<Mutex<Vec<Settled>>>,
     stop: Arc<AtomicBool>,
@@ -31,7 +32,7 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
-    /// Subscribes to the node's settled blocks.
+    /// Subscribes to the node's notifications of final blocks.
     ///
     /// # Errors
     /// Fails if the node does not respond or rejects the subscription.
@@ -52,7 +53,7 @@ impl Follower {
         Ok(Self { settled, stop, thread: Some(thread) })
     }
 
-    /// Returns all settled blocks reported so far, oldest first.
+    /// Returns all blocks that the node has reported as final so far, oldest first.
     pub(crate) fn settled(&self) -> Vec<Settled> {
         self.settled.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -81,7 +82,8 @@ fn subscribe(url: &Url) -> Result<WebSocket, Box<dyn std::error::Error>> {
     Ok(socket)
 }
 
-/// Records events until the connection ends or the follower is dropped.
+/// Records the height and arrival time of each final-block notification, until the connection ends or `stop`
+/// is set.
 fn follow(mut socket: WebSocket, settled: &Mutex<Vec<Settled>>, stop: &AtomicBool) {
     #[derive(Deserialize)]
     struct Message {

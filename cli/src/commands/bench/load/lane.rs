@@ -12,19 +12,21 @@ use super::network::go_on;
 use crate::failure::{Failure, Outcome};
 use crate::output::shown;
 
-/// The maximum number of calls in one JSON-RPC batch (rule RPC-1).
+/// The maximum number of calls in one JSON-RPC batch (see rule RPC-1 in `docs/rules.md`).
 const BATCH: usize = 100;
-/// The delay before a temporarily rejected item is submitted again.
+/// The delay before retrying a submission that the node rejected temporarily, for example because its mempool
+/// was full.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// A transaction or payload that is scheduled for submission.
+/// One scheduled submission of a benchmark: a transaction, or opaque bytes for the consensus protocol to
+/// order.
 #[derive(Debug)]
 pub(crate) struct Item {
-    /// The time at which to submit the item, relative to the start of the load step.
+    /// The time at which this submission is due, measured from the start of the current load level.
     pub(crate) due: Duration,
-    /// The item's index among all items of the load step.
+    /// The index of this submission among all submissions at the current load level.
     pub(crate) number: u32,
-    /// The item's hex encoding, which is the parameter of the RPC call.
+    /// The hex-encoded bytes to submit, which are the parameter of the RPC call.
     pub(crate) hex: Box<[u8]>,
 }
 
@@ -33,9 +35,9 @@ pub(crate) struct Item {
 pub(crate) struct Sent {
     /// The response time of each batch of calls.
     pub(crate) calls: Vec<Duration>,
-    /// How many items the node accepted.
+    /// The number of submissions that the node accepted.
     pub(crate) taken: u32,
-    /// The number of temporary rejections. Each rejected item was submitted again.
+    /// The number of times that the node rejected a submission temporarily. Each such submission was retried.
     pub(crate) put_off: u32,
 }
 

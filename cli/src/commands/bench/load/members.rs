@@ -114,9 +114,10 @@ impl Members {
         self.urls.iter().map(view).collect()
     }
 
-    /// Waits until all running members have reached the same height. Under crash-tolerant protocols, the
-    /// member that confirmed a payload can be ahead of the other members' logs. A timeout is not an error,
-    /// because the final count shows any missing payloads.
+    /// Waits until all running validators have reached the same height, so that their logs can be compared.
+    /// Under crash-tolerant protocols, a request can be acknowledged before the other validators have logged
+    /// it. A timeout is not an error, because the later comparison of the logs reports anything that is
+    /// missing.
     ///
     /// # Errors
     /// Fails if the user presses Ctrl-C.

@@ -19,7 +19,8 @@ use crate::failure::{Failure, Outcome};
 
 /// The initial balance of each sending account, in SYN.
 const FUNDS_SYN: u128 = 10;
-/// The maximum number of pending transactions per funding account.
+/// The maximum number of pending transactions that each dev account may have while it funds the benchmark's
+/// senders.
 const NONCES: u64 = 64;
 /// The timeout for funding the sending accounts.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -16,13 +16,15 @@ use super::lane::{self, Item, Sent};
 use super::network::{Network, go_on};
 use crate::failure::{Failure, Outcome};
 
-/// The timeout for outstanding transactions. It runs from when the last one was due, and again from each
-/// block that includes any.
+/// How long the benchmark waits for transactions that are not final yet. The timeout starts when the last
+/// transaction was scheduled to be sent, and restarts with each block that contains one of the benchmark's
+/// transactions.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval between the probe requests that measure RPC latency under load.
 const BETWEEN_PROBES: Duration = Duration::from_millis(20);
 
-/// The parameters and pre-signed transactions of one load step.
+/// The parameters and pre-signed transactions of one benchmark step, which sends transactions at a fixed rate
+/// for a fixed time.
 pub(crate) struct Step<'a> {
     /// The network under load.
     pub(crate) network: &'a Network,
@@ -39,12 +41,13 @@ pub(crate) struct Step<'a> {
     pub(crate) lanes: Vec<Vec<Item>>,
     /// The transaction ids, indexed by `Item::number`.
     pub(crate) ids: Vec<TransactionId>,
-    /// The index of the first lone payment. Lone payments come last, and their senders take no part in the
-    /// bulk load.
+    /// The index in `ids` of the first probe payment; all later entries are probe payments too. Probe
+    /// payments come from otherwise idle accounts, and measure the latency that an ordinary user sees during
+    /// the load.
     pub(crate) first_lone: u32,
 }
 
-/// The measurements of one load step.
+/// The throughput, latency and CPU use measured while sending transactions at one fixed rate.
 #[derive(Debug, Serialize)]
 pub(crate) struct StepResult {
     /// The number of transactions scheduled per second.
@@ -66,10 +69,11 @@ pub(crate) struct StepResult {
     pub(crate) put_off: u32,
     /// The number of blocks that contain transactions of this load step.
     pub(crate) blocks: u64,
-    /// The time from when a transaction was due until its block was final at the receiving node, in
-    /// microseconds.
+    /// The time from a transaction's scheduled submission until its block was final at the node that received
+    /// it, in microseconds.
     pub(crate) final_after: Micros,
-    /// The time to finality of lone payments, whose senders take no part in the bulk load, in microseconds.
+    /// The time to finality of the probe payments, in microseconds. Probe payments come from otherwise idle
+    /// accounts, and show the latency that an ordinary user sees during the load.
     pub(crate) lone_after: Micros,
     /// The latency of a request that submits up to 100 transactions, in microseconds.
     pub(crate) submit_call: Micros,
@@ -150,7 +154,7 @@ struct Counted {
 }
 
 impl Step<'_> {
-    /// Runs the load step and returns its measurements.
+    /// Submits the transactions at the configured rate, and returns the measured throughput and latency.
     ///
     /// # Errors
     /// Fails if a node does not respond, or rejects a transaction permanently.
@@ -315,7 +319,7 @@ pub(crate) fn tip(connection: &mut Connection) -> Outcome<u64> {
     Ok(status["head"]["height"].as_u64().unwrap_or_default())
 }
 
-/// Measures how long a small call takes during the load.
+/// Measures RPC latency under load, by sending an account query at regular intervals between `from` and `to`.
 fn probe(connection: &mut Connection, from: Instant, to: Instant) -> Outcome<Vec<Duration>> {
     sleep_until(from)?;
     let mut times = Vec::new();

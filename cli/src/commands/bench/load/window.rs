@@ -26,7 +26,9 @@ pub(crate) struct Timed {
     pub(crate) settled: Option<Instant>,
 }
 
-/// Makes the unused accounts `payers` pay each other until `end`, and waits for their last transfers.
+/// Sends transfers between the accounts in `payers` until `end`, with one transfer in flight per account, and
+/// returns the timing of each transfer. Waits for the last transfers to become final. The accounts must start
+/// at nonce 0.
 ///
 /// # Errors
 /// Fails if the node does not respond, or rejects a transfer permanently.

@@ -15,7 +15,7 @@ use crate::commands::bench::load::members::Members;
 use crate::commands::bench::load::step::sleep_until;
 use crate::failure::{Failure, Outcome};
 
-/// The number of connections, with one payload each in flight.
+/// The number of client connections during the failover test. Each has one request in flight.
 const LANES: u32 = 16;
 /// The duration of the load before the leader is killed.
 const BEFORE: Duration = Duration::from_secs(1);
@@ -24,8 +24,8 @@ const AFTER: Duration = Duration::from_secs(5);
 /// The measurements of a leader failover.
 #[derive(Serialize)]
 pub(super) struct Gap {
-    /// The longest interval between two responses, starting from the last response before the leader was
-    /// killed.
+    /// How long the network stalled after the leader was killed, in milliseconds. It is measured as the
+    /// longest interval between two successive responses.
     gap_ms: f64,
     sent: u64,
     /// The number of payloads that were acknowledged but are not in the logs of a quorum.

@@ -64,7 +64,8 @@ fn escaped(text: &str) -> String {
     text.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }
 
-/// Groups a step's events into rows: first the script's actions, then the messages, and then their effects.
+/// Groups the events of one simulation step into rows of the sequence diagram. Scripted actions such as
+/// crashes come first, then messages, and then their effects, such as disk writes.
 fn rows(step: &Step) -> Vec<Row<'_>> {
     let mut rows: Vec<Row<'_>> = Vec::new();
     for event in step.events.iter().filter(|event| !matches!(event.kind, Kind::Send | Kind::Know)) {

@@ -29,7 +29,8 @@ impl Pictures {
         self.svg.is_some() || self.html.is_some()
     }
 
-    /// Rejects drawing flags that cannot take effect. `is_one_run` is true if the command shows a single run.
+    /// Rejects `--svg` and `--html` unless the command runs a single simulation (`is_one_run`). Also rejects
+    /// `--all` without one of those two flags.
     pub(in crate::commands::sim) fn check(&self, is_one_run: bool) -> Outcome<()> {
         if self.are_wanted() && !is_one_run {
             return Err(Failure::usage("seed", "--svg and --html draw one run: give --seed N"));
@@ -58,8 +59,8 @@ impl Pictures {
         if self.are_wanted() { self.draw(&[Story::of_run(report, self.all)], context) } else { Ok(()) }
     }
 
-    /// Writes the requested files. The HTML page contains all of `stories`, and the SVG diagram only the
-    /// first.
+    /// Writes the files that `--html` and `--svg` request. Each of `stories` is the recorded events of one
+    /// simulation. The HTML page contains all of them, and the SVG diagram only the first.
     pub(super) fn draw(&self, stories: &[Story], context: &Context) -> Outcome<()> {
         if self.svg.is_some() && self.svg == self.html {
             return Err(Failure::usage("file", "--svg and --html need two files"));
@@ -74,8 +75,8 @@ impl Pictures {
     }
 }
 
-/// Builds the HTML player page. The stories are substituted last, so that their text cannot be mistaken for a
-/// placeholder.
+/// Builds the HTML page that replays the recorded simulations in `stories`. Their data is inserted into the
+/// page template last, so that its text cannot be mistaken for a template placeholder.
 fn page(stories: &[Story]) -> String {
     let stories = serde_json::to_string(stories).expect("stories serialize").replace('<', "\\u003c");
     include_str!("player.html")

@@ -149,7 +149,8 @@ struct Drill {
     does: &'static str,
     #[serde(flatten)]
     paid: Paid,
-    /// The catch-up time of the node that was stopped during the attack, if there was one.
+    /// The time, in milliseconds, that an honest node needed to catch up after being stopped during the
+    /// attack. `None` if the attack stopped no node.
     #[serde(skip_serializing_if = "Option::is_none")]
     caught_up_ms: Option<u64>,
     #[serde(flatten)]

@@ -111,7 +111,8 @@ impl AttackCommand {
     }
 }
 
-/// Warns about each member that cannot vote because it was Byzantine in an earlier attack.
+/// Warns about each validator that lost its right to vote by running an earlier `synod testnet attack`, and
+/// has not rejoined.
 pub(super) fn remind(testnet: &Testnet, context: &Context) {
     let nodes = testnet.endpoints().map(|endpoints| endpoints.nodes).unwrap_or_default();
     for Endpoint { name, .. } in nodes.iter().filter(|node| has_lied(&node.folder)) {
@@ -122,8 +123,8 @@ pub(super) fn remind(testnet: &Testnet, context: &Context) {
     }
 }
 
-/// Restarts a node as a Byzantine member. If the node cannot vote, restarts it again as an honest node and
-/// fails.
+/// Restarts a node so that it runs the attack `kind`. An attacker must be a voting validator; otherwise this
+/// function restarts the node in honest mode and returns an error.
 fn begin(testnet: &Testnet, liar: &Endpoint, kind: Attack) -> Outcome<()> {
     testnet.attack(&liar.name, kind).map_err(failure)?;
     let votes = client(liar)?.status().map(|status| is_voting(&status.facts));
@@ -162,7 +163,8 @@ struct Lied {
     /// The honest members' observations, available once the attack has ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     seen: Option<Seen>,
-    /// The reason why the node had no opportunity to misbehave, if it had none.
+    /// Why the attacking node could not carry out its attack, for example because it was not the leader.
+    /// `None` if it may have had an opportunity.
     #[serde(skip_serializing_if = "Option::is_none")]
     no_chance: Option<&'static str>,
 }

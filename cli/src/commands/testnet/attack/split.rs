@@ -23,10 +23,11 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 
-/// Takes a snapshot of the network, forks its chain, and leaves all nodes stopped.
+/// Saves a snapshot of the test network, makes Byzantine validators finalise two conflicting blocks, and
+/// leaves all nodes stopped.
 ///
 /// # Errors
-/// Fails unless `force` is set and all members are running and voting.
+/// Fails unless `force` is set and all validators are running and voting.
 pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<()> {
     let committee = guard::check(testnet, &testnet.find("0").map_err(failure)?, true)?;
     let members = committee.members.iter().map(|member| voter(testnet, &member.name));
@@ -105,13 +106,13 @@ fn save(testnet: &Testnet, context: &Context) -> Outcome<(String, u64)> {
 struct Split {
     height: Height,
     blocks: [Final; 2],
-    /// The members that signed the certificates of both blocks.
+    /// The Byzantine validators, which signed the finality certificates of both conflicting blocks.
     liars: Vec<String>,
     /// The name of the snapshot taken before the attack.
     snapshot: String,
 }
 
-/// A block that is final at an honest node.
+/// One of the two conflicting blocks, with the honest node at which it is final and its certificate.
 #[derive(Serialize)]
 struct Final {
     node: String,

@@ -24,14 +24,16 @@ const INVALID: &str = "synod_network_demerits_total{reason=\"invalid\"} ";
 /// The text that a node logs when two peers identify themselves as the same member.
 const TWINS: &str = "TWO PEERS CLAIM TO BE ONE MEMBER";
 
-/// An observer of the honest members, with their state from before the attack as a baseline.
+/// Measures how the honest validators react to an attack, by comparing their status, metrics and logs with a
+/// baseline from before the attack.
 pub(super) struct Witness {
     liar: String,
     others: Vec<Endpoint>,
     before: Glance,
 }
 
-/// The combined observations of several nodes at one moment. Nodes that do not respond contribute nothing.
+/// A sample of the honest nodes' status, metrics and logs at one moment, combined over all nodes that
+/// respond.
 #[derive(Default)]
 struct Glance {
     /// A description of the misbehaviour that each piece of evidence proves, by evidence id.
@@ -46,7 +48,8 @@ struct Glance {
     height: u64,
     /// True if any node has a pending transaction.
     has_waiting: bool,
-    /// True if the Byzantine member may currently be a proposer.
+    /// True if the attacking validator may currently be able to propose blocks: it is the leader, the leader
+    /// is unknown, or the protocol lets every validator propose.
     liar_leads: bool,
 }
 
@@ -71,7 +74,8 @@ pub(super) struct Seen {
 }
 
 impl Witness {
-    /// Records the honest members' current state as the baseline.
+    /// Records the honest validators' status and metrics before an attack, as a baseline for later
+    /// comparison.
     ///
     /// # Errors
     /// Fails if there is no test network.
@@ -141,7 +145,8 @@ impl Glance {
     }
 }
 
-/// Returns true unless the member at `index` is known to have a name other than `name`.
+/// Returns true if the validator at `index` is called `name`. Also returns true if the validator's name
+/// cannot be looked up.
 fn is_member(client: &Node, index: u64, name: &str) -> bool {
     let members = client.validators().map(|view| view.members).unwrap_or_default();
     members.iter().find(|member| u64::from(member.index) == index).is_none_or(|member| member.name == name)

@@ -89,9 +89,9 @@ impl Fault {
         Ok(())
     }
 
-    /// Returns the kinds of fault that this fault replaces. A permanent partition, or a permanent delay of
-    /// all links, redefines the behaviour of every link. A timed fault replaces nothing, so earlier faults
-    /// still apply after it ends.
+    /// Returns the kinds of active network fault that end when this fault is injected. A partition without a
+    /// time limit ends cuts and delays, and a delay of all links without a time limit ends partitions and
+    /// cuts. A fault with a time limit ends nothing, so earlier faults still apply after it expires.
     fn replaced(&self) -> &'static [&'static str] {
         match self {
             Self::Partition(Partition { lasting: Lasting { time: None }, .. }) => &["cut", "delay"],
@@ -104,7 +104,7 @@ impl Fault {
         }
     }
 
-    /// Converts the arguments into a command for the fault proxy.
+    /// Converts the command-line arguments into a request to the proxy process that injects the faults.
     fn order(self, places: &Places, endpoints: &[Endpoint], has_committee: bool) -> Outcome<Order> {
         let links = |name, effect, wanted: Where, lasting| -> Outcome<Order> {
             Ok(begin(name, effect, places.links(&wanted.places)?, Vec::new(), lasting))
@@ -164,8 +164,9 @@ impl Fault {
     }
 }
 
-/// Runs `step`, which may stop the fault proxy, and warns about each fault that ended as a result. Returns
-/// the step's result and the names of those faults.
+/// Runs the operation `step`, and warns about each injected fault that ended during it. Faults end if the
+/// operation stops the proxy process that applies them. Returns the operation's result and the names of those
+/// faults.
 pub(super) fn name_ended<T>(
     testnet: &Testnet,
     context: &Context,

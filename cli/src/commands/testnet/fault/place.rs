@@ -58,7 +58,8 @@ impl Places {
         self.proxied(known, one.max(other))
     }
 
-    /// Fails if `links` is empty, which means that `node` is not connected through the fault proxy.
+    /// Returns `links`, or fails if the list is empty. An empty list means that the connections of `node`
+    /// bypass the fault-injection proxy, so they cannot be disrupted.
     fn proxied(&self, links: Vec<(usize, usize)>, node: usize) -> Outcome<Vec<(usize, usize)>> {
         if links.is_empty() {
             return Err(wrong(format!("node{node} joined later, so its links do not go through the proxy")));

@@ -11,7 +11,7 @@ use super::place::Places;
 /// The active faults, printed as text or as JSON.
 #[derive(Debug, Serialize)]
 pub(super) struct Shown {
-    /// The links that are cut, held or delayed: (from, to, rule).
+    /// The directed network links that are cut, stalled or delayed, as `(from node, to node, effect)`.
     rules: Vec<(usize, usize, Rule)>,
     faults: Vec<Fault>,
     #[serde(skip)]

@@ -23,8 +23,9 @@ pub(super) fn kilobits(text: &str) -> Result<u64, &'static str> {
     bits.ok_or("write a bandwidth such as 256kbit/s or 2Mbit/s, from 8 kbit/s to 10000 Mbit/s")
 }
 
-/// Parses a quantity into a whole number of the smallest unit. A decimal point requires a unit, because
-/// `1.000` may mean one thousand.
+/// Parses a number with an optional suffix from `units`, and returns it as a whole number of the smallest
+/// unit. A number with a decimal point must have a suffix, because a bare `1.000` means one thousand in some
+/// locales.
 fn number(text: &str, units: &[(&str, f64)], range: RangeInclusive<u64>) -> Option<u64> {
     let text = text.trim().to_lowercase();
     let with_unit = |(unit, factor): &(&str, f64)| {

@@ -21,28 +21,34 @@ use crate::journal::ModelJournal;
 use crate::pow::EPOCH_MS;
 use crate::words::{Fact, Names, Spoken, Vertex, Written, is_housekeeping};
 
-/// The maximum number of inputs in one step, which stops members that respond to each other for ever.
+/// The maximum number of messages and timer events that the replicas may process in one step of a scripted
+/// scenario. The limit stops replicas that keep responding to each other for ever.
 const INPUTS: usize = 20_000;
 
 type MessageOf<H> = <<H as Host>::Ordering as Protocol>::Message;
 
-/// The environment of a scene's replicas, which provides their mempools and ledgers.
+/// The environment in which consensus replicas run during a scripted scenario. It provides their mempools and
+/// ledgers.
 pub(super) trait Host: Sized {
     type Ordering: Protocol<Message: Spoken, Record: Written>;
-    /// The noun for a participant in the narration, such as "member" or "miner".
+    /// The noun by which a scenario's text output refers to a participant, such as "member" or "miner".
     const MEMBER: &'static str;
-    /// True if the narration uses a member's status to explain what the member is waiting for.
+    /// True if a scenario's text output should say what each idle replica is waiting for, as reported in the
+    /// replica's status.
     const TELLS_WAITS: bool = true;
 
     /// Returns the configuration and the block history with which a replica starts.
     fn start(&mut self, at: usize) -> (Config<Self>, <Self::Ordering as Protocol>::History);
-    /// Performs an effect other than sending a message.
+    /// Performs an action that replica `at` has requested, such as appending a block. Requests to send
+    /// messages are handled by the network instead.
     fn carry_out(network: &mut Network<Self>, at: usize, effect: Effect<Self::Ordering>, log: &mut Log);
     /// Executes a script line that does not concern the network, such as `submit`.
     fn perform(network: &mut Network<Self>, line: &Line, log: &mut Log) -> Result<(), String>;
-    /// Returns examples of host-specific script lines that are valid for a running member.
+    /// Returns examples of valid script lines for running replica `at`, to suggest after an invalid line.
+    /// Covers only the commands that this environment executes, such as `submit`.
     fn possible(&self, at: usize) -> Vec<String>;
-    /// Adds the details to a member's displayed state that are not in its journal, such as its chain.
+    /// Completes the displayed state of replica `at` with details that its journal on disk does not contain,
+    /// such as its chain of blocks.
     fn describe(&self, at: usize, state: &mut State);
     fn graph(&self) -> Vec<Vertex> {
         Vec::new()
@@ -70,18 +76,20 @@ struct Member<P: Protocol> {
     facts: Vec<Fact>,
 }
 
-/// A message on its way.
+/// A protocol message that has been sent, but not yet delivered or dropped.
 struct InFlight<M> {
     from: usize,
     to: usize,
     message: M,
     text: String,
-    /// The message's entry in the scene's log, or `None` if the message is not shown.
+    /// The handle with which this message's delivery or loss is recorded in the scenario's event log. `None`
+    /// if the message is hidden from the output.
     ticket: Option<Ticket>,
     is_delayed: bool,
 }
 
-/// Which retransmissions are dropped during a step.
+/// Which retransmitted messages the simulated network drops: all of them, only copies of messages that have
+/// already arrived, or none.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Lost {
     All,
@@ -98,13 +106,15 @@ pub(super) struct Network<H: Host> {
     pub(super) host: H,
     pub(super) names: Names,
     pub(super) now: Time,
-    /// Each member's message history, from which the narration explains the member's actions.
+    /// The messages that each replica has sent and received. The scenario's text output uses them to explain
+    /// why the replica acts as it does.
     pub(super) reasons: Vec<Reasons>,
     members: Vec<Member<H::Ordering>>,
     flights: Vec<InFlight<MessageOf<H>>>,
     work: VecDeque<Work<H::Ordering>>,
     cuts: BTreeSet<(usize, usize)>,
-    /// Every message so far, and whether it has arrived.
+    /// For each protocol message sent so far, keyed by sender, receiver and text: true if it has been
+    /// delivered. Used to recognise retransmissions.
     sent: BTreeMap<(usize, usize, String), bool>,
     /// True if a protocol message other than housekeeping (such as a heartbeat) has been sent in this step.
     has_news: bool,
@@ -306,7 +316,8 @@ impl<H: Host> Network<H> {
     }
 }
 
-/// Whether a member's status says that it leads, in a view or ballot that has begun.
+/// Returns true if the replica reports that it is the leader, and that its view or ballot is established
+/// rather than still being set up.
 fn leads<P: Protocol>(replica: &Replica<P>) -> bool {
     let facts = replica.status().facts;
     let says = |names: [&str; 2], value| facts.iter().any(|(name, is)| names.contains(name) && is == value);

@@ -12,7 +12,8 @@ use crate::words::Words;
 /// The text of the messages that one member has sent and received. The history survives the member's crashes.
 #[derive(Default)]
 pub(in crate::scene) struct Reasons {
-    /// The reason why the member first produced each message, even if nobody received the message.
+    /// Maps the text of each message that this validator has produced to an explanation of why it first did
+    /// so. Includes messages that nobody received.
     made: BTreeMap<String, &'static str>,
     /// Each valid message that the member has received, with its sender.
     received: BTreeSet<(String, usize)>,
@@ -39,8 +40,9 @@ impl Reasons {
         }
     }
 
-    /// Returns the explanation for a decision, for protocols in which none of the deciding member's messages
-    /// explains it.
+    /// Returns the text that explains to a student why this validator could decide log position `slot`. The
+    /// text is empty for protocols in which one of the validator's own messages already carries that
+    /// explanation.
     pub(in crate::scene) fn for_decision(&self, protocol: &str, slot: Slot, members: usize) -> &'static str {
         let slot = format!("slot {slot},");
         let senders = |start: &str| self.senders(start, &slot);

@@ -11,7 +11,8 @@ use crate::scene::script::{self, Line};
 use crate::scene::story::{Kind, Log, State};
 use crate::words::{Vertex, list};
 
-/// How long a `timeout` step waits for something to happen, in seconds.
+/// The maximum simulated time, in seconds, that a script's `timeout` or `repeat` line waits for a validator
+/// to send a message or decide.
 const WAIT_LIMIT: u64 = 30;
 
 impl<H: Host> Network<H> {
@@ -50,7 +51,7 @@ impl<H: Host> Network<H> {
         Ok(())
     }
 
-    /// Adds a note to the narration about what an inactive member is waiting for.
+    /// Adds a line to the scenario's output that says what idle validator `at` is waiting for.
     fn tell_wait(&self, at: usize, log: &mut Log) {
         if let Some(cause) = self.waits_for(at).filter(|_| !self.host.lies(at)) {
             log.note(Kind::Know, at, format!("waits for {cause}"));
@@ -64,7 +65,8 @@ impl<H: Host> Network<H> {
         (is_plain && H::TELLS_WAITS).then_some(cause)
     }
 
-    /// Lets time pass until one of these members sends something, or decides. Timers of the same moment fire together.
+    /// Advances simulated time until one of the given validators sends a protocol message or decides a value.
+    /// Timers that expire at the same instant all fire.
     fn wait(&mut self, members: &[usize], is_timeout: bool, log: &mut Log) -> Result<(), String> {
         for at in members {
             log.note(Kind::Act, *at, if is_timeout { "waits for a timeout" } else { "tries again" });
@@ -235,8 +237,9 @@ impl<H: Host> Stage for Network<H> {
         self.members.iter().enumerate().map(state).collect()
     }
 
-    /// Returns the graph to draw. An EPaxos instance shows its committed dependencies, or otherwise the union
-    /// of the dependencies that members have recorded for it.
+    /// Returns the graph shown with a scenario: the block tree under proof of work, or the dependency graph
+    /// under EPaxos. An uncommitted EPaxos instance shows the union of the dependencies that the validators
+    /// have recorded for it.
     fn graph(&self) -> Vec<Vertex> {
         let mut graph = self.host.graph();
         let facts = self.members.iter().flat_map(|member| &member.facts);

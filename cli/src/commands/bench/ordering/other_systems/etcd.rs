@@ -16,7 +16,8 @@ use crate::failure::Outcome;
 /// The flow-control window: how many bytes may arrive before they are read.
 const WINDOW_BYTES: u32 = 1 << 20;
 
-/// Runs the load on etcd.
+/// Sends writes to etcd until the measurement period ends. `shares` gives the number of writes to keep in
+/// flight on each connection.
 pub(super) fn drive(address: SocketAddr, shares: &[u32], window: Window) -> Outcome<Vec<Written>> {
     let broken = |error: String| failed("etcd", address, error);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

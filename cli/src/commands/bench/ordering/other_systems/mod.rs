@@ -54,7 +54,7 @@ struct OtherSystemStep {
     final_after: Micros,
 }
 
-/// The measurements of one writer.
+/// The latencies and the number of acknowledged writes of one task that writes to etcd or ZooKeeper.
 #[derive(Default)]
 struct Written {
     times: Vec<Duration>,
@@ -201,7 +201,7 @@ pub(super) fn ratios(orderings: &[OrderingResult], beside: &[OtherSystemResult])
     text
 }
 
-/// Returns the constant value that every write stores.
+/// Returns the constant value that the benchmark stores with every write to etcd or ZooKeeper.
 fn value() -> [u8; PAYLOAD] {
     [b'0'; PAYLOAD]
 }

@@ -110,7 +110,8 @@ impl Session {
     }
 }
 
-/// Runs the load on ZooKeeper.
+/// Sends writes to ZooKeeper until the measurement period ends. `shares` gives the number of writes to keep
+/// in flight on each connection.
 pub(super) fn drive(address: SocketAddr, shares: &[u32], window: Window) -> Outcome<Vec<Written>> {
     std::thread::scope(|scope| {
         let lanes: Vec<_> = shares
