@@ -47,7 +47,7 @@ pub enum FileError {
         /// The reason why the file could not be decoded.
         problem: EncodingError,
     },
-    /// The text is malformed.
+    /// The file was decoded as text, but its content could not be parsed.
     #[error("{}: {problem}", path.display())]
     Content {
         /// The path of the file.
@@ -66,7 +66,7 @@ pub enum EncodingError {
     /// The text is truncated or invalid UTF-16.
     #[error("the file looks like UTF-16, but is damaged; save it as UTF-8")]
     Utf16,
-    /// The text uses another encoding, such as Latin-1 or Windows-1252.
+    /// The text is neither UTF-8 nor UTF-16. It may be Latin-1 or Windows-1252, for example.
     #[error("line {line} is not UTF-8; save the file as UTF-8")]
     NotUtf8 {
         /// The 1-based number of the first line that is not valid UTF-8.
@@ -229,8 +229,9 @@ pub fn toml(text: &str) -> Cow<'_, str> {
     })
 }
 
-/// Cleans the text outside strings and comments. `untouched` returns the length of the string or comment that
-/// its argument begins with.
+/// Replaces invisible characters and Unicode spaces with ASCII whitespace, except inside strings and
+/// comments. `untouched` receives the remaining text, and returns the length of the string or comment at its
+/// start, or 0 if there is none.
 fn between(text: &str, untouched: impl Fn(&str) -> usize) -> Cow<'_, str> {
     if text.is_ascii() {
         return Cow::Borrowed(text);
@@ -291,7 +292,7 @@ pub enum HexError {
     /// The number of digits is odd.
     #[error("{0} hex digits are an odd number: one is missing, or there is one too many")]
     Odd(usize),
-    /// There are no digits.
+    /// The input contains no hex digits.
     #[error("there are no hex digits")]
     Empty,
 }

@@ -43,7 +43,8 @@ impl Pool {
     /// Implements [`Self::insert`] for a transaction that is not yet in the mempool.
     ///
     /// If `funded` is true, the sender's current balance must cover the transaction. Transactions from
-    /// reverted blocks skip this check, because the payment that funded them may be included again.
+    /// reverted blocks skip this check: the sender's funds may have come from a transfer that was also
+    /// reverted and will be included again.
     pub(super) fn admit(
         &mut self,
         transaction: VerifiedTransaction,
@@ -140,10 +141,11 @@ impl Pool {
         Ok(Some(existing))
     }
 
-    /// Limits replacements on a network without fees, and returns the sender's new `replaced_until`.
+    /// Checks that a pending transaction may be replaced on a network without fees. Returns the new state of
+    /// the sender's rate limiter (`replaced_until`).
     ///
-    /// On such a network, replacing is free and no price ranks transactions with the same nonce. Replacements
-    /// are therefore rate-limited, and a replaced transaction is never admitted again.
+    /// On such a network, replacing is free, and no fee decides between two transactions with the same nonce.
+    /// Replacements are therefore rate-limited, and a replaced transaction is never admitted again.
     fn check_rate(
         &self,
         transaction: &VerifiedTransaction,

@@ -23,7 +23,9 @@ const USUAL_SENDERS: usize = 4_096;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Rank {
     pub(super) executable: bool,
-    /// The bytes that the sender's queue uses up to this transaction. Used only on networks without fees.
+    /// The total size in bytes of the sender's pending transactions up to this one. On a network without
+    /// fees, a full mempool evicts a transaction of the sender with the largest total. Other networks do not
+    /// use this field.
     pub(super) share: Reverse<usize>,
     pub(super) max_fee: u128,
     pub(super) max_tip: u128,

@@ -3,8 +3,8 @@
 
 use synod_types::UnixMillis;
 
-/// The number of consecutive base fee decreases that are remembered. Each is at most one eighth, so together
-/// they span a factor of up to several thousand.
+/// The maximum number of earlier, higher base fees that the mempool remembers. The fee falls by at most one
+/// eighth per step, so the history can cover a fall by a factor of several thousand.
 const FALLS: usize = 64;
 
 /// The current base fee and its earlier, higher values.

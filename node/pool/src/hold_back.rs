@@ -29,12 +29,13 @@ const MAX_THROTTLED: usize = 65_536;
 /// executed.
 const NEAR_DEADLINE_BLOCKS: u64 = 64;
 
-/// The senders that are limited to one proposed transaction at a time, because they caused an ordered
-/// transaction to be skipped at execution. An entry outlives the sender's queue, which is often empty by
-/// then.
+/// The senders that may have only one transaction in unexecuted proposals at a time. A sender is throttled
+/// when it causes one of its proposed transactions to be skipped at execution, which wastes block space
+/// without paying a fee. The sender stays on this list even if it has no pending transactions left.
 #[derive(Debug, Default)]
 pub(super) struct Throttled {
-    /// The nonce of each throttled sender's skipped transaction.
+    /// For each throttled sender, the nonce of the transaction that was skipped at execution. The throttling
+    /// ends once the account has used that nonce.
     nonces: BTreeMap<Address, u64>,
     oldest_first: VecDeque<Address>,
 }
@@ -57,10 +58,11 @@ impl Throttled {
 }
 
 impl Pool {
-    /// Handles the transactions that execution skipped in the payload with this digest: throttles senders
-    /// that are at fault, and removes transactions that can never become valid.
+    /// Updates the mempool after execution has skipped some transactions of a payload (a proposed batch),
+    /// which `digest` identifies. Throttles the senders that are at fault, and removes transactions that can
+    /// never become valid.
     ///
-    /// `next_nonce` reads the state after the block. Call this method before [`Offers::end`].
+    /// `next_nonce` returns an account's nonce after the block. Call this method before [`Offers::end`].
     pub fn left_out(
         &mut self,
         offers: &Offers,
@@ -82,8 +84,9 @@ impl Pool {
         }
     }
 
-    /// Returns the sender's transactions that can be proposed after the payloads already in flight, in nonce
-    /// order.
+    /// Returns one sender's pending transactions that can be proposed next, in nonce order. `offers`
+    /// describes the earlier proposals that have not been executed yet. Transactions that those proposals
+    /// contain or would invalidate are excluded.
     pub(super) fn proposable<'a>(
         &self,
         queue: &'a Queue,

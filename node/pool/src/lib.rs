@@ -1,7 +1,7 @@
 //! The mempool, which holds verified transactions until they are included in a block.
 //!
-//! - Each sender has a queue ordered by nonce, which extends at most 64 nonces beyond the account's nonce
-//!   (CRY-5).
+//! - Each sender has a queue ordered by nonce, which extends a limited number of nonces beyond the account's
+//!   nonce, by default 1,024 (CRY-5).
 //! - There is one transaction per sender and nonce (CRY-3). A replacement must raise both the fee and the tip
 //!   by at least 10%.
 //! - Senders are served round robin, each in nonce order. A sender whose transaction was included in a block
@@ -171,19 +171,21 @@ pub struct Pool {
     incoming: HashMap<Address, U256>,
     bytes: usize,
     local_bytes: usize,
-    /// The number of pending transactions that follow their account's nonce without a gap.
+    /// The number of pending transactions that do not wait for a missing earlier nonce of their sender.
     unbroken: usize,
     /// The number of pending transactions that create a contract or carry EIP-7702 authorizations.
     nonce_setters: usize,
     replaced: Replaced,
-    /// The senders with transactions that must be gossiped again, because their nonces have just entered the
-    /// range that all peers accept.
+    /// The senders whose transactions must be gossiped again. Peers may drop a transaction whose nonce is too
+    /// far ahead of its account's nonce, and a recent block has brought these senders' transactions back
+    /// within that limit.
     moved_up: BTreeMap<Address, window::MovedUp>,
     turns: Turns,
     throttled: hold_back::Throttled,
     /// The time at which the chain tip last changed.
     tip_moved_at: UnixMillis,
-    /// Transactions that another member has proposed, and that have not arrived here yet.
+    /// The IDs of transactions that another validator has proposed, but that have not reached this mempool
+    /// yet.
     offered_early: std::collections::BTreeSet<TransactionId>,
     /// The time of the latest insertion or tip change.
     now: UnixMillis,
@@ -236,8 +238,8 @@ impl Pool {
         ticket
     }
 
-    /// Adds an entry to its sender's queue and to all indexes except `tails`. The caller must then call
-    /// [`Self::settle`].
+    /// Adds a transaction to its sender's queue and to every index except the eviction index (`tails`). The
+    /// caller must then call [`Self::settle`], which updates the eviction index.
     fn put(&mut self, account: AccountState, entry: Entry) {
         let sender = entry.transaction.sender();
         let nonce = entry.nonce;
@@ -258,8 +260,8 @@ impl Pool {
         self.queues.entry(sender).insert_entry(Queue::new(sender, account, turn)).into_mut().insert(entry);
     }
 
-    /// Removes an entry from its sender's queue and from all indexes except `tails`. The caller must then
-    /// call [`Self::settle`].
+    /// Removes a transaction from its sender's queue and from every index except the eviction index
+    /// (`tails`). The caller must then call [`Self::settle`], which updates the eviction index.
     fn take(&mut self, sender: Address, nonce: u64) -> Option<Entry> {
         let entry = self.queues.get_mut(&sender)?.remove(nonce)?;
         self.ids.remove(&entry.id);

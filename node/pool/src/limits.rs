@@ -14,9 +14,9 @@ pub struct PoolLimits {
     pub bytes: usize,
     /// The maximum encoded size of one transaction, in bytes.
     pub transaction_bytes: usize,
-    /// How far a transaction's nonce may be ahead of the account's nonce, which is also the maximum number of
-    /// pending transactions per sender. On a network, this is at least
-    /// [`COMMON_WINDOW`](crate::COMMON_WINDOW).
+    /// The maximum number of pending transactions per sender. It also limits how far a transaction's nonce
+    /// may be ahead of the account's nonce. A networked node must allow at least
+    /// [`COMMON_WINDOW`](crate::COMMON_WINDOW), because its peers rely on that minimum.
     pub nonces_per_sender: u64,
 }
 
@@ -43,8 +43,8 @@ pub struct ChainRules {
     pub fee_floor: u128,
     /// Whether the network has no fees.
     pub free: bool,
-    /// True if a validator committee orders the chain. A transaction to the committee's address is then
-    /// charged the gas for a committee change.
+    /// True if the chain is run by a validator committee rather than by proof of work. Such a chain has a
+    /// reserved address for transactions that change the committee, and these transactions cost extra gas.
     pub has_committee: bool,
     /// Whether Ethereum transactions are enabled.
     pub takes_ethereum: bool,

@@ -35,7 +35,8 @@ impl Pool {
         self.ids.len()
     }
 
-    /// Returns the number of pending transactions that follow their account's nonce without a gap.
+    /// Returns the number of pending transactions that do not wait for a missing earlier nonce of their
+    /// sender.
     pub fn unbroken(&self) -> usize {
         self.unbroken
     }

@@ -17,9 +17,11 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// Creates a selection, dropping each transaction whose nonce an earlier EIP-7702 authorization consumes,
-    /// along with that sender's later transactions. This recovers signatures, so do not hold the mempool lock
-    /// while calling it.
+    /// Creates the transaction list of a proposal. An EIP-7702 authorization uses up a nonce of its signer,
+    /// so a later transaction with that nonce would be invalid. Such a transaction is dropped, together with
+    /// its sender's subsequent ones.
+    ///
+    /// Recovering the authorizations' signers is slow, so do not hold the mempool lock during this call.
     pub fn new(mut transactions: Vec<VerifiedTransaction>, chain_id: u64) -> Self {
         let mut authorized = BTreeSet::new();
         let mut dropped_senders = BTreeSet::new();
@@ -54,7 +56,8 @@ impl Selection {
     }
 }
 
-/// The payloads that this node has proposed and that have not been executed yet, indexed by digest.
+/// The transaction batches (payloads) that this node has proposed and that have not been executed yet,
+/// indexed by digest.
 #[derive(Debug, Default)]
 pub struct Offers {
     offers: BTreeMap<B256, Vec<TransactionId>>,
@@ -62,11 +65,12 @@ pub struct Offers {
     /// The number of proposed but unexecuted transactions per sender, including those that have left the
     /// mempool.
     senders: HashMap<Address, usize>,
-    /// The (account, nonce) pairs consumed by EIP-7702 authorizations, by payload digest.
+    /// For each proposed batch of transactions, the (account, nonce) pairs that its EIP-7702 authorizations
+    /// will use up. The key is the batch's digest.
     authorized: BTreeMap<B256, BTreeSet<(Address, u64)>>,
     /// The total size of the proposed transactions, cached because it is read whenever transactions arrive.
     bytes: usize,
-    /// The number of payloads that this node has proposed so far.
+    /// The number of transaction batches that this node has proposed so far.
     pub(super) begun: u64,
 }
 
@@ -78,8 +82,8 @@ struct InFlight {
 }
 
 impl Offers {
-    /// Records a newly proposed payload. The mempool then holds back the transactions that this payload would
-    /// invalidate.
+    /// Records a batch of transactions that this node has just proposed. Until the batch is executed, the
+    /// mempool does not select transactions that the batch would invalidate.
     pub fn propose(&mut self, digest: B256, selection: &Selection) {
         let in_flight = selection.transactions.iter().map(|transaction| {
             let bytes = transaction.transaction().encoded_length();
@@ -91,8 +95,8 @@ impl Offers {
         }
     }
 
-    /// Records a proposed payload from only its transactions' IDs and sizes. Prefer [`Self::propose`], which
-    /// also tracks senders and authorizations.
+    /// Records a proposed batch of transactions, given only their IDs and sizes. Prefer [`Self::propose`],
+    /// which also tracks senders and EIP-7702 authorizations.
     pub fn begin(&mut self, digest: B256, transactions: impl IntoIterator<Item = (TransactionId, usize)>) {
         self.insert(
             digest,
@@ -114,7 +118,7 @@ impl Offers {
         }
     }
 
-    /// Stops tracking a payload that has been executed or abandoned.
+    /// Stops tracking a proposed batch of transactions, because it has been executed or abandoned.
     pub fn end(&mut self, digest: B256) {
         self.authorized.remove(&digest);
         for id in self.offers.remove(&digest).unwrap_or_default() {

@@ -17,16 +17,18 @@ use synod_types::{TransactionId, UnixMillis};
 use super::queue::Entry;
 use super::{Offers, Origin, Pool};
 
-/// The maximum number of remembered IDs of transactions that another member proposed before they reached this
-/// node.
+/// Another validator may propose a transaction before it reaches this mempool. The mempool remembers the IDs
+/// of at most this many such transactions.
 const OFFERED_EARLY: usize = 8_192;
 
 /// The parameters of the delay before this node may propose a transaction that it received from a peer.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Waits {
-    /// The delay policy that the consensus protocol requests.
+    /// How long the consensus protocol wants this node to wait before proposing transactions received from
+    /// peers.
     pub pickup: Pickup,
-    /// A per-node seed, so that different nodes choose different delays.
+    /// A per-node seed for the random delay before proposing a peer's transaction, so that nodes do not all
+    /// propose it at once.
     pub salt: u64,
     /// The longest round-trip time to any member, in milliseconds.
     pub round_trip_ms: u64,
@@ -37,7 +39,8 @@ pub struct Waits {
 pub struct Due {
     /// The total size of the proposable transactions. Counting stops at the caller's limit.
     pub bytes: usize,
-    /// The earliest time at which a currently delayed transaction becomes proposable.
+    /// The earliest time at which another transaction becomes eligible for proposal. Transactions from peers
+    /// are delayed, so that the node that first received them can propose them.
     pub next_at: Option<UnixMillis>,
 }
 
@@ -80,7 +83,8 @@ impl Pool {
         }
     }
 
-    /// Measures the transactions that this node may propose now, excluding those in `offers`. Counting stops
+    /// Returns the total size of the transactions that this node may propose now, and the time at which more
+    /// become eligible. `offers` lists the transactions already proposed, which are excluded. Counting stops
     /// at `most` bytes.
     pub fn due(&self, offers: &Offers, waits: Waits, now: UnixMillis, most: usize) -> Due {
         let mut due = Due::default();
@@ -196,7 +200,8 @@ mod tests {
         assert_eq!([999, 1_050].map(|ms| selected(&pool, waits, later(ms)).len()), [0, 1]);
     }
 
-    /// A transaction cannot be proposed while the sender's previous nonce is still delayed.
+    /// A node delays proposing transactions that came from peers. The same sender's later transactions must
+    /// wait too, even if they were submitted locally.
     #[test]
     fn a_transaction_behind_one_that_waits_is_not_counted() {
         let of = |nonce| Terms { nonce, ..Terms::default() };

@@ -47,8 +47,8 @@ impl Entry {
         }
     }
 
-    /// Returns the start of this node's delay before proposing the transaction: another node's latest
-    /// proposal of it, or else its arrival.
+    /// Returns the time at which another node last proposed this transaction, or else its arrival time. This
+    /// node waits for a while from that time before proposing the transaction itself.
     pub(super) fn waits_since(&self) -> UnixMillis {
         self.offered.unwrap_or(self.received)
     }
@@ -90,10 +90,11 @@ pub(super) struct Queue {
     entries: Vec<Entry>,
     /// This queue's entry in the mempool's eviction index, if the index exists.
     pub(super) indexed_tail: Option<Box<Tail>>,
-    /// This queue's contribution to `Pool::unbroken`, the number of transactions without a preceding nonce
-    /// gap.
+    /// The number of this sender's transactions that do not wait for a missing nonce, as last added to the
+    /// total in `Pool::unbroken`.
     pub(super) counted: usize,
-    /// The timing data of the queue's first transaction, if that transaction is executable.
+    /// Records how long the queue's first transaction has been waiting for a block. `None` if that
+    /// transaction is not executable.
     pub(super) head: Option<Head>,
     /// The state of the replacement rate limiter on networks without fees: the time at which the sender's
     /// allowance is fully restored.

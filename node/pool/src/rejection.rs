@@ -152,8 +152,8 @@ pub enum Rejection {
     /// The network's current rules exclude the transaction from every block.
     #[error("no block can include this transaction: {0}")]
     AgainstRules(LeftOut),
-    /// The leader is about to propose a transaction with the same nonce, and the replacement might expire
-    /// before it is executed.
+    /// The transaction may not replace the pending one with the same nonce. The leader is about to propose
+    /// the pending transaction, whereas the replacement might expire before it is executed.
     #[error(
         "{existing} has this nonce and is about to be proposed; a replacement that expires soon cannot displace it"
     )]

@@ -45,11 +45,11 @@ impl Replaced {
 }
 
 impl Pool {
-    /// Filters the transactions recovered from `pool.log`, keeping the last for each sender and nonce and
-    /// recording the earlier ones as replaced.
+    /// Removes replaced transactions from those read from `pool.log` at startup. For each sender and nonce,
+    /// the last transaction is kept, even if it has expired, and the earlier ones are recorded as replaced.
     ///
-    /// The replacements were already acknowledged to clients, so the replacement rules must not be applied
-    /// again. A replaced transaction is dropped even if its replacement has expired.
+    /// The fee and rate limits for replacements are not checked again, because the node has already told its
+    /// clients that it accepted them.
     pub fn without_replaced(&mut self, logged: Vec<VerifiedTransaction>) -> Vec<VerifiedTransaction> {
         let place = |one: &VerifiedTransaction| (one.sender(), one.body().nonce);
         let last: BTreeMap<_, _> = logged.iter().map(|one| (place(one), one.id())).collect();

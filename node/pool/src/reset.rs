@@ -27,9 +27,9 @@ pub struct NewTip<'a, V> {
     pub view: &'a V,
     /// The accounts that may have changed.
     pub changed: Changed<'a>,
-    /// The senders and ids of the connected blocks' transactions, in order.
+    /// The sender and ID of each transaction in the blocks that were added to the chain, in order.
     pub included: &'a [(Address, TransactionId)],
-    /// The transactions of the disconnected blocks, the lowest block first.
+    /// The transactions of the blocks that a reorganisation removed from the chain, lowest block first.
     pub reverted: Vec<VerifiedTransaction>,
     /// The current time.
     pub now: UnixMillis,
@@ -38,7 +38,7 @@ pub struct NewTip<'a, V> {
 /// The effect of a tip change on the mempool.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ResetReport {
-    /// The transactions removed because the connected blocks include them.
+    /// The transactions that left the mempool because the new blocks include them.
     pub included: Vec<TransactionId>,
     /// The transactions removed because another transaction used their nonce.
     pub conflicted: Vec<TransactionId>,
@@ -185,11 +185,12 @@ impl<'a> Rivals<'a> {
         Self { included, by_sender: None }
     }
 
-    /// Returns the included transaction that used the entry's nonce.
+    /// Returns the newly included transaction that has the same sender and nonce as the pending `entry`.
     ///
-    /// Blocks contain a sender's nonces without gaps, so the transaction is found by counting back from the
-    /// account's new nonce. EIP-7702 authorizations and delegated code consume nonces too. Returns `None` if
-    /// the nonce has risen from `before` by more than the sender's transactions explain.
+    /// The account's nonce has risen from `before` to `account_nonce`. A sender's included transactions
+    /// normally have consecutive nonces, so the match is found by counting back from the last one. Returns
+    /// `None` if the nonce rose by more than the number of those transactions, which happens when EIP-7702
+    /// authorizations or delegated code use up nonces.
     fn find(&mut self, entry: &Entry, before: u64, account_nonce: u64) -> Option<TransactionId> {
         let from_the_end = usize::try_from(account_nonce.checked_sub(entry.nonce)?).ok()?;
         let by_sender = self.by_sender.get_or_insert_with(|| {

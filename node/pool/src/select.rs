@@ -22,8 +22,8 @@ use super::queue::{Entry, Queue};
 use super::turns::is_mutant;
 use super::{BlockCapacity, Offers, Pool, Waits};
 
-/// The gas limit above which a transaction counts as heavy. Only a limited amount of heavy gas may be
-/// proposed at a time.
+/// A transaction with a gas limit above this value counts as heavy. The total gas of heavy transactions in
+/// unexecuted proposals is capped, so that they cannot hold up ordinary payments for many blocks.
 const HEAVY_GAS: Gas = Gas(1_000_000);
 
 impl Pool {
@@ -88,8 +88,9 @@ impl Pool {
         declared.filter(|gas| *gas > HEAVY_GAS).fold(0, |sum, gas| sum.saturating_add(gas.0))
     }
 
-    /// Selects transactions for the block or payload with this sequence number. If not all fit, odd numbers
-    /// favour low gas limits, and even numbers favour the senders that have waited longest.
+    /// Selects the transactions of one block or proposal. If not all transactions fit, two policies alternate
+    /// according to `number`, the block's or proposal's sequence number. Odd numbers favour low gas limits,
+    /// and even numbers favour the senders that have waited longest.
     fn select_numbered(
         &self,
         number: u64,
@@ -138,9 +139,10 @@ fn by_age<'a>(
     (selected, is_everything)
 }
 
-/// Selects transactions by weighted fair queueing: the next transaction is the one that leaves its sender
-/// with the lowest total gas limit in this block. The senders' order breaks ties. `urged` marks the senders
-/// whose first transaction has zero weight.
+/// Selects transactions by weighted fair queueing, so that senders get similar shares of the block's gas.
+/// Each step takes the transaction that leaves its sender with the lowest sum of gas limits, and ties go to
+/// the earlier sender. `urged` marks the senders that another validator has asked to prioritise; their first
+/// transaction counts as zero gas.
 fn by_weight<'a>(
     senders: impl Iterator<Item = impl Iterator<Item = &'a Entry>>,
     urged: &[bool],

@@ -19,8 +19,8 @@ use super::fees::BaseFee;
 use super::queue::{Entry, Queue, last_height};
 use super::{AccountView, Origin, Pool, Rejection};
 
-/// The timing data of a sender's first pending transaction, kept while the account's nonce and balance make
-/// it executable.
+/// Records how long a sender's first pending transaction has been waiting for a block. The record exists only
+/// while the transaction has the account's next nonce and the balance covers it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Head {
     ticket: u64,
@@ -33,8 +33,9 @@ pub(super) struct Head {
 }
 
 impl Head {
-    /// Returns the timing data for `entry` as the queue's first transaction, given the data `before` of the
-    /// previous first transaction.
+    /// Returns the waiting-time record for `entry`, the first transaction in its sender's queue. `before` is
+    /// the record of the transaction that was first until now. Time spent waiting behind that transaction is
+    /// carried over.
     pub(super) fn after(before: Option<Self>, entry: &Entry, base_fee: &BaseFee, now: UnixMillis) -> Self {
         if let Some(same) = before.filter(|before| before.ticket == entry.ticket) {
             return same;
@@ -53,8 +54,9 @@ impl Head {
     }
 }
 
-/// The censorship-detection state: the sender that this member is waiting to see included, and the senders
-/// that other members have asked it to prioritise.
+/// The state used to detect and prevent censorship by the leader. A validator that sees a sender wait too
+/// long asks the leader to prioritise that sender. This struct tracks both the requests sent and those
+/// received.
 #[derive(Debug, Default)]
 pub(super) struct Turns {
     /// The last time at which a block included a transaction of the longest-waiting sender.
@@ -93,8 +95,9 @@ impl Pool {
         waiting.min_by_key(|(since, _, queue)| (*since, queue.turn))
     }
 
-    /// Returns the time since which the longest-waiting sender has been due for inclusion. Blocks that
-    /// include only other senders do not reset this time.
+    /// Returns the time since which the leader has been expected to include a transaction of the
+    /// longest-waiting sender. Blocks that include only other senders do not reset this time, so a long wait
+    /// indicates censorship.
     pub fn turn_since(&self) -> Option<UnixMillis> {
         self.first_in_line().map(|(since, ..)| since.max(self.turns.served_at))
     }
@@ -126,9 +129,9 @@ impl Pool {
         self.turns.urged.retain(|(_, sender)| !is_served(sender));
     }
 
-    /// Handles a member's request that this leader prioritise a transaction, by serving its sender first. The
-    /// transaction replaces a conflicting one that cannot run, and evicts the cheapest transactions if the
-    /// mempool is full.
+    /// Handles another validator's request that this node, as leader, prioritise a transaction. The
+    /// transaction's sender moves to the front of the selection order. If necessary, the transaction replaces
+    /// an unexecutable one with the same nonce, or evicts the cheapest transactions from a full mempool.
     ///
     /// # Errors
     /// Returns a [`Rejection`] if no block could include the transaction.
@@ -165,8 +168,9 @@ impl Pool {
         Ok(())
     }
 
-    /// Returns true if the sender's first pending transaction can be proposed instead of `urged`, the
-    /// transaction that a member asked to prioritise.
+    /// Returns true if the mempool already holds a proposable transaction from the sender of `urged`. Another
+    /// validator has asked to prioritise `urged`, and including the sender's pending transaction satisfies
+    /// that request too.
     fn may_serve(&self, urged: &VerifiedTransaction) -> bool {
         let first = self.queues.get(&urged.sender()).and_then(|queue| queue.executable().next());
         first.is_some_and(|first| {
@@ -174,8 +178,9 @@ impl Pool {
         })
     }
 
-    /// Returns true if `rival` expires so soon that a leader might have to hold it back while `urged` could
-    /// still be proposed.
+    /// Returns true if `rival` expires before `urged` does, and so soon that the leader might be unable to
+    /// propose it. `urged` is a transaction that a validator has asked to prioritise, and `rival` is an
+    /// alternative from the same sender.
     pub(super) fn is_held_sooner(&self, rival: &VerifiedTransaction, urged: &VerifiedTransaction) -> bool {
         let deadline = last_height(rival);
         deadline < last_height(urged) && self.is_near_deadline(deadline) && !is_mutant("held-rival-stays")

@@ -9,9 +9,9 @@ use synod_vm::inclusion::{self, BlockTerms, LeftOut, Sender};
 use super::{AccountState, AccountView, Pool, Rejection};
 
 impl Pool {
-    /// Checks that an empty next block at the minimum base fee could include the transaction, once the
-    /// sender's earlier nonces have run. Funds are checked separately, together with the sender's other
-    /// pending transactions.
+    /// Checks that the transaction would be valid in the best case: the next block is otherwise empty, the
+    /// base fee is at its minimum, and the sender's earlier nonces have been executed. The balance is checked
+    /// separately, together with the sender's other pending transactions.
     pub(super) fn validate(
         &self,
         transaction: &VerifiedTransaction,
@@ -46,8 +46,9 @@ impl Pool {
 }
 
 impl Rejection {
-    /// Converts the ledger's reason for excluding a transaction from even the most favourable block into a
-    /// mempool rejection.
+    /// Converts the ledger's validation error into a mempool rejection. The transaction must have been
+    /// validated against an empty block at the minimum base fee, so that the error does not depend on the
+    /// current load.
     #[doc(hidden)]
     pub fn of(reason: LeftOut, sender: Address, next_nonce: u64) -> Self {
         match reason {

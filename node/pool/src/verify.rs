@@ -28,14 +28,15 @@ const CHUNK: usize = 512;
 /// The maximum number of transactions in one verification job. Jobs grow to this size only after every thread
 /// has a job.
 const LARGEST_CHUNK: usize = 2_048;
-/// The maximum number of verified transactions in the cache, across both generations.
+/// The maximum number of transactions in the cache of verified signatures. The cache's younger and older
+/// halves share this limit.
 const REMEMBERED: usize = 65_536;
 /// The maximum total size of the verified transactions in the cache, in bytes.
 const REMEMBERED_BYTES: usize = 32 * 1024 * 1024;
 /// The maximum number of cached public keys of senders. They use at most 7 MB.
 const KNOWN_KEYS: usize = 32_768;
-/// Up to this many transactions, verifying again is as cheap as waiting for another thread's result. Small
-/// payloads stay within this limit, so their verification never waits.
+/// If other threads are already verifying at most this many of a batch's transactions, this thread verifies
+/// them again instead of waiting for the results. For so few signatures, waiting would be no cheaper.
 const FEW: usize = 10;
 /// How long a thread waits for another thread that is verifying the same transaction, before verifying the
 /// transaction itself.

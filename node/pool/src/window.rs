@@ -12,14 +12,17 @@ use synod_types::{Address, UnixMillis, VerifiedTransaction};
 
 use super::Pool;
 
-/// The number of nonces per sender that every node's mempool accepts, regardless of its release and settings.
+/// Every mempool accepts at least this many nonces per sender, counted from the account's next nonce,
+/// regardless of the node's release and settings.
 pub const COMMON_WINDOW: u64 = 64;
-/// The delays before resending transactions that a block moved into the nonce range that all peers accept, in
-/// milliseconds. The second attempt covers peers that had not yet executed that block. Both delays are
-/// shorter than the leader timeout.
+/// The delays before the two attempts to resend transactions that peers may have dropped because their nonces
+/// were too far ahead, in milliseconds. The delays start when a block brings those nonces within range. The
+/// second attempt reaches peers that executed the block late. Both delays are shorter than the leader
+/// timeout.
 const RESEND_AFTER_MS: [u64; 2] = [40, 200];
 
-/// The resend state of a sender whose transactions have entered the nonce range that all peers accept.
+/// The schedule for resending one sender's transactions. Peers may have dropped them because their nonces
+/// were too far ahead, but the account's nonce has since advanced.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct MovedUp {
     at: UnixMillis,
@@ -39,8 +42,9 @@ impl Pool {
         self.moved_up.values().map(|moved| moved.due_at()).min()
     }
 
-    /// Returns up to about `bytes` of transactions to resend, because peers may have dropped them as too far
-    /// ahead and can now accept them. Any excess is skipped; peers fetch it at their own pace.
+    /// Returns the transactions that are due to be gossiped again. Peers may have dropped them because their
+    /// nonces were too far ahead, but can now accept them. The result is limited to about `bytes`; peers
+    /// fetch the rest through mempool sync.
     pub fn take_resends(&mut self, now: UnixMillis, bytes: usize) -> Vec<VerifiedTransaction> {
         let mut due = Vec::new();
         let mut taken = 0;
@@ -61,8 +65,9 @@ impl Pool {
         due
     }
 
-    /// Marks as newly arrived the transactions that come within `COMMON_WINDOW` of the account's new `nonce`.
-    /// The caller must then call [`Self::settle`].
+    /// Handles the advance of a sender's account to `nonce`. Peers may have dropped transactions that were
+    /// `COMMON_WINDOW` or more nonces ahead. Those that are now within this limit are treated as new
+    /// arrivals, so that they are sent to peers again. The caller must then call [`Self::settle`].
     pub(super) fn move_up(&mut self, sender: Address, nonce: u64, now: UnixMillis) {
         let Some(queue) = self.queues.get(&sender) else { return };
         let from = queue.account.nonce.saturating_add(COMMON_WINDOW).max(nonce);

@@ -30,8 +30,8 @@ pub(super) struct Chain {
     /// committee.
     work: Option<RwLock<Vec<U256>>>,
     tips: watch::Sender<Tips>,
-    /// A lock held while reading and publishing the tips. The ordering and execution threads both publish,
-    /// and stale tips must not overwrite newer tips.
+    /// Serialises the notifications of the head block and the last settled block. Both the consensus thread
+    /// and the execution thread send them, and an older value must not overwrite a newer one.
     publishing: Mutex<()>,
     settling: Settling,
     /// The recent leader changes and recently reverted blocks.

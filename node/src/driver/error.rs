@@ -156,10 +156,12 @@ pub enum RecordsError {
     /// The log cannot be read or written.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// Frames before the end of the journal are damaged, so this node no longer knows how it voted (GEN-3).
+    /// Records in the middle of the vote journal are corrupt, so this node no longer knows how it voted (rule
+    /// GEN-3).
     #[error("the vote journal is damaged in its middle: {0}")]
     Damaged(String),
-    /// A frame has a valid checksum but cannot be decoded, which means that another version wrote it.
+    /// A journal record has a valid checksum but cannot be decoded, which means that another version of Synod
+    /// wrote it.
     #[error("the vote journal holds records that this version cannot read: {0}")]
     Undecodable(String),
 }

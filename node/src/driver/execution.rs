@@ -2,7 +2,7 @@
 //!
 //! Commands arrive in order through one bounded queue. Blocks that are appended together are committed as a
 //! group, with one sync. Only after the sync is the mempool moved to the new tip, and are subscribers and the
-//! ordering thread notified, so `Executed` implies durable. Protocol-specific tasks are handled by a
+//! consensus thread notified, so `Executed` implies durable. Protocol-specific tasks are handled by a
 //! [`Worker`]: `pow::execution` under proof of work, and `committee::execution` under a committee.
 
 use std::sync::Arc;
@@ -57,10 +57,10 @@ pub(super) enum ExecutionError {
     /// The consensus protocol supplied a block that does not decode.
     #[error("the consensus protocol supplied an invalid block: {0}")]
     InvalidBlock(DecodeError),
-    /// The consensus protocol skipped or repeated a slot.
+    /// The consensus protocol delivered a decided block out of sequence: it skipped or repeated a position.
     #[error("the consensus protocol tried to append {position}, but {next} is next: this is a bug")]
     OutOfOrder { position: Position, next: Position },
-    /// The next epoch needs a newer release.
+    /// The committee is switching to a consensus protocol or chain rules that this release does not support.
     #[error(
         "the committee chose the ordering or the rules {ordering:?} for the time after block {after}, and this version \
          does not know them: update synod, and start it again"
@@ -90,7 +90,7 @@ pub(super) struct LedgerContext<P: Protocol> {
     /// The shared read-only view of the chain.
     pub(super) chain: Arc<Chain>,
     pub(super) intake: Intake,
-    /// Sends task results to the ordering thread.
+    /// Sends task results to the consensus thread.
     pub(super) answers: Sender<Input<P>>,
     pub(super) clock: Clock,
     /// Executed blocks that are not committed yet.
@@ -107,14 +107,15 @@ pub(super) struct ExecutionThread<W: Worker> {
     pub(super) stop: Stop,
 }
 
-/// The blocks and reversions that have been executed but not yet committed to disk.
+/// The chain changes made since the last disk sync: appended blocks and, after a reorganisation, reverted
+/// ones. They are committed together.
 #[derive(Default)]
 pub(super) struct Group {
     executed: Vec<(Position, BlockHash)>,
     included: Vec<(Address, TransactionId)>,
     reverted: Vec<VerifiedTransaction>,
-    /// The payload digests of the uncommitted blocks. Their transactions stay marked as proposed until the
-    /// mempool has removed them.
+    /// The digests of the proposals from which the uncommitted blocks were built. The mempool tracks these
+    /// proposals until the commit has removed their transactions, so that no transaction is proposed twice.
     payloads: Vec<B256>,
     /// The accounts that the uncommitted blocks modified.
     written: Written,
@@ -201,8 +202,8 @@ impl<P> LedgerContext<P>
 where
     P: Protocol,
 {
-    /// Records a newly appended tip block. If `asked` holds a position, the ordering thread is notified once
-    /// the block is durable.
+    /// Records a newly appended tip block for the next commit. `asked` is the block's epoch and slot if the
+    /// consensus thread requested the append. That thread is then notified once the block is durable.
     pub(super) fn appended(&mut self, executed: &Executed, asked: Option<Position>) {
         self.group.included.extend(executed.transactions.iter().map(|one| (one.sender, one.id)));
         self.group.executed.extend(asked.map(|position| (position, executed.hash)));
@@ -211,7 +212,8 @@ where
         self.chain.appended(executed.height(), &executed.header);
     }
 
-    /// Records the digest of the payload that produced the new tip block.
+    /// Records the digest of the proposal from which the new tip block was built, so that the mempool stops
+    /// tracking the proposal at the next commit.
     pub(super) fn decided(&mut self, digest: B256) {
         self.group.payloads.push(digest);
     }
@@ -224,7 +226,7 @@ where
         self.group.changed = true;
     }
 
-    /// Syncs the uncommitted blocks to disk, and then notifies the mempool, subscribers and the ordering
+    /// Syncs the uncommitted blocks to disk, and then notifies the mempool, subscribers and the consensus
     /// thread.
     pub(super) fn commit(&mut self) -> Result<(), ExecutionError> {
         if !self.group.changed {
@@ -264,7 +266,7 @@ where
         self.tip_log.tell(&head);
     }
 
-    /// Sends a task's result to the ordering thread.
+    /// Sends a task's result to the consensus thread.
     pub(super) fn answer(&self, input: Input<P>) {
         // The send fails only if the node is shutting down.
         let _ = self.answers.send(input);

@@ -1,6 +1,6 @@
 //! Supervises the node's essential threads and tasks, and stops the node when one of them dies.
 //!
-//! A panic in a thread or task would otherwise go unnoticed: a node without its ordering thread would report
+//! A panic in a thread or task would otherwise go unnoticed: a node without its consensus thread would report
 //! "ready" for ever but produce no blocks. Panics that are caught on purpose (in sled, or in a read for the
 //! RPC) do not end a thread, and are not affected.
 

@@ -1,4 +1,4 @@
-//! Runs the `ordering` thread, which owns the consensus replica.
+//! Runs the consensus thread (named `ordering`), which owns the consensus replica.
 //!
 //! Only this thread steps the replica. Its inputs come from two bounded queues. Network messages may be
 //! dropped when their queue is full, because the protocols retransmit what they need. Results from the node's
@@ -23,29 +23,30 @@ use super::clock::Clock;
 use super::error::NodeError;
 use super::stop::Stop;
 
-/// The capacity of the ordering thread's queue of network messages.
+/// The capacity of the consensus thread's queue of network messages.
 pub(super) const NETWORK_QUEUE: usize = 4096;
-/// The capacity of the ordering thread's queue of results from the node's other threads.
+/// The capacity of the consensus thread's queue of results from the node's other threads.
 pub(super) const ANSWER_QUEUE: usize = 4096;
 
 /// The maximum number of additional queued inputs that are processed before the journal is synced.
 const GROUP: usize = 64;
-/// The minimum average interval between status updates. Building a status costs as much as a protocol step,
-/// so updates are rate-limited.
+/// The minimum average interval at which the consensus thread publishes its status for the RPC. Building the
+/// status costs as much as handling a message, so it is rate-limited.
 const STATUS_PAUSE: Duration = Duration::from_millis(5);
-/// The burst allowance for status updates: how far they may run ahead of the `STATUS_PAUSE` rate before being
-/// throttled.
+/// The burst allowance of the rate limit on publishing the consensus status. After a quiet period,
+/// `STATUS_BURST / STATUS_PAUSE` updates may be published without delay.
 const STATUS_BURST: Duration = Duration::from_secs(1);
 
 /// Performs the effects that the consensus protocol requests, such as sending messages and appending blocks.
 /// Implementations must not block.
 pub(super) trait Outlet<P: Protocol>: Send + 'static {
-    /// Performs or queues one effect. If the target queue is full, returns the effect, which is then retried
-    /// after the next input and before any later effect.
+    /// Performs or queues one action (effect) that the consensus protocol has requested. If the destination's
+    /// queue is full, returns the effect as the error. The caller retries it after the next input, ahead of
+    /// any later effect.
     fn carry_out(&mut self, effect: Effect<P>) -> Result<(), Box<Effect<P>>>;
 }
 
-/// A durable journal to which the ordering thread writes the protocol's records.
+/// A durable journal to which the consensus thread writes the protocol's records.
 pub trait RecordJournal<R>: Journal + Send + 'static {
     /// Writes a frame of records and syncs it to disk.
     ///
@@ -60,7 +61,8 @@ pub trait RecordJournal<R>: Journal + Send + 'static {
 pub(super) struct Demand {
     /// The time since which the oldest executable transaction has been pending.
     pub(super) oldest_since: Option<Time>,
-    /// The time since which the longest-waiting sender has been due for inclusion, used to detect censorship.
+    /// The time since which the leader has been expected to include a transaction of the longest-waiting
+    /// sender. A long wait indicates censorship.
     pub(super) turn_since: Option<Time>,
     /// The total size of the pending transactions that this node has not proposed yet.
     pub(super) bytes: u64,
@@ -80,17 +82,18 @@ impl<P: Protocol, J> Next<P, J> {
     }
 }
 
-/// A callback that starts the next epoch's replica. It is called after the old journal is closed, because
-/// both replicas may use the same log.
+/// A callback that starts the consensus state machine of the next epoch. It is called after the old epoch's
+/// vote journal has been closed, because the new epoch may reopen the same files.
 pub(super) type Begin<P, J> = Box<dyn FnOnce() -> Result<Next<P, J>, NodeError> + Send>;
 
-/// A callback that checks after each step whether the next epoch's replica should take over. The old
-/// replica's effects have been performed by then, and any that did not fit into a queue are discarded.
+/// A callback that checks, after each consensus step, whether the current epoch has ended. If so, it returns
+/// a function that starts the next epoch's state machine. Any actions of the old state machine that are still
+/// waiting for queue space are then discarded.
 pub(super) type Successor<P, J> = Box<dyn FnMut(&Replica<P>) -> Option<Begin<P, J>> + Send>;
 
-/// A single-value mailbox through which the mempool reports its pending load to the ordering thread. The
-/// newest report always wins and is never lost. A stale report could make the committee wait for a leader
-/// that has nothing to propose.
+/// A mailbox through which the mempool tells the consensus thread the size and age of its pending
+/// transactions. It holds one value, so the newest report is never dropped as it could be from a full queue.
+/// With a stale report, a validator might expect a block from a leader that has nothing to propose.
 #[derive(Debug, Clone)]
 pub(super) struct DemandBoard {
     newest: Arc<Mutex<Option<Demand>>>,
@@ -98,8 +101,9 @@ pub(super) struct DemandBoard {
 }
 
 impl DemandBoard {
-    /// Replaces the previous report of pending load. To keep reports in order, the caller must hold one lock
-    /// across reading the mempool and this call.
+    /// Publishes the size and age of the pending transactions, replacing any unread report. The caller must
+    /// hold a lock from reading the mempool until this call returns, so that an older report cannot overwrite
+    /// a newer one.
     pub(super) fn write(&self, demand: Demand) {
         *self.newest.lock().unwrap_or_else(PoisonError::into_inner) = Some(demand);
         // If the channel is full, a notification is already pending.
@@ -107,13 +111,13 @@ impl DemandBoard {
     }
 }
 
-/// The sending ends of the ordering thread's input queues.
+/// The sending ends of the consensus thread's input queues.
 pub(super) struct Inputs<P: Protocol> {
     /// The queue for peers' messages and connection events.
     pub(super) network: Sender<Input<P>>,
     /// The queue for task results from the node's other threads.
     pub(super) answers: Sender<Input<P>>,
-    /// The mailbox for the mempool's reports of pending load.
+    /// The mailbox through which the mempool reports the size and age of its pending transactions.
     pub(super) demand: DemandBoard,
 }
 
@@ -132,7 +136,8 @@ pub(super) struct Inbox<P: Protocol> {
 }
 
 impl<P: Protocol> Inbox<P> {
-    /// Takes the mempool's newest report of pending load, if it has not been read yet.
+    /// Takes the mempool's latest report of the size and age of its pending transactions, or returns `None`
+    /// if it has already been read.
     pub(super) fn take_demand(&self) -> Option<Input<P>> {
         let newest = self.demand.lock().unwrap_or_else(PoisonError::into_inner).take();
         newest.map(|Demand { oldest_since, turn_since, bytes }| Input::Demand {
@@ -275,8 +280,9 @@ where
         Ok(())
     }
 
-    /// Performs the replica's ready effects in order. An effect whose target queue is full stays at the front
-    /// of `backlog`.
+    /// Performs, in order, the actions (effects) that the consensus state machine has ready, such as sending
+    /// messages. If a destination's queue is full, that effect and all later ones stay in `backlog` for the
+    /// next call.
     fn release(&mut self, backlog: &mut VecDeque<Effect<P>>) {
         while let Some(effect) = self.replica.next_effect() {
             backlog.push_back(effect);
@@ -331,8 +337,8 @@ mod tests {
         Vote,
     }
 
-    /// A test protocol that reacts to any input by journalling a vote, sending the vote, and then sending a
-    /// hint that needs no sync.
+    /// A dummy consensus protocol. On any input it writes a journal record and sends two messages: a `Vote`,
+    /// which must wait for the disk sync, and a `Hint`, which need not.
     #[derive(Debug)]
     struct Voter;
 

@@ -43,8 +43,8 @@ impl PeerTable {
         takes
     }
 
-    /// Passes a direct message to the registered interceptor. Returns true if a storage repair consumed it as
-    /// the response that it was waiting for.
+    /// Offers a peer's message to a storage repair that is waiting for a response, if there is one. Returns
+    /// true if the repair consumed the message, which must then not be passed to consensus.
     pub(super) fn takes_reply(&self, from: PeerName, data: &[u8]) -> bool {
         let awaited = self.table().awaited.as_ref().and_then(Weak::upgrade);
         awaited.is_some_and(|takes| takes(from, data))

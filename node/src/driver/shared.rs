@@ -33,7 +33,7 @@ pub(super) struct Shared {
 
 impl Shared {
     /// Creates the state of the ledger's thread. `answers` is the queue that carries its results to the
-    /// ordering thread.
+    /// consensus thread.
     pub(super) fn ledger_context<P: Protocol>(
         &self,
         ledger: Ledger<SharedBlocks<NodeDisk>>,

@@ -11,8 +11,9 @@ const PACE: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub(super) struct TipLog {
-    /// The rate limiter's state. Each logged line advances this time by `PACE`, up to `BURST` intervals ahead
-    /// of the clock.
+    /// The state of the log's rate limiter: the time at which its burst allowance will be fully restored.
+    /// Each logged line adds `PACE`. A line is suppressed if it would put this time more than `BURST` such
+    /// intervals into the future.
     paid_until: Option<Instant>,
     /// The number of new tips since the last logged line.
     skipped: u64,

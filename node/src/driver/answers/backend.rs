@@ -51,8 +51,8 @@ use crate::rpc::types::{
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before retrying an account proof when the tip block has no finality certificate.
 const PAUSE: Duration = Duration::from_millis(10);
-/// For this many milliseconds after its arrival, a transaction is expected to be executed at any moment. A
-/// longer wait means that the committee is busy or has high latency.
+/// A pending transaction younger than this many milliseconds is assumed to be about to enter a block. An
+/// older one is not, because its age shows that the validators are busy or have high latency.
 const IMMINENT_MS: u64 = 100;
 /// The suggested priority fee in wei per gas, which is enough for the next block while blocks are not full.
 const SUGGESTED_TIP: u128 = 1_000_000_000;

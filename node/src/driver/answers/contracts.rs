@@ -45,7 +45,8 @@ impl NodeBackend {
     }
 
     /// Simulates a call under a tracer, either at a given block or as part of the next block. A call at the
-    /// latest block sees the current time, because an idle committee produces no blocks.
+    /// latest block uses the current time as its timestamp, because the latest block of an idle chain may be
+    /// old.
     pub(super) fn run<T: Tracer>(&self, trial: &Trial, tracer: T) -> Result<(At<Execution>, T), Refusal> {
         let reader = self.chain.reader();
         let transaction = self.tried(trial);

@@ -10,8 +10,9 @@ use crate::driver::views;
 use crate::rpc::query_limits::PAGE_READS;
 use crate::rpc::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, Refusal};
 
-/// A pagination cursor: the position of the previous page's last item, and the account's balance before that
-/// item. A pruned node uses the balance to calculate the opening balance.
+/// A pagination cursor for an account's history, which is listed newest first. It holds the position of the
+/// last item returned, and the account's balance before that item. A pruned node needs the balance to report
+/// what the account held at the start of the stored history.
 struct Cursor {
     place: MovementPlace,
     money: U256,

@@ -63,9 +63,9 @@ impl<B: Backend> Collector for NodeFigures<B> {
     }
 }
 
-/// Exports the consensus protocol's numeric status values, such as its view or epoch. Booleans become 0 or 1.
-/// Text values are omitted, because each distinct value would create a new time series. The phase is an
-/// exception, as it has few values.
+/// Exports the consensus protocol's numeric status values, such as its view or epoch, as Prometheus metrics.
+/// Booleans become 0 or 1. Text values are omitted, because each distinct value would create a new time
+/// series. Only the name of the protocol's current phase is exported as text, since there are few phases.
 fn ordering_facts(
     encoder: &mut DescriptorEncoder<'_>,
     facts: &BTreeMap<String, String>,

@@ -1,6 +1,6 @@
 //! Handles RPC and monitoring requests for a running node.
 //!
-//! [`NodeBackend`] implements [`crate::rpc::Backend`]. It reads the state that the ordering thread and the
+//! [`NodeBackend`] implements [`crate::rpc::Backend`]. It reads the state that the consensus thread and the
 //! ledger's thread publish. Only proofs and mining templates are produced on the ledger's thread itself.
 //!
 //! - [`backend`] serves accounts, blocks, transactions and the mempool.

@@ -38,8 +38,8 @@ impl PeerHistory {
         Self { marker, network, heights, has_had_peers: Arc::new(AtomicBool::new(has_had_peers)) }
     }
 
-    /// Returns true if another node is connected or has ever been. A CLI command that connects only to
-    /// download the genesis announces no height, and does not count.
+    /// Returns true if another node is connected or has ever been. Only peers that announce a chain height
+    /// count, which excludes a CLI command that connects just to download the genesis.
     pub(super) fn has_had_peers(&self) -> bool {
         if self.has_had_peers.load(Ordering::Relaxed) {
             return true;

@@ -32,9 +32,9 @@ impl NodeBackend {
         }
     }
 
-    /// Returns the context of a simulated call: the current time and the pending transactions to execute
-    /// first. No transactions precede a call at the latest block. The caller's own transactions are included
-    /// only below the call's nonce.
+    /// Returns the context of a simulated call: the current time, and the pending transactions to execute
+    /// before the call. The caller's own pending transactions are included only if their nonces are lower
+    /// than the call's. If the request names the latest block, no pending transactions are included.
     pub(super) fn next(&self, trial: &Trial) -> Next {
         let call = &trial.call;
         let as_latest = trial.at.is_some();

@@ -161,9 +161,10 @@ impl NodeBackend {
         disk.into_iter().chain(disorder).chain(jobs).collect()
     }
 
-    /// Returns the network's height if this node is lagging. The height comes from the consensus protocol, or
-    /// from the announcements of more members than can be faulty. The announcements are needed because the
-    /// protocol knows nothing of later epochs.
+    /// Returns the network's chain height if this node lags behind it. The height is the greater of two
+    /// estimates: the consensus protocol's, and the height that more than `f` validators have announced,
+    /// where `f` may be faulty. The second estimate is needed because the protocol instance cannot see blocks
+    /// after a change of the validator set.
     pub(super) fn height_ahead(&self) -> Option<Height> {
         let best = self.ordering.borrow().best_height;
         let head = self.chain.reader().head();

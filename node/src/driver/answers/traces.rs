@@ -13,7 +13,7 @@ use crate::rpc::types::{ErrorCode, Refusal, TraceView, TracedCall};
 /// The maximum number of calls in one trace. `TRACE_BYTES` limits the size of their data.
 const TRACE_CALLS: usize = 10_000;
 const TRACE_BYTES: usize = 4 * 1024 * 1024;
-/// The gas that some proxies keep for themselves when they forward a call.
+/// The gas that some proxy contracts keep for themselves when they forward a call.
 const PROXY_RESERVE_GAS: u64 = 10_000;
 
 impl NodeBackend {
@@ -71,8 +71,9 @@ impl NodeBackend {
     }
 }
 
-/// Converts the records of a trace. A call that ran out of gas is not told to raise the transaction's gas limit if a
-/// caller withheld gas from it, as Solidity's `transfer` does.
+/// Converts the recorded calls of a trace to their RPC representation. A call may run out of gas because a
+/// calling contract capped its gas, as Solidity's `transfer` does. Its failure reason then says so, since
+/// raising the transaction's gas limit would not help.
 fn traced_calls(records: &[CallRecord]) -> Vec<TracedCall> {
     let mut calls = Vec::new();
     let mut limited: Vec<bool> = Vec::new();

@@ -29,9 +29,10 @@ pub fn archive_network(path: &Path) -> Result<B256, ArchiveError> {
     Archive::open_any(path).map(|(_, genesis)| genesis)
 }
 
-/// Verifies an archive's checksums and parent links, and that each epoch's last block has a certificate. If
-/// `genesis` is given, also verifies signatures or proof-of-work targets, unless the archive begins in a
-/// later epoch. No transactions are executed.
+/// Verifies a chain archive without executing transactions. Checks the checksums and parent hashes, and that
+/// each block that changes the committee has a finality certificate. If `genesis` is given, also verifies the
+/// proof-of-work targets or the certificates' signatures. Signatures cannot be verified if the archive starts
+/// after the genesis committee was changed.
 ///
 /// # Errors
 /// Returns an [`ArchiveError`] for the first problem found.

@@ -29,8 +29,8 @@ use crate::driver::storage::archive_file::{
 };
 use crate::home::{is_locked, read_genesis};
 
-/// How many times an export re-reads the logs of a running node, which writes certificates shortly after
-/// their blocks. Attempts are `CERTIFICATE_PAUSE` apart.
+/// How many times an export re-reads a running node's logs while it waits for the latest blocks and their
+/// finality certificates to be written. Attempts are `CERTIFICATE_PAUSE` apart.
 const CERTIFICATE_TRIES: u32 = 8;
 const CERTIFICATE_PAUSE: Duration = Duration::from_millis(250);
 /// If more than this many blocks follow the last certificate, their certificates are considered lost rather
@@ -44,8 +44,8 @@ pub struct Selection {
     pub after: Option<PathBuf>,
     /// The height of the first block to export.
     pub from: Option<Height>,
-    /// The height of the last block to export. Under a committee, the archive extends to the first certified
-    /// block at or above this height.
+    /// The height of the last block to export. On a chain with a validator committee, an archive must end
+    /// with a finality certificate, so the export continues to the next block that has one.
     pub to: Option<Height>,
 }
 
@@ -167,10 +167,10 @@ struct Source {
     blocks: ReadOnlyBlocks<RealDisk>,
     certificates: Option<Certified>,
     ends: Vec<Succession>,
-    /// The height of the last block that can be settled: the tip under a committee, or the last sufficiently
-    /// deep block under proof of work.
+    /// The highest block that may be exported. With a validator committee, this is the tip. Under proof of
+    /// work, it is the last block with enough confirmations to count as settled.
     settled: Height,
-    /// True if the block log is damaged or has lost blocks above its tip.
+    /// True if the block log is damaged, or ends below a height that the node is known to have reached.
     is_cut: bool,
 }
 
@@ -203,8 +203,8 @@ impl Source {
         Ok(Self { blocks, certificates, ends, settled, is_cut })
     }
 
-    /// Returns an explanation if data loss forced the archive to end at `last`, before the last settled
-    /// block.
+    /// Returns an error message if the export stopped early, at height `last`, because the node has lost
+    /// blocks or finality certificates.
     fn shortfall(&self, last: Height) -> Option<String> {
         if self.is_cut {
             let next = self.blocks.heights().end.max(Height(1));
@@ -237,8 +237,8 @@ impl Source {
         }
     }
 
-    /// Writes the settled blocks in `range` to the archive, continuing to the next certified block if
-    /// necessary.
+    /// Writes the blocks in `range` to the archive, omitting those that are not settled yet. If the last
+    /// block lacks a finality certificate, writing continues up to the next block that has one.
     fn copy(
         &mut self,
         range: std::ops::RangeInclusive<Height>,

@@ -64,8 +64,9 @@ pub struct Imported {
     /// True if the archives contain blocks older than the node's oldest block, which could not be imported
     /// because the archives do not start at block 1.
     pub lacks_beginning: bool,
-    /// True if the archives prove that the data directory is an outdated copy of a member's directory. Its
-    /// vote journal was then moved aside.
+    /// True if the archives show that this validator has signed blocks that its data directory does not know
+    /// of, as happens after restoring an old backup. The outdated vote journal was then moved aside, so that
+    /// the node does not vote with it.
     pub votes_outdated: bool,
 }
 
@@ -241,8 +242,9 @@ impl Archives {
         Ok(is_cut)
     }
 
-    /// Verifies the archived blocks above `target`'s head. At heights where `target` or `own` already has a
-    /// block, the archives must contain the same block.
+    /// Verifies the archived blocks above the head of `target`, the ledger being imported into. If `target`
+    /// is a temporary ledger, `own` is the node's existing one. Fails if an archived block differs from the
+    /// block that the node already has at that height.
     fn prove(
         &self,
         target: &Reader<Blocks>,
@@ -379,8 +381,9 @@ impl Target {
         }
     }
 
-    /// Makes the appended blocks durable. Certificates are written first, because a node can fetch a missing
-    /// certified block from peers, but nobody will sign the last block of an old epoch again.
+    /// Makes the imported blocks and their finality certificates durable. Certificates are written first,
+    /// because they are harder to recover after a crash: peers can supply a missing block, but a former
+    /// committee will not sign its last block again.
     fn commit(&mut self) -> Result<(), ArchiveError> {
         let (group, _) = std::mem::take(&mut self.group);
         if let Some(certificates) = &self.certificates {

@@ -37,11 +37,11 @@ pub(super) struct Prover {
     deferred: Option<Vec<(Committee, Certificate)>>,
 }
 
-/// The method used to verify blocks. If the committee or the mining rules are unknown, certificates and
-/// proofs of work are checked only for well-formedness.
+/// How archived blocks are verified: by finality certificates or by proof of work. If the committee or the
+/// mining rules are unknown, these proofs are checked only for well-formedness.
 enum By {
-    /// Verification by certificates. Holds the current committee, and the last block if that block ends the
-    /// epoch.
+    /// Blocks are verified by finality certificates. The first field is the current committee, if known. The
+    /// second is the latest block, if that block changes the committee and still awaits its certificate.
     Certificates(Option<Committee>, Option<Box<Block>>),
     /// Verification by proof of work. Holds the mining rules and the timestamps of the latest blocks, newest
     /// first.
@@ -49,8 +49,8 @@ enum By {
 }
 
 impl Prover {
-    /// Creates a verifier that starts at a ledger's head. Its `proven` height is reliable only after
-    /// [`Prover::check_deferred`].
+    /// Creates a verifier for the blocks that follow a ledger's head. It postpones signature checks in order
+    /// to batch them, so call [`Prover::check_deferred`] before relying on its `proven` height.
     pub(super) fn above<H: BlockHistory<Error: Into<NodeError>>>(
         reader: &Reader<H>,
     ) -> Result<Self, ArchiveError> {

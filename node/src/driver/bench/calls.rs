@@ -19,11 +19,12 @@ use crate::network::Network;
 use crate::rpc::ordered::{OrderedView, Orders};
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// The length of one payload, in bytes.
+/// The size of one dummy item (payload) that a benchmark client submits for consensus, in bytes.
 pub(crate) const PAYLOAD_BYTES: usize = 512;
 /// The maximum total size of the queued payloads, in bytes.
 const WAITING: usize = 128 << 20;
-/// The number of proposal-to-decision latencies kept for the statistics.
+/// The maximum number of latency samples kept for the statistics. Each measures the time from a proposal to
+/// its decision.
 const TIMES: usize = 100_000;
 
 type Reply = oneshot::Sender<Height>;
@@ -41,14 +42,15 @@ pub(super) struct Calls {
 struct State {
     /// True if this member accepts payloads from clients.
     leads: bool,
-    /// The time since which clients have been rejected because another member is the leader. Until the next
-    /// decision, this counts as pending demand, so that a failed leader is replaced.
+    /// The time since which this node has been rejecting client requests because it is not the leader. Until
+    /// the next consensus decision, the node reports these requests as waiting work, so that the leader
+    /// timeout fires if the leader has failed.
     refused_since: Option<Time>,
     waiting: VecDeque<Call>,
     waiting_bytes: usize,
     offered: BTreeMap<B256, Offer>,
     appended: BTreeMap<Height, Vec<Reply>>,
-    /// The height up to which all slots are final.
+    /// The height up to which all entries of the consensus log are final.
     settled: Height,
     /// The proposal-to-decision latencies of this member's recent proposals.
     decided_after: VecDeque<std::time::Duration>,
@@ -90,8 +92,8 @@ impl Calls {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reports the pending demand to the ordering thread. The caller holds the state lock, so a stale report
-    /// cannot overwrite a newer report.
+    /// Tells the consensus thread how many bytes of client requests are queued, and since when. The caller
+    /// holds the state lock, so a stale report cannot overwrite a newer one.
     fn report(&self, state: &State) {
         let oldest_since = state.waiting.front().map(|call| call.since).or(state.refused_since);
         self.board.write(Demand {
@@ -101,7 +103,7 @@ impl Calls {
         });
     }
 
-    /// Reports the current amount of queued work to the ordering thread.
+    /// Tells the consensus thread how many bytes of client requests are queued, and since when.
     pub(super) fn report_demand(&self) {
         self.report(&self.state());
     }
@@ -177,7 +179,8 @@ impl Calls {
         }
     }
 
-    /// Marks all slots up to `height` as final, and responds to their clients.
+    /// Marks the consensus log as final up to `height`, and responds to the clients whose requests are in
+    /// that part of the log.
     pub(super) fn settled(&self, height: Height) {
         let mut state = self.state();
         state.settled = state.settled.max(height);
@@ -192,8 +195,9 @@ impl Calls {
         self.state().offered.remove(&digest);
     }
 
-    /// Handles a leader change. Does nothing under a leaderless protocol, where the event only means that a
-    /// member took over another member's payload.
+    /// Records the new leader, and drops the queued client requests if this node is not that leader. Does
+    /// nothing under a leaderless protocol, where every node accepts requests and a leader change concerns
+    /// only the recovery of one proposal.
     pub(super) fn leads(&self, leader: u64) {
         if !self.has_leader {
             return;

@@ -1,5 +1,5 @@
 //! The benchmark thread that appends decided payloads to a log. All queued payloads share one frame and one
-//! sync, and only then are they reported to the ordering thread as executed.
+//! sync, and only then are they reported to the consensus thread as executed.
 //!
 //! Under a Byzantine fault model, each group is synced immediately, because this member's attestation depends
 //! on it. Under a crash fault model, a decided payload is already in the vote journals of a quorum that
@@ -31,19 +31,21 @@ use crate::driver::storage::disk::NodeDisk;
 pub(super) const FOLDER: &str = "ordered";
 /// The size in bytes above which a log frame is written immediately.
 const FRAME: usize = 4 << 20;
-/// Under a crash fault model, the log is synced once this many slots are unsynced.
+/// With a crash-fault-tolerant protocol, disk syncs are batched. The log is synced once this many decided
+/// proposals are waiting.
 const MOST_SLOTS: usize = 8;
-/// Under a crash fault model, the longest time that a slot stays unsynced.
+/// With a crash-fault-tolerant protocol, the longest time that a decided proposal waits before the log is
+/// synced to disk.
 const LATEST: Duration = Duration::from_millis(10);
 /// An effectively infinite timeout, used while there is nothing to sync.
 const LONG: Duration = Duration::from_secs(3_600);
-/// A marker written in place of a payload's length. It is followed by the number of skipped slots, whose
-/// payloads this member does not have.
+/// A special value of a log entry's length field, which marks a gap in the log. It is followed by the number
+/// of consensus decisions that this node missed while it lagged behind.
 const SKIPPED: u32 = u32::MAX;
 /// The domain separation tag for the hash chain of decided payloads.
 const TAG: &[u8] = b"synod/ordered/v1";
 
-/// A task that the ordering thread sends to the log thread.
+/// A task that the consensus thread sends to the thread that writes the benchmark's log.
 pub(super) enum LogTask {
     /// Append a decided payload.
     Append {
@@ -54,7 +56,7 @@ pub(super) enum LogTask {
         /// The payload's digest, or zero if the payload is empty.
         digest: B256,
     },
-    /// Skip all slots up to the certified slot, because this member has fallen behind.
+    /// Skip ahead to the log position that `certificate` proves final, because this node has fallen behind.
     Skip { certificate: Certificate },
 }
 
@@ -63,13 +65,14 @@ pub(super) struct Appender {
     log: FrameLog<NodeDisk>,
     calls: Arc<Calls>,
     model: FaultModel,
-    /// True if a sync may be delayed in order to batch more slots.
+    /// True if a disk sync may be delayed, so that it covers more decided proposals.
     collects: bool,
     answers: Sender<Input<Agreement>>,
     head: B256,
-    /// The newest slot in the log.
+    /// The consensus sequence number (slot) of the newest log entry.
     last: Slot,
-    /// The frame that is being filled. For each payload it holds the length, in four bytes, and the payload.
+    /// The buffer for the next write to the log. Each payload is stored as a four-byte length followed by its
+    /// bytes.
     frame: Vec<u8>,
     written: Vec<(Position, BlockHash)>,
     /// The arrival time of the oldest unsynced payload.
@@ -162,9 +165,9 @@ impl Appender {
         Ok(())
     }
 
-    /// Skips to the certified slot, and records the number of missing slots in the log. Benchmark members do
-    /// not serve old payloads, but the certificate proves that a quorum has them, and only their number
-    /// matters here.
+    /// Lets a lagging node skip ahead to the log position that `certificate` proves final, and logs how many
+    /// entries it missed. The missed entries are not fetched: a quorum already stores them, and the benchmark
+    /// needs only their count.
     fn skip(&mut self, certificate: &Certificate) -> Result<(), LogError> {
         self.commit()?;
         let slot = certificate.slot();
@@ -180,8 +183,9 @@ impl Appender {
         Ok(())
     }
 
-    /// Under a crash fault model, responds to the clients of all executed payloads, since a quorum has
-    /// already accepted them.
+    /// Responds to the clients of all decided proposals without waiting for the log to be synced, because a
+    /// quorum has already stored the proposals. Does nothing with a Byzantine-fault-tolerant protocol, whose
+    /// clients must wait for a finality certificate.
     fn settle(&self) {
         if let (FaultModel::Crash, Some((last, _))) = (self.model, self.written.last()) {
             self.calls.settled(Height(last.slot.0));
@@ -276,10 +280,11 @@ mod tests {
     use crate::driver::committee::fixture::Four;
     use crate::driver::ordering;
 
-    /// The length of the longest payload. Three such payloads exceed the frame size.
+    /// A payload length chosen so that three payloads overflow the log's write buffer (`FRAME`).
     const LONG_PAYLOAD: usize = 4_000 * PAYLOAD_BYTES;
 
-    /// A test leader: the log thread's state and the results that it sends to the ordering thread.
+    /// A test fixture for a leader node. It holds the log writer, and a channel that captures the writer's
+    /// reports to the consensus thread.
     struct Member {
         appender: Appender,
         answers: Receiver<Input<Agreement>>,
@@ -322,8 +327,8 @@ mod tests {
         }
     }
 
-    /// If a batch's last payload fills the frame, the frame is written immediately and nothing is left for
-    /// the end of the batch. Clients must still get their response.
+    /// When the last payload of a batch fills the write buffer, the buffer is flushed at once, so the usual
+    /// flush at the end of the batch finds nothing to write. Clients must still get their responses.
     #[test]
     fn clients_hear_of_what_fills_a_frame_at_a_groups_end() {
         let mut member = Member::of(FaultModel::Crash);
@@ -344,7 +349,8 @@ mod tests {
         assert_eq!((client.try_recv(), member.executed()), (Ok(Height(1)), vec![1]));
     }
 
-    /// Payloads that were decided before this member fell behind are committed by the skip.
+    /// Before a lagging node skips ahead in the log, it writes the payloads that it has already decided and
+    /// responds to their clients.
     #[test]
     fn clients_hear_of_what_is_decided_before_a_skip() {
         let mut member = Member::of(FaultModel::Crash);
@@ -356,7 +362,8 @@ mod tests {
         assert_eq!(member.appender.head, B256::repeat_byte(9));
     }
 
-    /// Under a crash fault model, clients do not wait for the log's sync, but the ordering thread does.
+    /// With a crash-fault-tolerant protocol, clients get their responses before the log is synced to disk.
+    /// The consensus thread is notified only after the sync.
     #[test]
     fn crash_members_sync_behind_their_clients() {
         let mut member = Member::of(FaultModel::Crash);

@@ -1,6 +1,6 @@
 //! A committee member that orders opaque bytes without executing them, used to benchmark consensus alone.
 //!
-//! Consensus works exactly as in a real node: direct streams, verification off the ordering thread, the vote
+//! Consensus works exactly as in a real node: direct streams, verification off the consensus thread, the vote
 //! journal, payloads stored before votes, attestations and certificates. Only the ledger is missing. A
 //! decided payload is appended to a separate log and synced, and members attest its hash in a hash chain.
 //!
@@ -129,8 +129,8 @@ mod tests {
     use super::rpc_limits;
     use crate::rpc::rate::Rates;
 
-    /// Three members on a fast machine serve more requests than a node's default limit for one address, so
-    /// the benchmark must not be rate-limited.
+    /// The benchmark's RPC server must not rate-limit its client. On a fast machine, three validators can
+    /// handle more requests per second than the default limit per IP address allows.
     #[test]
     fn rpc_1_the_load_of_a_bench_is_never_too_fast() {
         let limits = rpc_limits();

@@ -20,7 +20,8 @@ use crate::driver::storage::disk::NodeDisk;
 pub(super) struct BenchOutlet {
     pub(super) writer: Writer,
     pub(super) tasks: Sender<LogTask>,
-    /// An assembled payload that is waiting for space in the ordering thread's input queue.
+    /// A finished proposal that could not be handed to the consensus thread yet, because the thread's input
+    /// queue was full.
     pub(super) assembled: Option<Input<Agreement>>,
     pub(super) answers: Sender<Input<Agreement>>,
     pub(super) certificates: Certificates<NodeDisk>,
@@ -56,11 +57,12 @@ impl Outlet<Agreement> for BenchOutlet {
 }
 
 impl BenchOutlet {
-    /// Builds a payload from the queued requests and passes it to the protocol. This runs on the ordering
-    /// thread, because it needs no disk access and waking another thread would add significant latency.
+    /// Builds a proposal from the queued client requests and passes it to the consensus protocol. This runs
+    /// directly on the consensus thread, because it needs no disk access and waking another thread would add
+    /// significant latency.
     ///
     /// # Errors
-    /// Fails if the ordering thread's input queue is full.
+    /// Fails if the consensus thread's input queue is full.
     fn assemble(&mut self, max_bytes: usize, most: usize) -> Result<(), ()> {
         let calls = &self.calls;
         let made = || Input::Done(Outcome::Assembled(calls.assemble(max_bytes, most)));

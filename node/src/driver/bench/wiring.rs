@@ -43,7 +43,7 @@ use crate::network::{GossipId, Network, NetworkEvents, PeerName, Verdict};
 /// The capacity of the log thread's task queue.
 const LOG_TASKS: usize = 256;
 
-/// Builds the state of each thread from the handles that they share.
+/// The shared configuration and handles from which a benchmark node's threads are set up.
 pub(super) struct Wiring<'a> {
     pub(super) config: &'a Config,
     pub(super) genesis: &'a Genesis,

@@ -37,7 +37,8 @@ pub(in crate::driver) struct Begun {
     pub(in crate::driver) config: Config,
     pub(in crate::driver) replica: Replica<Agreement>,
     pub(in crate::driver) journal: VoteJournal,
-    /// The owner recorded for the vote journal that was found on disk, copied from [`Opened`].
+    /// The incarnation (rejoin count) and epoch that the vote journal recorded before it was opened, or
+    /// `None` if the node does not vote. Copied from [`Opened`].
     found: Option<Owner>,
 }
 
@@ -69,8 +70,9 @@ impl EpochStarter {
         self.begin(&committee, has_ended)
     }
 
-    /// Starts the check for a data directory restored from an outdated backup, by recording the height up to
-    /// which the directory accounts for this member's signatures.
+    /// Starts checking whether the data directory was restored from an outdated backup. Records the highest
+    /// block that this validator can have signed according to its own files. If a peer holds its signature
+    /// for a higher block, the files are outdated.
     pub(in crate::driver) fn begin_inquiry(&self, begun: &Begun) -> Result<(), NodeError> {
         let tip = self.chain.reader().head().time();
         let may_lack = begun
@@ -161,13 +163,14 @@ impl EpochStarter {
         }
     }
 
-    /// Returns the hashes of the blocks above height `certified`, whose attestations must be resent.
+    /// Returns the hashes of the blocks above height `certified`. These blocks have no finality certificate
+    /// yet, so the node must resend its signatures (attestations) for them.
     fn uncertified(&self, certified: Height, tip: Height) -> Vec<BlockHash> {
         (certified.0 + 1..=tip.0).filter_map(|height| self.chain.hash_at(Height(height))).collect()
     }
 
-    /// Returns the callback that the ordering thread calls after each step to check for, and start, the next
-    /// epoch.
+    /// Returns a callback that starts the next epoch once the current one has ended. The consensus thread
+    /// calls it after each protocol step.
     pub(in crate::driver) fn successor(self, now: Now, writer: Writer) -> Successor<Agreement, VoteJournal> {
         let starter = Arc::new(self);
         Box::new(move |replica| {

@@ -1,7 +1,7 @@
 //! Shares the current epoch, and the history of past epochs, between the node's threads.
 //!
 //! Everything that depends on the committee is in one [`Current`], which is replaced atomically. A thread
-//! that verifies a message takes the committee, the ordering thread's queue and the member table from the
+//! that verifies a message takes the committee, the consensus thread's queue and the member table from the
 //! same instance. A message verified for one committee therefore never reaches another committee's replica.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -181,9 +181,9 @@ impl Epochs {
         committees.map(|committee| (committee.epoch(), committee)).collect()
     }
 
-    /// Returns the first epoch up to `epoch` whose protocol does not tolerate Byzantine members. That epoch's
-    /// committee vouches for all later committees, so any proof that spans it assumes that its members were
-    /// honest, even if the network now runs PBFT.
+    /// Returns the earliest epoch, up to `epoch`, that used a consensus protocol without Byzantine fault
+    /// tolerance. Each committee signs the handover to the next one. Every later finality proof therefore
+    /// relies on the honesty of that epoch's members, even if the network now runs PBFT.
     pub(super) fn weakest(&self, epoch: Epoch) -> Option<WeakestView> {
         let weak =
             self.records().filter(|record| record.epoch <= epoch && record.model.assumption().is_some());

@@ -29,8 +29,9 @@ use crate::mempool::{BlockCapacity, Selection};
 
 /// A task for the ledger's thread on a network with a committee.
 pub(in crate::driver) enum Task {
-    /// Builds a block from a decided payload and appends it, then responds with `Executed`. An empty payload
-    /// produces an empty block with its parent's time.
+    /// Executes a decided batch of transactions (payload), appends the resulting block, and reports
+    /// `Executed` to the consensus thread. An empty payload produces an empty block with its parent's
+    /// timestamp.
     Append {
         position: Position,
         /// The encoded payload.
@@ -38,14 +39,15 @@ pub(in crate::driver) enum Task {
         /// The payload's digest, or `None` if the payload is empty.
         digest: Option<B256>,
     },
-    /// Builds a payload from pending transactions, and responds with `Assembled`.
+    /// Builds a proposal from pending transactions, and returns it to the consensus thread as `Assembled`.
     Assemble {
         /// The maximum size of the payload, in bytes.
         max_bytes: usize,
         /// The maximum number of transactions in the payload.
         max_transactions: usize,
     },
-    /// Builds a payload without transactions, and responds with `Assembled`.
+    /// Builds a proposal without transactions, for an empty block on an idle chain. The proposal is returned
+    /// to the consensus thread as `Assembled`.
     Heartbeat,
     /// Appends certified blocks that were fetched from peers. The reply is sent once they are durable.
     Install { blocks: Vec<Block>, reply: Sender<Result<(), ExecutionError>> },
@@ -58,16 +60,20 @@ pub(in crate::driver) enum Task {
 /// it.
 pub(in crate::driver) type SelectionFilter = Box<dyn FnMut(&mut Vec<VerifiedTransaction>) + Send>;
 
-/// Executes decided payloads and assembles new payloads, on the ledger's thread.
+/// The committee-specific work of the ledger's thread: it turns decided transaction batches (payloads) into
+/// blocks, and builds new batches to propose.
 pub(in crate::driver) struct Executor {
-    /// This node's validator keys. Its payloads name the current key's address as the proposer.
+    /// This node's validator keys. The address of the current key is recorded as the proposer of each block
+    /// that this node proposes.
     pub(in crate::driver) keys: OwnKeys,
-    /// The recipient of the priority fees from this node's payloads. Defaults to the proposer's address.
+    /// The account that receives the priority fees of the blocks that this node proposes. Defaults to the
+    /// validator key's address.
     pub(in crate::driver) reward_to: Option<Address>,
-    /// The record of the epoch that the next block belongs to.
+    /// The members and consensus protocol of the epoch to which the next block belongs.
     pub(in crate::driver) record: EpochRecord,
-    /// The ordering thread's current epoch, which lags behind `record` until the previous epoch's last block
-    /// is certified.
+    /// The epoch in which the consensus thread is running. After a committee change, the ledger (`record`)
+    /// enters the new epoch first. The consensus thread follows once the old epoch's last block has a
+    /// finality certificate.
     pub(in crate::driver) now: Now,
     pub(in crate::driver) checked: CheckedPayloads,
     pub(in crate::driver) filter: Option<SelectionFilter>,
@@ -145,7 +151,7 @@ impl Executor {
         }
     }
 
-    /// Handles a new tip block. If the block ends the epoch, the ordering thread is told immediately, before
+    /// Handles a new tip block. If the block ends the epoch, the consensus thread is told immediately, before
     /// the block is durable, and any later payloads of that epoch are discarded.
     fn extended(&mut self, block: &Executed, context: &CommitteeContext) {
         if block.commitment.next_committee == B256::ZERO {

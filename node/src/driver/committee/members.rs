@@ -16,8 +16,9 @@ use synod_types::{Epoch, Signature};
 
 use crate::network::PeerName;
 
-/// The minimum interval between a member's requests that the leader prioritise a transaction. Honest members
-/// wait for at least half of their timeout.
+/// The minimum interval between two requests from one member that the leader prioritise a transaction. More
+/// frequent requests are ignored. An honest member waits at least half of its leader timeout before sending
+/// one.
 const URGING_PAUSE: Duration = Duration::from_millis(40);
 /// The domain separation tag for the signature that links a peer ID to a member.
 const TAG: &[u8] = b"synod/introduction/v1";
@@ -25,14 +26,15 @@ const TAG: &[u8] = b"synod/introduction/v1";
 /// A member's signed statement that a peer ID belongs to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Introduction {
-    /// The epoch whose committee can verify the signature.
+    /// The epoch in which the statement was signed. It determines the committee against which the signature
+    /// is verified.
     pub(super) epoch: Epoch,
     member: MemberIndex,
     signature: Signature,
 }
 
 impl Introduction {
-    /// Signs the statement that `peer` is the node of `signer`.
+    /// Creates a signed statement that the peer ID `peer` belongs to the committee member `signer`.
     pub(super) fn new(committee: &Committee, signer: &Signer, peer: PeerName) -> Self {
         let epoch = committee.epoch();
         Self { epoch, member: signer.index(), signature: signer.sign(committee, TAG, peer.as_bytes()) }
@@ -126,8 +128,8 @@ impl Members {
         self.table().claims.get(&peer).copied()
     }
 
-    /// Returns true if all other members of a committee of `size` members report being connected to every
-    /// member and to no other node.
+    /// Returns true if every other member reports that it is connected to the whole committee and to no node
+    /// outside it. `size` is the number of members.
     pub(super) fn are_among_themselves(&self, size: usize) -> bool {
         let table = self.table();
         let complete = table.claims.values().filter(|it| it.reaches >= size as u64 && !it.has_others);
@@ -157,7 +159,8 @@ impl Members {
     }
 }
 
-/// A member's self-reported, unverified timing and connectivity.
+/// The timeout, disk latency and connection count that a committee member reports about itself. The values
+/// are not verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Claims {
     /// The member's minimum leader timeout, in milliseconds.

@@ -23,7 +23,8 @@ pub(in crate::driver) enum Query {
     Keys,
     /// Requests the newest certificate that each member has signed. The response is a list of certificates.
     Signed,
-    /// Requests the peer's supported chain rules and connected followers. The response is a `Seen`.
+    /// Requests the chain rules that the peer's release supports, and the non-voting nodes connected to the
+    /// peer. The response is a `Seen`.
     Outlook,
     /// Requests all of the peer's validator keys, and whether it can vote with each. The response is a
     /// `Seats`.

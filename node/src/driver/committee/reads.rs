@@ -24,9 +24,11 @@ use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The maximum number of queued linearisable reads.
 const WAITING: usize = 4_096;
-/// The timeout for obtaining a quorum's heights and catching up with them.
+/// The timeout of a linearisable read. Within this time, a quorum of validators must report their chain
+/// heights, and this node must catch up with them.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The delay before retrying after too few members responded.
+/// The delay before a linearisable read asks the validators for their heights again, if fewer than a quorum
+/// responded.
 const PAUSE: Duration = Duration::from_millis(50);
 
 type Verdict = Result<Height, Refusal>;
@@ -158,8 +160,9 @@ impl Reads {
         reader.record_after(&reader.head()).is_none_or(|record| record.epoch > asked.epoch())
     }
 
-    /// Requests every member's height once, and waits for this node to reach the height that a quorum's
-    /// responses imply.
+    /// Runs one attempt at a linearisable read. Asks every validator for its chain height, derives the
+    /// required height from a quorum's responses, and waits until this node's chain is final up to that
+    /// height.
     async fn round(&self, current: &Arc<Current>, round: &mut ReadRound, until: Instant) -> Option<Height> {
         let mut tips = self.0.chain.tips();
         let mut answers = JoinSet::new();

@@ -36,9 +36,10 @@ pub struct CertifiedBalances {
     pub height: Height,
     /// The hash of the block after which the balances were read.
     pub block_hash: BlockHash,
-    /// The number of members that signed the last certificate.
+    /// The number of validators that signed the last finality certificate.
     pub signers: usize,
-    /// The number of trailing blocks that were decided but have no stored certificate.
+    /// The number of blocks at the end of the chain that consensus has decided, but for which no finality
+    /// certificate is stored.
     pub uncertified: u64,
     /// Each account's balance, by address.
     pub accounts: Vec<(Address, U256)>,
@@ -52,13 +53,13 @@ pub enum BalancesError {
     /// The node is running, or the path is not a data directory.
     #[error(transparent)]
     Home(#[from] HomeError),
-    /// Proof of work has no certificates.
+    /// The network uses proof of work, so it has no finality certificates to verify the balances with.
     #[error("this network uses proof of work, so it has no certified blocks")]
     NotCertified,
-    /// No block was certified.
+    /// The data directory holds no block after the genesis.
     #[error("no block was certified here: this data directory holds only the state of its genesis.json")]
     OnlyGenesis,
-    /// The block log must be repaired first.
+    /// The block log is damaged, and must be repaired before balances can be read.
     #[error("blocks/: damaged in its middle; start the node once, which truncates the log before the damage")]
     Damaged,
     /// The last certificate or its state cannot be verified from the genesis.

@@ -27,7 +27,8 @@ use crate::home::read_genesis;
 pub struct FolderCheck {
     /// The height of the first block in the log.
     pub first: Height,
-    /// The height of the last block before any damage in the log's newest segments.
+    /// The height of the last block in the log. If the log's newest segments are damaged, this is the last
+    /// block before the damage.
     pub last: Height,
     /// The number of snapshots that were checked.
     pub snapshots: usize,
@@ -91,8 +92,8 @@ pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Resu
     Ok(FolderCheck { first, last, snapshots: snapshots.len(), damaged })
 }
 
-/// Returns the heights at which the epochs before block `from` ended, newest first, as far back as the log
-/// goes.
+/// Returns the height of the last block of each earlier epoch, newest first. The search starts at block
+/// `from`, and stops where the stored blocks end.
 fn epoch_ends(blocks: &ReadOnlyBlocks<RealDisk>, from: Height) -> impl Iterator<Item = Height> {
     let end_below = |height: &Height| {
         let slot = Block::from_bytes(&blocks.block_at(*height).ok()?.bytes).ok()?.commitment.position.slot;

@@ -17,7 +17,8 @@ use crate::driver::error::NodeError;
 use crate::driver::storage::block_log::BLOCKS;
 use crate::driver::storage::stores::INDEX;
 
-/// A placeholder for the log's salt, which is needed only for writing.
+/// A dummy value for the salt in the log's options. The salt is used only when writing, and this module only
+/// reads.
 pub(super) const SALT: Salt = Salt([0; 16]);
 
 pub(super) fn disk(folder: &Path, name: &str) -> Result<RealDisk, NodeError> {
@@ -42,8 +43,8 @@ pub(in crate::driver) fn known_height(folder: &Path) -> Height {
     snapshots.chain(indexed_height(&folder.join(INDEX))).max().unwrap_or_default()
 }
 
-/// Reads the certificate log. Returns its sealed segments, the certificates that follow them, and the number
-/// of damaged frames after the sealed segments.
+/// Opens the log of finality certificates read-only. Returns its older, indexed (sealed) segments, the
+/// certificates in the newer segments, and the number of damaged records in those newer segments.
 pub(in crate::driver) fn read_certificates(
     folder: &Path,
 ) -> Result<(SealedSegments<RealDisk>, Vec<Certificate>, u64), NodeError> {

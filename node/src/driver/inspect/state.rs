@@ -20,10 +20,11 @@ pub struct CertifiedState {
     pub height: Height,
     /// The hash of the block after which the state was read.
     pub block_hash: BlockHash,
-    /// The number of trailing blocks that were decided but have no stored certificate.
+    /// The number of blocks at the end of the chain that consensus has decided, but for which no finality
+    /// certificate is stored.
     pub uncertified: u64,
-    /// The network's genesis, updated with the last block's time, accounts, consensus protocol, rules and
-    /// allowlists.
+    /// The exported state, in the form of a genesis for a new network. It is the old genesis with the time,
+    /// accounts, consensus protocol, rules and allowlists of the last block.
     pub state: Genesis,
 }
 

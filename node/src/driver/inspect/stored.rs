@@ -15,7 +15,8 @@ use crate::driver::committee::proofs::sealed_certificates::decode;
 use crate::driver::storage::block_log::BLOCKS;
 use crate::home::{HomeError, read_genesis};
 
-/// A placeholder for the log's salt, which is needed only for writing.
+/// A dummy value for the salt in the log's options. The salt is used only when writing, and this module only
+/// reads.
 const SALT: Salt = Salt([0; 16]);
 
 /// An error from reading the chain in a data directory.
@@ -113,8 +114,8 @@ impl StoredChain {
         self.blocks.range(height..).next().map(|(height, hash)| (*height, *hash))
     }
 
-    /// Returns all certificates for the lowest certified height at or above `height`. They may certify
-    /// different blocks, if the node received conflicting certificates.
+    /// Finds the first height at or above `height` that has a finality certificate, and returns all
+    /// certificates stored for it. After a fork, they may certify different blocks.
     pub fn certificates_from(&self, height: Height) -> Vec<Certificate> {
         let Some((first, _)) = self.certified.range((height, FrameNumber(0))..).next() else {
             return Vec::new();

@@ -17,28 +17,34 @@ use std::time::{Duration, Instant};
 use foldhash::HashSet;
 use synod_types::{Address, TransactionId};
 
-/// The window over which throughput is measured to size the backlog, which is also roughly how long a
-/// transaction waits in a full backlog.
+/// The period over which throughput is measured for backpressure. The node lets as many of its clients'
+/// transactions wait in the mempool as blocks included during this period. At that limit, a transaction
+/// therefore waits about this long.
 const HORIZON: Duration = Duration::from_millis(600);
-/// The lower bound on the backlog's capacity, in transactions.
+/// The number of clients' transactions that may always wait in the mempool before backpressure applies,
+/// however low the measured throughput is.
 const SHORTEST: usize = 384;
-/// The number of backlog entries reserved for senders with no recent submissions, even when the backlog is
-/// full.
+/// Up to this many transactions from senders with no recent submissions may wait in the mempool despite
+/// backpressure, so that a flood cannot lock out occasional users.
 const RESERVE: usize = 64;
-/// The time without any inclusion in a block after which the backlog's limit is lifted.
+/// If no block includes any of the clients' waiting transactions for this long, backpressure is switched off.
+/// The cause is then a stalled or censoring committee rather than overload.
 const STALL: Duration = Duration::from_millis(1_500);
-/// How long a submission is held before it is rejected. This exceeds [`STALL`], so that a stalled committee
-/// causes no rejections.
+/// How long backpressure may delay a client's submission before it is rejected. If the chain stalls,
+/// backpressure is switched off after the shorter time [`STALL`], so a stall causes no rejections.
 const HOLD: Duration = Duration::from_secs(2);
-/// The maximum number of held submissions in each of the two queues (quiet and busy senders).
+/// The maximum number of submissions that backpressure delays in each of two queues. One queue is for senders
+/// that have submitted recently, and the other is for all other senders.
 const HELD: usize = 8_192;
-/// The age at which a pending transaction is assumed to be blocked by something other than load, and stops
-/// counting towards the backlog.
+/// A transaction that has been pending for this long no longer counts towards the backpressure limit. It is
+/// assumed to be blocked by something other than load.
 const STUCK: Duration = Duration::from_secs(5);
-/// The length of a sender-tracking period. A sender regains priority after one to two periods without
-/// submissions.
+/// Under overload, senders that have submitted recently get lower priority. They are remembered for the
+/// current and the previous period of this length, so a sender regains priority after one to two idle
+/// periods.
 const PERIOD: Duration = Duration::from_secs(10);
-/// The maximum number of senders tracked in one period. Reaching it ends the period early.
+/// The maximum number of senders remembered as recently active in one `PERIOD`. When the limit is reached,
+/// the next period starts early.
 const SENDERS: usize = 65_536;
 /// The maximum number of submissions that share one disk sync.
 const GROUP: usize = 1_024;
@@ -48,22 +54,24 @@ const LINGER: Duration = Duration::from_millis(25);
 /// The priority class of a submission, based on its sender's recent activity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Client {
-    /// The sender has not added a transaction to the backlog recently.
+    /// The sender has not submitted an executable transaction recently, so it has priority under overload.
     Quiet,
-    /// The sender has recently added a transaction to the backlog.
+    /// The sender has recently submitted an executable transaction, so it has lower priority under overload.
     Busy,
 }
 
-/// Tracks the clients' transactions that are waiting for a block, and holds further submissions of type `T`
-/// until there is capacity. All queues are ordered oldest first.
+/// Applies backpressure to clients. Tracks their transactions that are waiting in the mempool (the backlog),
+/// and delays further submissions, of type `T`, while there are too many. All queues are ordered oldest
+/// first.
 pub(super) struct Backlog<T> {
     quiet: VecDeque<(Instant, T)>,
     busy: VecDeque<(Instant, T)>,
     entered: VecDeque<(Instant, Client, TransactionId)>,
-    /// The number of backlog transactions that each recent block included, covering [`HORIZON`] up to the
-    /// latest inclusion.
+    /// The throughput samples: for each recent block, when it arrived and how many transactions of this
+    /// node's clients it included. The samples span at most [`HORIZON`].
     taken: VecDeque<(Instant, usize)>,
-    /// The last time at which a block included a backlog transaction, or the backlog became non-empty.
+    /// The last time that a block included a transaction of this node's clients, or that such a transaction
+    /// arrived while none was waiting. Used to detect a stalled chain.
     progress: Instant,
     linger: Duration,
     /// The senders that submitted transactions in the current and the previous tracking period.
@@ -82,7 +90,8 @@ impl<T> Backlog<T> {
         self.entered.is_empty()
     }
 
-    /// Queues a submission that claims to be from `sender`.
+    /// Queues a client's submission until backpressure allows it into the mempool. `sender` selects the
+    /// priority queue, and has not been verified yet.
     ///
     /// # Errors
     /// Returns the submission if its queue is full.
@@ -96,7 +105,7 @@ impl<T> Backlog<T> {
         Ok(())
     }
 
-    /// Removes and returns the next batch of held submissions for which the backlog has capacity.
+    /// Removes and returns the next batch of queued submissions that backpressure allows into the mempool.
     pub(super) fn release(&mut self, now: Instant) -> Vec<(Client, T)> {
         self.entered.drain(..self.entered.partition_point(|(at, ..)| *at + STUCK <= now));
         if self.period + PERIOD <= now || self.senders[0].len() >= SENDERS {
@@ -108,13 +117,13 @@ impl<T> Backlog<T> {
         quiet.chain(self.busy.drain(..busy).map(|(_, one)| (Client::Busy, one))).collect()
     }
 
-    /// Returns true if more held submissions can be released now.
+    /// Returns true if backpressure allows more of the queued submissions into the mempool now.
     pub(super) fn has_more(&self, now: Instant) -> bool {
         self.next_group(now) != (0, 0)
     }
 
-    /// Returns how many submissions the next batch takes from the queues of quiet (recently inactive) and
-    /// busy senders.
+    /// Returns how many queued submissions may enter the mempool next, as two counts: those from senders with
+    /// no recent submissions, and those from recently active senders.
     fn next_group(&self, now: Instant) -> (usize, usize) {
         let limit = self.taken.iter().map(|(_, count)| count).sum::<usize>().max(SHORTEST);
         let is_stalled = !self.is_empty() && self.progress + STALL <= now;
@@ -140,8 +149,9 @@ impl<T> Backlog<T> {
         overdue.into_iter().flatten().map(|(_, one)| one).collect()
     }
 
-    /// Adds a verified transaction to the backlog and marks its sender as busy. Forged submissions never get
-    /// this far, so they cannot lower a sender's priority.
+    /// Records that a client's transaction has entered the mempool, and marks its sender as recently active,
+    /// which lowers the sender's priority. The signature has been verified by now, so nobody can lower
+    /// another sender's priority with a forged transaction.
     pub(super) fn entered(&mut self, client: Client, sender: Address, id: TransactionId, now: Instant) {
         if self.is_empty() {
             self.progress = now;
@@ -150,7 +160,8 @@ impl<T> Backlog<T> {
         self.senders[0].insert(sender);
     }
 
-    /// Removes the transactions that left the mempool with a new tip, and updates the throughput estimate.
+    /// Handles a new chain tip: stops tracking the transactions that have left the mempool, and updates the
+    /// throughput estimate. `waits` tells whether a transaction is still pending.
     pub(super) fn moved(&mut self, waits: impl Fn(TransactionId) -> bool, now: Instant) {
         let Some((oldest, ..)) = self.entered.iter().find(|(.., id)| !waits(*id)).copied() else { return };
         let before = self.entered.len();

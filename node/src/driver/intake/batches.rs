@@ -19,8 +19,8 @@ use crate::network::{Network, Topic};
 pub(super) const BATCH_BYTES: usize = 60 * 1024;
 /// The minimum interval between two batches that are not full.
 const BATCH_AGE: Duration = Duration::from_millis(5);
-/// How often the idle thread checks whether transactions sent only to the proposer have been included, or
-/// must be gossiped.
+/// Under load, transactions are sent only to the block proposer, and are gossiped later if it does not
+/// include them. This is the interval at which an otherwise idle thread checks for such overdue transactions.
 const RECHECK: Duration = Duration::from_millis(50);
 
 /// The state of the thread that forwards locally submitted transactions to peers.
@@ -51,8 +51,9 @@ impl Batches {
             .spawn(move || collect(&outgoing, BATCH_AGE, &stop, send))
     }
 
-    /// Gossips any earlier batches that the proposer has not included in time, and then sends `batch`, which
-    /// may be empty.
+    /// Sends a batch of transactions, either by gossip or only to the block proposer. Before that, gossips
+    /// any earlier transactions that went only to the proposer and were not included in time. `batch` may be
+    /// empty.
     fn send(&self, batch: Vec<Outgoing>, direct: &mut Direct) {
         let now = Instant::now();
         let proposer = self.route.proposer(now);
@@ -89,9 +90,9 @@ fn encodings(batch: &[Outgoing]) -> Vec<Bytes> {
     batch.iter().map(|(_, bytes)| bytes.clone()).collect()
 }
 
-/// Groups transactions into batches and passes them to `send` until the node stops. After an idle period, the
-/// first transaction is sent immediately, and later transactions are collected for `age`. While `send`
-/// returns true, it is also called periodically with an empty batch.
+/// Groups transactions into batches and passes them to `send`, until the node stops. After an idle period,
+/// the first transaction is sent immediately; later ones are collected for `age`. `send` returns true if it
+/// has earlier batches to follow up, and is then also called periodically with an empty batch.
 fn collect(
     outgoing: &Receiver<Vec<Outgoing>>,
     age: Duration,

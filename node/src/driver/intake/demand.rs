@@ -1,5 +1,5 @@
-//! Reports the amount of pending transactions (the *demand*) to the ordering thread, and selects transactions
-//! when the protocol requests them.
+//! Reports the amount of pending transactions (the *demand*) to the consensus thread, and selects
+//! transactions when the protocol requests them.
 //!
 //! The first pending transaction is reported immediately, and later reports follow only after another
 //! [`NEWS_BYTES`] have arrived. Selecting transactions resets this, so the next transaction is again reported
@@ -20,38 +20,43 @@ use crate::mempool::{BlockCapacity, Origin, Waits};
 
 /// How often an idle node checks for a lower base fee.
 const FEE_CHECK: Duration = Duration::from_millis(200);
-/// The number of bytes of new transactions that triggers another report to the ordering thread.
+/// The consensus thread is told the mempool's size again each time that this many bytes of new transactions
+/// have arrived.
 const NEWS_BYTES: usize = 64 * 1024;
-/// The limit on the pending bytes that are counted when every member proposes. One payload holds no more than
-/// this.
+/// Under protocols in which every validator proposes, the scan for proposable transactions stops at this many
+/// bytes. Counting further is pointless, because one proposal cannot hold more.
 const COUNTED_BYTES: usize = 2 * 1024 * 1024;
 
-/// Reports the size and age of the pending transactions to the ordering thread.
+/// Reports the size and age of the pending transactions to the consensus thread.
 pub(in crate::driver) struct DemandReport {
     pool: Arc<SharedPool>,
     board: DemandBoard,
-    /// The state of the last report. The lock is held while reporting, so that a stale report cannot
-    /// overwrite a newer report.
+    /// What the consensus thread was last told about pending transactions. The lock is held while a report is
+    /// sent, so that a stale report cannot overwrite a newer one.
     last: Mutex<LastDemand>,
     /// The delay before this node proposes transactions that it received from peers.
     waits: Mutex<Waits>,
     clock: Clock,
 }
 
-/// The state of the last report of pending transactions to the ordering thread, and the changes since then.
+/// What the consensus thread was last told about pending transactions, and how much has arrived since. Used
+/// to decide when to tell it again.
 #[derive(Debug, Default)]
 struct LastDemand {
-    /// True if the ordering thread has been told about unproposed transactions and has not selected any
-    /// since.
+    /// True if the consensus thread already knows that transactions are waiting to be proposed. Reset
+    /// whenever transactions are selected for a proposal.
     waits: bool,
-    /// The size of the transactions that have arrived since the last report.
+    /// The total size of the transactions that have arrived since the consensus thread was last told the
+    /// mempool's size.
     unreported_bytes: usize,
-    /// The time at which this node may propose the next transaction that it received from a peer.
+    /// Transactions received from peers may be proposed only after a delay. This is the time at which the
+    /// next such delay ends.
     due_at: Option<UnixMillis>,
 }
 
 impl DemandReport {
-    /// Creates a reporter that publishes the mempool's pending load on `board`.
+    /// Creates the reporter. It writes the size and age of the pending transactions to `board`, which the
+    /// consensus thread reads.
     ///
     /// # Errors
     /// Fails if the operating system cannot provide randomness.
@@ -66,12 +71,12 @@ impl DemandReport {
         Ok(Self { pool, board, last: Mutex::default(), waits: Mutex::new(waits), clock })
     }
 
-    /// Reports the current size and age of the pending transactions to the ordering thread.
+    /// Reports the current size and age of the pending transactions to the consensus thread.
     pub(in crate::driver) fn report(&self) {
         self.report_locked(&mut self.last());
     }
 
-    /// Counts bytes that have entered the mempool, and notifies the ordering thread if a report is due.
+    /// Counts bytes that have entered the mempool, and notifies the consensus thread if a report is due.
     pub(super) fn added(&self, bytes: usize, origin: Origin) {
         let mut last = self.last();
         if origin == Origin::Network && last.due_at.is_some() {
@@ -91,8 +96,8 @@ impl DemandReport {
         wait_ms.map_or(FEE_CHECK, |wait_ms| FEE_CHECK.min(Duration::from_millis(wait_ms.max(1))))
     }
 
-    /// Reports transactions that have become proposable over time, because their delay has elapsed or the
-    /// base fee has fallen.
+    /// Notifies the consensus thread if the passage of time has made transactions proposable: either the base
+    /// fee has fallen, or the delay before proposing a peer's transaction has ended.
     pub(in crate::driver) fn tick(&self) {
         let is_due = self.last().due_at.is_some_and(|at| at <= self.clock.wall());
         if is_due { self.report() } else { self.check_base_fee() }
@@ -116,8 +121,8 @@ impl DemandReport {
         self.pool.lock().select(room, base_fee)
     }
 
-    /// Selects transactions for the next payload, excluding those already proposed and those that another
-    /// member should propose.
+    /// Selects the transactions for this node's next proposal. Skips those that it has already proposed, and
+    /// those that recently came from a peer that is expected to propose them itself.
     pub(in crate::driver) fn select_beyond_offers(
         &self,
         room: BlockCapacity,

@@ -18,12 +18,14 @@ use synod_types::TransactionId;
 
 use crate::network::PeerName;
 
-/// How long a transaction sent only to the proposer may stay pending before it is gossiped. A full backlog
-/// drains in half this time.
+/// How long a transaction that was sent only to the block proposer may stay pending before it is gossiped to
+/// all nodes. Even under full load, an honest proposer normally includes it in half this time.
 const HOLD: Duration = Duration::from_millis(1_500);
-/// How long a member is still treated as the proposer after its last block.
+/// How long the proposer of the latest block is assumed to remain the leader. If no block arrives within this
+/// time, transactions are gossiped instead of being sent directly to it.
 const SILENCE: Duration = Duration::from_millis(400);
-/// How long all transactions are gossiped after the proposer has failed to include a batch in time.
+/// If the block proposer fails to include directly sent transactions in time, the node gossips all
+/// transactions for this long before it tries direct sending again.
 const DISTRUST: Duration = Duration::from_secs(30);
 /// The load threshold for sending transactions directly to the proposer, as (transaction count, time window).
 const LOAD: (usize, Duration) = (128, Duration::from_millis(250));
@@ -33,7 +35,7 @@ const HELD_BYTES: usize = 16 << 20;
 /// A transaction's ID and its encoded bytes.
 pub(super) type Outgoing = (TransactionId, Bytes);
 
-/// The member that currently proposes all payloads.
+/// The validator that currently proposes all blocks, that is, the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::driver) enum Proposer {
     ThisNode,
@@ -75,8 +77,8 @@ impl Direct {
         self.held.is_empty()
     }
 
-    /// Counts a new batch towards the load, and returns true if the batch should be sent only to the
-    /// proposer.
+    /// Returns true if a new batch of transactions should be sent only to the block proposer instead of being
+    /// gossiped, which pays off under high load. Also adds the batch to the load measurement.
     pub(super) fn is_worthwhile(&mut self, transactions: usize, now: Instant) -> bool {
         let (enough, within) = LOAD;
         self.recent.drain(..self.recent.partition_point(|(at, _)| *at + within <= now));
@@ -91,8 +93,9 @@ impl Direct {
         self.held.push_back((now, proposer, batch));
     }
 
-    /// Returns the next batch that must be gossiped, because it timed out or the proposer changed.
-    /// `keep_waiting` removes the transactions that have left the mempool.
+    /// Returns the next batch that was sent only to the block proposer and must now be gossiped, because it
+    /// was not included in time or the proposer has changed. `keep_waiting` must remove the transactions that
+    /// are no longer pending.
     pub(super) fn next_due(
         &mut self,
         proposer: Option<Proposer>,

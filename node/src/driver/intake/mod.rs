@@ -1,4 +1,4 @@
-//! Admits transactions from clients and peers to the mempool, and notifies the ordering thread.
+//! Admits transactions from clients and peers to the mempool, and notifies the consensus thread.
 //!
 //! ```text
 //!   clients ──► submissions ──┬──► signatures ──► pool ──► demand ──► ordering
@@ -9,7 +9,7 @@
 //!
 //! - [`SignatureCheck`] verifies each signature once (CRY-1), and inserts the valid transactions.
 //! - [`SharedPool`] holds the mempool, its chain tip, and the payloads in flight.
-//! - [`DemandReport`] tells the ordering thread how much is pending.
+//! - [`DemandReport`] tells the consensus thread how much is pending.
 //!
 //! Two threads and a task use these components:
 //!
@@ -92,7 +92,8 @@ pub(super) struct Parts<'a> {
     pub(super) head: &'a Executed,
     pub(super) network: &'a Network,
     pub(super) encode: EncodeBatch,
-    /// The shared slot through which the amount of pending transactions is reported to the ordering thread.
+    /// The shared value through which the mempool tells the consensus thread the size and age of its pending
+    /// transactions.
     pub(super) board: DemandBoard,
     pub(super) clock: Clock,
     pub(super) stop: &'a Stop,

@@ -36,7 +36,8 @@ use crate::network::{
 
 /// The maximum size of the transactions in flight to or from one peer, in bytes.
 const PIECE_BYTES: usize = 1024 * 1024;
-/// The maximum number of transaction IDs in one listing. `ASKED` limits the IDs in one request.
+/// The maximum number of transaction IDs in one page of a mempool listing sent to a peer. `ASKED` is the
+/// maximum number of transactions that can be requested at once.
 const LISTED: usize = 4_096;
 const ASKED: usize = 1_024;
 /// The maximum size of a response: `PIECE_BYTES` of transactions, plus framing and one more transaction.
@@ -54,7 +55,8 @@ const TICK: Duration = Duration::from_millis(250);
 const PAUSE: Duration = Duration::from_secs(1);
 /// How long a transaction requested from one peer is not requested from other peers.
 const CLAIM: Duration = Duration::from_secs(2);
-/// The delay before requesting the next page of a listing, when all transactions so far were already known.
+/// The delay before requesting the next page of a peer's pending transaction IDs, if the previous page held
+/// only known transactions.
 const STEP: Duration = Duration::from_millis(100);
 /// The delay before retrying a peer that did not respond.
 const REST: Duration = Duration::from_secs(5);
@@ -125,8 +127,9 @@ fn give(pool: &Pool, ids: &[TransactionId]) -> Piece {
     Piece { transactions, done }
 }
 
-/// Builds batches to push to a peer that runs the first release: up to `PIECE_BYTES` of locally submitted
-/// transactions with arrival numbers above `after`. Each batch is paired with its last arrival number.
+/// Builds batches of locally submitted transactions for a peer that runs Synod's first release, which cannot
+/// request them itself. Takes up to `PIECE_BYTES` of the transactions whose arrival sequence number is above
+/// `after`. Each batch is paired with its last sequence number.
 fn batches(pool: &Pool, after: u64, now: UnixMillis, batch_bytes: usize) -> Vec<(u64, Vec<Bytes>)> {
     let mut batches = Vec::<(u64, Vec<Bytes>)>::new();
     let mut total = 0;
@@ -156,8 +159,8 @@ fn batches(pool: &Pool, after: u64, now: UnixMillis, batch_bytes: usize) -> Vec<
 /// A function that pushes a batch of transactions to a peer, and returns whether the batch was queued.
 pub(super) type SendBatch = Box<dyn Fn(PeerName, Vec<Bytes>) -> bool + Send + Sync>;
 
-/// The transactions currently being fetched, with their request times. This avoids fetching a transaction
-/// from several peers, while an unresponsive peer delays it by at most [`CLAIM`].
+/// The transactions that are being requested from peers, each with the time of the request. No second peer is
+/// asked for a listed transaction until [`CLAIM`] has passed.
 #[derive(Debug, Clone, Default)]
 struct UnderWay(Arc<Mutex<BTreeMap<TransactionId, Instant>>>);
 
@@ -204,19 +207,22 @@ struct PeerSync {
     is_of_first_release: bool,
     /// True while a request to the peer is in flight.
     is_asked: bool,
-    /// The arrival number up to which the peer's mempool has been read. For a peer with the first release,
-    /// the local arrival number up to which transactions have been pushed.
+    /// The sync cursor: the arrival sequence number up to which the peer's mempool has been read. A peer that
+    /// runs Synod's first release has transactions pushed to it instead, and the cursor then refers to this
+    /// node's mempool.
     place: u64,
     next: Instant,
     round_ends: Instant,
     round: Duration,
     /// True if the current pass over the peer's mempool has found any new transaction.
     has_brought: bool,
-    /// True if every transaction in the last response was new, so waiting for gossip is pointless.
+    /// True if every transaction last fetched from this peer was new. Gossip is evidently not delivering
+    /// them, so the next fetch skips the usual wait for gossip.
     is_fruitful: bool,
 }
 
-/// The result of one list-and-fetch exchange with a peer.
+/// The result of one step of mempool sync, which lists a page of a peer's transaction IDs and fetches the
+/// missing transactions.
 #[derive(Debug, PartialEq, Eq)]
 struct Turn {
     place: u64,
@@ -226,14 +232,15 @@ struct Turn {
 }
 
 impl Turn {
-    /// Returns the result of an exchange in which all listed transactions were already known.
+    /// Returns the result of a mempool sync step in which the peer listed only transactions that this node
+    /// already has.
     fn of_known(listing: &Listing, after: u64) -> Self {
         let place = listing.entries.last().map_or(after, |(place, _)| after.max(*place));
         Self { place, fetched: 0, taken: 0, is_through: !listing.more }
     }
 
-    /// Returns the result of requesting the first `asked` missing transactions, or `None` if the response
-    /// `piece` does not match the request.
+    /// Returns the result of a mempool sync step that requested the first `asked` transactions in `lacking`.
+    /// Returns `None` if the peer's response, `piece`, does not match that request.
     fn of_piece(
         listing: &Listing,
         lacking: &[(u64, TransactionId)],
@@ -327,7 +334,7 @@ impl PoolSync {
         }
     }
 
-    /// Starts an exchange with the peers that are due to be polled, most overdue first.
+    /// Starts the next step of mempool sync with each peer that is due, beginning with the most overdue.
     fn go_on(
         &self,
         syncs: &mut BTreeMap<PeerName, PeerSync>,
@@ -361,7 +368,8 @@ impl PoolSync {
         }
     }
 
-    /// Pushes to every peer the transactions that it may have dropped as too far ahead, and can now accept.
+    /// Resends to every peer the transactions that it may have dropped because their nonces were too far
+    /// ahead. The senders' account nonces have since advanced, so peers can now accept them.
     fn resend(&self) {
         let pool = &self.intake.pool;
         let due = pool.lock().take_resends(pool.clock.wall(), PIECE_BYTES);
@@ -382,7 +390,8 @@ impl PoolSync {
         }
     }
 
-    /// Pushes the next locally submitted transactions to a peer that runs the first release.
+    /// Pushes the next locally submitted transactions to a peer that runs Synod's first release, which cannot
+    /// request them itself.
     fn send_piece(&self, peer: PeerName, after: u64) -> Turn {
         let pool = &self.intake.pool;
         let batches = batches(&pool.lock(), after, pool.clock.wall(), BATCH_BYTES);
@@ -480,8 +489,8 @@ fn broken(network: &Network, peer: PeerName) -> RequestError {
     RequestError::Broken("invalid response to a mempool request".to_owned())
 }
 
-/// Returns a function that pushes transactions by gossip, which is how peers with the first release receive
-/// them under proof of work.
+/// Returns a function that pushes transactions by gossip. Proof-of-work networks use it for peers that run
+/// Synod's first release, which cannot request transactions themselves.
 pub(super) fn by_gossip(network: Network) -> SendBatch {
     Box::new(move |_, batch| network.gossip(Topic::Transactions, codec::encode(&batch).into()).is_ok())
 }
@@ -602,8 +611,8 @@ mod tests {
         }
     }
 
-    /// Locally submitted transactions are pushed to a peer with the first release in order, and at most
-    /// `PIECE_BYTES` at a time.
+    /// A peer that runs Synod's first release cannot request transactions. Locally submitted ones are
+    /// therefore pushed to it in arrival order, at most `PIECE_BYTES` at a time.
     #[test]
     fn peers_of_the_first_release_are_told_in_pieces() {
         let here = full(60, 50_000);

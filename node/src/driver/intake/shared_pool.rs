@@ -147,8 +147,8 @@ impl SharedPool {
         (inserted, is_news.then(|| pool.bytes().saturating_sub(before)))
     }
 
-    /// Inserts a transaction that a member has asked this leader to prioritise. Returns true if its sender
-    /// now has priority.
+    /// Inserts a transaction that another validator has asked this node, as leader, to prioritise. Returns
+    /// true if the request was accepted.
     pub(super) fn urged(&self, member: u8, transaction: &VerifiedTransaction) -> bool {
         let read = self.read_ahead([transaction.sender()].into_iter());
         let now = self.clock.wall();
@@ -166,7 +166,7 @@ impl SharedPool {
     }
 
     /// Updates the mempool for a new chain tip. If reverted transactions were reinserted, the caller must
-    /// notify the ordering thread.
+    /// notify the consensus thread.
     pub(in crate::driver) fn reset(
         &self,
         view: &View,
@@ -247,8 +247,9 @@ impl SharedPool {
         self.offers().propose(digest, selection);
     }
 
-    /// Handles the transactions of a payload that execution skipped. `view` is the state after the payload's
-    /// block.
+    /// Updates the mempool for the transactions that were in a decided proposal but were skipped at
+    /// execution. Their senders may be throttled, and permanently invalid transactions are removed. `view` is
+    /// the state after the resulting block.
     pub(in crate::driver) fn left_out(
         &self,
         digest: B256,

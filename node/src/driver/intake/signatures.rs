@@ -75,8 +75,9 @@ impl SignatureCheck {
         let _ = self.verifier.offer(vec![transaction], take);
     }
 
-    /// Queues a gossiped batch without blocking, and reports the gossip validation result for `id`. If
-    /// `is_everywhere` is true, the batch is not relayed.
+    /// Queues a gossiped batch of transactions for verification without blocking, and later tells the gossip
+    /// layer whether message `id` was valid. `is_everywhere` means that all peers already have the batch, so
+    /// it is not relayed.
     pub(super) fn take_gossiped(
         self: &Arc<Self>,
         id: GossipId,
@@ -153,7 +154,7 @@ impl SignatureCheck {
         }
     }
 
-    /// Inserts the valid transactions. After unlocking the mempool, notifies the ordering thread and
+    /// Inserts the valid transactions. After unlocking the mempool, notifies the consensus thread and
     /// subscribers of any new transactions.
     fn admit(&self, verdicts: Verdicts, origin: Origin) -> Vec<Inserted> {
         let (inserted, added_bytes) = self.pool.insert_all(verdicts, origin);

@@ -26,11 +26,11 @@ use crate::mempool::{BlockCapacity, Insertion, Waiting};
 pub(in crate::driver) const QUEUE: usize = 8_192;
 /// The maximum number of transactions in one entry of the gossip queue.
 const OUTGOING_GROUP: usize = 128;
-/// A transaction is queued separately as heavy if its gas limit exceeds the block gas limit divided by this
-/// number.
+/// A submitted transaction goes to a separate queue for high-gas transactions if its gas limit exceeds the
+/// block gas limit divided by this number.
 const HEAVY_PER_BLOCK: u64 = 64;
-/// The gas limit up to which a transaction always uses the ordinary queue, however low the block gas limit
-/// is.
+/// A submitted transaction with at most this gas limit never goes to the separate queue for high-gas
+/// transactions, however low the block gas limit is.
 const ORDINARY_GAS: u64 = 100_000;
 
 /// A client's transaction, with the channel for the response.
@@ -83,8 +83,8 @@ impl Intake {
     }
 }
 
-/// Waits for a submission's result, or for the `submissions` thread to exit. Submissions that are still
-/// queued at that point are neither processed nor dropped, so waiting for the result alone would hang.
+/// Waits for the result of a submitted transaction, or fails when the `submissions` thread exits. The exit
+/// must be watched separately, because a submission that is still queued then never gets a reply.
 async fn answered(
     answer: oneshot::Receiver<Result<Submitted, Refused>>,
     mut running: watch::Receiver<()>,
@@ -100,12 +100,11 @@ async fn answered(
 pub(super) struct Submissions {
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) log: PoolLog,
-    /// Separate backpressure queues for ordinary and high-gas transactions. Blocks include few high-gas
-    /// transactions, and ordinary transactions overtake them in the mempool, so they must not queue behind
-    /// them here.
+    /// Two backpressure queues, one for ordinary transactions and one for high-gas transactions. A block
+    /// holds few high-gas transactions, so their queue moves slowly and must not hold up ordinary ones.
     pub(super) backlogs: [Backlog<Submission>; 2],
-    /// True if submissions are limited to the committee's throughput. Under proof of work, long waits are
-    /// normal, and fees decide what stays in the mempool.
+    /// True if the node limits its clients' submission rate to the chain's throughput. False under proof of
+    /// work, where long waits are normal and fees decide what stays in the mempool.
     pub(super) is_paced: bool,
     pub(in crate::driver) stop: Stop,
     /// A sender that is never used. Dropping it signals that the thread has exited.
@@ -202,8 +201,8 @@ impl Submissions {
         }
     }
 
-    /// Builds the responses for a batch of submissions, and adds the new executable transactions to the
-    /// backlog.
+    /// Builds the clients' responses for a batch of submissions. Also counts each new executable transaction
+    /// towards the backpressure limit.
     fn answers(
         &mut self,
         lane: usize,

@@ -37,12 +37,12 @@ use super::committee::wire::outlet::CommitteeOutlet;
 use super::ordering::OrderingThread;
 use crate::attack::Attack;
 
-/// The number of messages after which the replay attack resends an old message.
+/// In the replay attack, each message is sent a second time after this many newer messages.
 const REPEATED_AFTER: usize = 60;
 /// The interval between the spurious view change requests sent to each member, in milliseconds.
 const DEMAND_MS: u64 = 50;
 
-/// Starts the ordering thread of a deliberately Byzantine member.
+/// Starts the consensus thread of a deliberately Byzantine member.
 ///
 /// # Errors
 /// Fails if the thread cannot be spawned.
@@ -135,8 +135,8 @@ impl Liar {
         Duration::from_millis(if is_late { Limits::default().base_timeout_ms * 3 / 4 } else { 0 })
     }
 
-    /// Queues a message for replay, and returns an old message that is due. Messages with payloads are too
-    /// large to queue.
+    /// Saves a message for the replay attack, and returns the oldest saved message once it is time to resend
+    /// it. Messages that carry transaction batches are not saved, because of their size.
     fn repeated(&mut self, message: &Message) -> Option<Message> {
         if !message.has_body() {
             self.old.push_back(message.clone());
@@ -144,8 +144,8 @@ impl Liar {
         if self.old.len() > REPEATED_AFTER { self.old.pop_front() } else { None }
     }
 
-    /// Returns a spurious view change request for member `to`, if a higher view than in the last request is
-    /// due.
+    /// Returns a spurious view change request to send to member `to`. The requested view rises over time.
+    /// Returns `None` if this view has already been requested from that member.
     fn demand(
         &mut self,
         forger: &Forger<'_>,
@@ -162,8 +162,8 @@ impl Liar {
     }
 }
 
-/// Returns true if member `to` is in the half of the committee that the attack targets, which is every second
-/// other member.
+/// Returns true if the attack targets member `to`. The members other than the attacker are listed by index,
+/// and every second one is a target.
 fn is_deceived(forger: &Forger<'_>, to: MemberIndex) -> bool {
     let rank = if to > forger.signer.index() { to.0 - 1 } else { to.0 };
     rank % 2 == 1

@@ -7,10 +7,11 @@ use synod_types::{Address, VerifiedTransaction};
 
 use crate::attack::Attack;
 
-/// The delay before each useless payload in the stuffing attack. It is just short enough for the chain to
-/// appear to make progress.
+/// In the stuffing attack, the leader keeps proposing one old transaction instead of new ones. This is its
+/// delay before each proposal, which is short enough for the chain to appear to make progress.
 const STUFFING_PAUSE: Duration = Duration::from_millis(200);
-/// In the stuffing attack, one in this many payloads is padded to `LARGE_BYTES`.
+/// In the stuffing attack, the leader keeps proposing one old transaction. One in this many proposals is
+/// padded to `LARGE_BYTES` with copies of it.
 const LARGE_EVERY: usize = 5;
 const LARGE_BYTES: usize = 300 * 1024;
 

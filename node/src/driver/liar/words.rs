@@ -56,7 +56,8 @@ impl Forger<'_> {
         self.vote_for(known, another_digest(known.choice.digest))
     }
 
-    /// Returns a conflicting proposal for the same slot, with a valid payload if the original has a payload.
+    /// Returns a proposal that conflicts with `known` for the same sequence number. If the original carries a
+    /// transaction batch (`body`), the result carries a different but valid one.
     fn propose_otherwise<P: Phase>(
         &self,
         known: &Vote<P>,
@@ -77,7 +78,8 @@ pub(super) trait Lies: CommitteeMessage + Clone {
         self.as_attestation().map(|known| Self::attestation(forger.attest_another(known)))
     }
 
-    /// Returns the message without its payload, or `None` if it contains nothing else.
+    /// Returns the message without its transaction batch (payload), for the withholding attack. Returns
+    /// `None` if the message consists only of the payload.
     fn without_payload(&self) -> Option<Self> {
         self.payload().is_none().then(|| self.clone())
     }
@@ -191,7 +193,8 @@ impl Lies for bpcon::Message {
     }
 }
 
-/// Multi-Paxos signs only attestations, so a single false proposal is enough to break the chain.
+/// Multi-Paxos does not tolerate Byzantine members, and its proposals and votes are unsigned. A leader can
+/// therefore break agreement just by sending different proposals to different members.
 impl Lies for paxos::Message {
     fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
         match self {

@@ -17,7 +17,8 @@ use crate::driver::storage::archive_file::{Entry, whole_archive};
 use crate::driver::storage::jobs::Failed;
 
 impl FinalityProofs {
-    /// Returns the newest epoch whose predecessor's last block is certified.
+    /// Returns the latest epoch that has definitely begun. An epoch has begun once the last block of the
+    /// previous epoch is final.
     pub(in crate::driver) fn settled_epoch(&self) -> Epoch {
         let reader = self.chain.reader();
         let Some(record) = reader.record_after(&reader.head()) else { return Epoch(0) };
@@ -54,8 +55,8 @@ impl FinalityProofs {
             .ok_or("the end of an epoch is lost, and no connected peer has sent it")?)
     }
 
-    /// Ensures that both the certificate log and `epochs/` hold the certificate of the committee's last
-    /// block.
+    /// Ensures that the finality certificate of an epoch's last block is stored in both the certificate log
+    /// and `epochs/`. If both copies are lost, fetches it from peers.
     fn restore_end(&self, height: Height, committee: &Committee, peers: &Peers) -> Result<(), Failed> {
         let block = self.chain.reader().block_at(height)?.ok_or("the last block of an epoch is missing")?;
         let epoch = committee.epoch();

@@ -90,8 +90,9 @@ impl Peers {
         self.chain(genesis, base, |peer, parent, _| self.headers_after(peer, parent))
     }
 
-    /// Fetches the headers after block `below` up to `top`, whose height is relative to `below`. `ask` sends
-    /// each request, given the last fetched hash and the number of headers so far.
+    /// Fetches a chain of headers from peers, starting after block `below` and ending at `top`. `top.height`
+    /// is the number of headers wanted. `ask` sends one request, given the peer, the last fetched hash and
+    /// the number of headers fetched so far.
     fn chain(
         &self,
         below: BlockHash,
@@ -117,7 +118,7 @@ pub(super) struct Refetch<'a> {
     is_mined: bool,
     /// The peers that have not failed a request yet.
     left: Vec<PeerName>,
-    /// The unused blocks from the last response, by height.
+    /// The blocks from a peer's last response that the repair has not needed yet, by height.
     received: BTreeMap<Height, Bytes>,
 }
 
@@ -127,8 +128,9 @@ impl<'a> Refetch<'a> {
         Self { peers, is_mined, left: peers.each().collect(), received: BTreeMap::new() }
     }
 
-    /// Fetches the headers of a log segment whose index table is also lost. They are verified against the
-    /// last block hash in the segment's summary.
+    /// Fetches the headers of the blocks in a damaged log segment. This is needed when the segment's index
+    /// table, which holds a copy of them, is lost too. The headers must lead to the last block hash recorded
+    /// in `summary`.
     pub(super) fn headers_in(&self, summary: &Summary) -> Option<BTreeMap<Height, Header>> {
         let top = Tip { height: Height(summary.next - summary.low), hash: BlockHash(summary.top) };
         let found = self.peers.chain(BlockHash(summary.below), top, |peer, parent, known| {

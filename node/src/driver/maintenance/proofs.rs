@@ -24,8 +24,9 @@ pub(in crate::driver) struct FinalityProofs {
 }
 
 impl FinalityProofs {
-    /// Builds the encoded finality proof for a snapshot of `block`. An epoch's last block gets no proof and
-    /// hence no snapshot, because a node starting there would need a certificate from the previous committee.
+    /// Builds the encoded proof that `block` is final, which is stored with a snapshot of that block. Returns
+    /// `None` for an epoch's last block, so that no snapshot is taken there. That block's state already holds
+    /// the next committee, so a node starting from it would not know the committee that certified it.
     pub(in crate::driver) fn proof(&self, block: &Commitment) -> Option<Vec<u8>> {
         let certificate =
             self.certificates.covering(block.height).filter(|_| block.next_committee == B256::ZERO)?;
@@ -45,8 +46,9 @@ impl FinalityProofs {
         )
     }
 
-    /// Returns true if the snapshot due at `height` must wait until the chain reaches the covering
-    /// certificate or enters the next epoch.
+    /// Returns true if the snapshot at `height` must be postponed, because its finality proof cannot be built
+    /// yet. Either the nearest certificate is for a block that this node does not have yet, or `height` is
+    /// the tip and ends an epoch.
     pub(in crate::driver) fn is_too_early_for(&self, height: Height) -> bool {
         let head = self.chain.reader().head();
         let ends_an_epoch = height == head.height() && head.commitment.next_committee != B256::ZERO;
@@ -64,8 +66,8 @@ impl FinalityProofs {
         self.certificates.seal_next()
     }
 
-    /// Checks the sealed certificate segments whose number equals `share` modulo `shares`, and repairs their
-    /// index tables.
+    /// Checks a fraction of the certificate log's old segments for damage, and repairs their index tables.
+    /// The segments are divided into `shares` groups by segment number, and `share` selects the group.
     pub(in crate::driver) fn check(&self, share: u32, shares: u32) -> Result<(), LogError> {
         let sealed = self.certificates.sealed();
         let own = sealed.summaries(|all| {

@@ -62,7 +62,8 @@ impl SnapshotMaker {
         self.chain.blocks().base_height().unwrap_or_default()
     }
 
-    /// Returns the heights of the verified snapshots that are on the block log's chain, in ascending order.
+    /// Returns the heights of the snapshots that have been verified and whose blocks are on this node's best
+    /// chain, in ascending order.
     fn usable(&self) -> Vec<Height> {
         let is_best = |height: &Height| {
             self.snapshots
@@ -72,8 +73,9 @@ impl SnapshotMaker {
         self.verified.range(self.log_base()..).copied().filter(is_best).collect()
     }
 
-    /// Returns the height of the newest snapshot (or the genesis) at or below the pruning height `floor`.
-    /// Returns `None` if it is so far below that too many blocks would have to be kept.
+    /// Returns the height of the snapshot from which the index could be rebuilt after pruning up to `floor`.
+    /// This is the newest snapshot at or below `floor`, or else the genesis. All blocks after that snapshot
+    /// must be kept, so the result is `None` if it is too old.
     fn base_snapshot(&self, floor: Height) -> Option<Height> {
         let near = self.config.sync.snapshot_every.saturating_mul(2);
         let genesis = (self.log_base() == Height(0) && floor.0 <= near).then_some(Height(0));
@@ -104,9 +106,13 @@ impl SnapshotMaker {
         Ok(self.committee.iter().try_for_each(|committee| committee.remove_below(kept))?)
     }
 
-    /// Removes all snapshots except the two newest, the snapshot from which the index would be rebuilt, and
-    /// the snapshot at which the log begins. A pruning node also keeps one snapshot in each quarter of its
-    /// retained blocks, for later pruning steps.
+    /// Removes unneeded snapshots. These are kept:
+    ///
+    /// - The two newest snapshots.
+    /// - The snapshot from which a lost index would be rebuilt.
+    /// - The snapshot at the start of the block log.
+    /// - On a pruning node, one snapshot per quarter of the retained blocks, to rebuild from after further
+    ///   pruning.
     pub(super) fn thin_out(&self) -> Result<(), Failed> {
         let heights: Vec<Height> =
             self.snapshots.manifests().iter().map(|manifest| manifest.height()).collect();

@@ -29,12 +29,14 @@ use crate::driver::storage::jobs::{Failed, Job, ROUND_PAUSE};
 use crate::driver::storage::space;
 
 const PAUSE: Duration = Duration::from_millis(500);
-/// The rate at which log segments are scrubbed, which amounts to a terabyte in four days.
+/// The rate at which old log segments are read back and checked for damage, in bytes per millisecond.
+/// Checking a terabyte takes four days.
 const BYTES_PER_MS: u32 = 3_000;
-/// The pause after checking each few thousand entries of an index table.
+/// The pause that throttles the integrity check of an index table. It is inserted after every few thousand
+/// entries.
 const TABLE_PAUSE: Duration = Duration::from_millis(100);
-/// The interval between checks of the certificates that end each epoch. They are also checked at startup and
-/// in each new epoch.
+/// How often the node checks that it still has the finality certificate of each epoch's last block. The check
+/// also runs at startup and in each new epoch.
 const ENDS_PAUSE: Duration = Duration::from_secs(600);
 
 /// Starts the maintenance threads: `snapshots` (which also prunes), `scrubber` and `tables`.
@@ -105,7 +107,8 @@ struct Scrubber {
     checked: u32,
     check_at: Instant,
     damaged: BTreeSet<u32>,
-    /// The epoch up to which all epoch-ending certificates were found intact, and the time of that check.
+    /// The result of the last successful check that each past epoch's final certificate is stored: the epoch
+    /// up to which it went, and its time.
     ends_checked: Option<(Epoch, Instant)>,
     stop: Stop,
 }

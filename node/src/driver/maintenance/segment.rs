@@ -23,7 +23,8 @@ use crate::driver::storage::space;
 
 pub(in crate::driver) enum Repaired {
     InPlace,
-    /// The repair produced a copy of the block log, so the log must be reopened.
+    /// The segment could not be repaired in place, so a repaired copy of the block log was written. The log
+    /// must be reopened to switch to the copy.
     InCopy,
 }
 

@@ -30,19 +30,21 @@ use crate::driver::storage::{floor, space};
 pub(super) const HEADERS: u64 = 256;
 /// How often the thread checks whether a new snapshot is due.
 const PAUSE: Duration = Duration::from_millis(200);
-/// A snapshot is also due after this many bytes of new blocks, provided that they amount to four times the
-/// last snapshot's size. This bounds the time to rebuild the accounts, however full the blocks are.
+/// In addition to the regular schedule, a snapshot is taken once the blocks since the last one total this
+/// many bytes and at least four times that snapshot's size. This limits how much must be replayed to rebuild
+/// the account state, however full the blocks are.
 const BLOCK_BYTES: u64 = 1 << 30;
 
 /// The state of the thread that creates and verifies snapshots and prunes old blocks.
 pub(in crate::driver) struct SnapshotMaker {
     pub(super) config: Config,
     pub(in crate::driver) floor: Floor,
-    /// The last pruning height at which creating a snapshot was attempted, so that a failed attempt is not
-    /// repeated.
+    /// Before pruning up to a height, the node tries to take a snapshot there. This is the last height tried,
+    /// which is remembered so that a failed attempt is not repeated.
     pub(super) tried_base: Option<Height>,
     pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
-    /// The heights of the snapshots that were read back and verified in the current scrubbing pass.
+    /// The heights of the snapshots that have been read back from disk and verified. The set is cleared
+    /// daily, so that all snapshots are checked again.
     pub(super) verified: BTreeSet<Height>,
     /// The heights of the damaged snapshots that the last attempt failed to recreate.
     unmended: BTreeSet<Height>,
@@ -204,8 +206,10 @@ impl SnapshotMaker {
 
 /// Checks a snapshot and its finality proof, and describes any damage.
 ///
-/// If `with_root` is true, the state root is verified too, which takes much longer than the chunk hashes. A
-/// snapshot below `state_base` needs no proof: it cannot be recreated, and serves only to rebuild the index.
+/// The chunks' hashes are always checked. If `with_root` is true, the state root is recomputed too, which
+/// takes much longer. `state_base` is the oldest height whose state the node keeps. The proof of an older
+/// snapshot is not checked, because that snapshot could not be recreated and is used only to rebuild the
+/// local index.
 pub(in crate::driver) fn damage<D: Disk>(
     snapshots: &Snapshots<D>,
     manifest: &Manifest,

@@ -23,7 +23,8 @@ use crate::rpc::types::TemplateView;
 
 /// A task for the ledger's thread under proof of work.
 pub(in crate::driver) enum Task {
-    /// Executes, appends and commits a block, and responds with `Executed` or `Refused`.
+    /// Executes a block and appends it to the chain. The consensus thread receives `Executed` once the block
+    /// is durable, or `Refused` if it is invalid.
     Append {
         position: Position,
         /// The block's canonical bytes.
@@ -31,9 +32,9 @@ pub(in crate::driver) enum Task {
     },
     /// Reverts all blocks above block `to`.
     Rewind { to: BlockHash },
-    /// Reads a previously appended block, and responds with `Loaded`.
+    /// Reads a stored block, and returns it to the consensus thread as `Loaded`.
     Load { block_hash: BlockHash },
-    /// Builds a template for the built-in miner, and responds with `Assembled`.
+    /// Builds a block template for the built-in miner, and returns it to the consensus thread as `Assembled`.
     Job(Job),
     /// Builds a template for an external miner.
     Template {

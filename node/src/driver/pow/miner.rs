@@ -1,8 +1,8 @@
 //! Runs the node's built-in miner, which searches for a template's proof of work and turns solutions into
 //! blocks.
 //!
-//! No call in this module blocks. A mining thread sends its solution straight to the ordering thread's queue.
-//! If that queue is full, the node is overloaded, and the solution is dropped.
+//! No call in this module blocks. A mining thread sends its solution straight to the consensus thread's
+//! queue. If that queue is full, the node is overloaded, and the solution is dropped.
 
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -35,8 +35,8 @@ pub(in crate::driver) struct PowOutlet {
 }
 
 impl PowOutlet {
-    /// Queues a task for the ledger's thread. If the queue is full, returns the effect so that it can be
-    /// retried.
+    /// Queues a task for the ledger's thread. If the queue is full, returns the consensus action (effect)
+    /// that requested the task, so that the caller can retry it.
     fn ask(
         &self,
         task: Task,

@@ -87,8 +87,9 @@ impl Reorganisations {
         }
     }
 
-    /// Saves the records to disk if they have changed. This is called only once per block, so that template
-    /// requests cannot force disk syncs.
+    /// Writes the reorganisation history and the miners' addresses to disk, if they have changed. Any
+    /// template request can add an address, so this is called only once per block to keep clients from
+    /// forcing disk syncs.
     pub(super) fn save(&self) {
         let mut state = self.state();
         if !std::mem::take(&mut state.is_unsaved) {

@@ -26,16 +26,17 @@ use crate::rpc::types::{
 
 /// How long a miner's request for a new template is held open.
 const LONG_POLL: Duration = Duration::from_secs(30);
-/// How long a request waits for the first template on a new tip. After many fast blocks, the next valid
-/// timestamp may be up to a second away.
+/// How long a miner's request waits for the first template after the tip has changed. A block's timestamp
+/// must exceed the median of recent blocks, so after a burst of blocks no valid template may exist for up to
+/// a second.
 const NEW_TIP: Duration = Duration::from_millis(1_500);
-/// How long a submitted solution waits for its block to be appended. This must be below the 10 s request
-/// timeout of `synod mine`.
+/// How long the RPC handler for a miner's solution waits for the block to be appended to the chain. This must
+/// be below the 10 s request timeout of `synod mine`.
 const TAKING: Duration = Duration::from_secs(8);
 
 /// The mining-specific part of the RPC backend.
 pub(in crate::driver) struct MiningBackend {
-    /// Sends solved blocks to the ordering thread.
+    /// Sends solved blocks to the consensus thread.
     pub(in crate::driver) answers: Sender<Input<ProofOfWork>>,
     /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<Command<Task>>,
@@ -95,7 +96,7 @@ impl MiningBackend {
     }
 
     /// Checks an external miner's solution (extra nonce, time and nonce), and passes its block to the
-    /// ordering thread. The solution is reported as accepted only once the block is on the best chain.
+    /// consensus thread. The solution is reported as accepted only once the block is on the best chain.
     pub(in crate::driver) async fn solve(
         &self,
         chain: &Chain,

@@ -67,8 +67,8 @@ impl Templates {
         parent.is_none() || issued.map(|issued| issued.template.block().header.parent) == parent
     }
 
-    /// Checks a miner's solution, and returns the response. For a valid solution, also returns the block; the
-    /// response then applies once the block has been appended.
+    /// Checks a miner's solution, and returns the RPC response. For a valid solution, also returns the solved
+    /// block. The caller must append that block before it sends the response.
     pub(super) fn solve(
         &mut self,
         id: &str,
@@ -108,7 +108,7 @@ impl Templates {
 }
 
 impl Templates {
-    /// Undoes the acceptance of a solution that did not reach the ordering thread, so that it can be
+    /// Undoes the acceptance of a solution that did not reach the consensus thread, so that it can be
     /// resubmitted.
     pub(super) fn take_back(&mut self, id: &str, numbers: (u64, u32, u32)) {
         self.taken = None;

@@ -37,8 +37,8 @@ pub(in crate::driver) fn chain_ahead(chain: &Chain, now: UnixMillis) -> Option<C
     diagnosis::of_early_clock(now.seconds(), due, genesis.testnet)
 }
 
-/// Requests a new template whenever the wall clock jumps. The protocol's timers are monotonic, so it would
-/// otherwise keep waiting for a time that has already passed.
+/// Requests a new mining template whenever the wall clock jumps. Mining may be waiting for the next valid
+/// block timestamp, and the timer for that wait is monotonic, so it does not notice the jump.
 pub(in crate::driver) async fn follow_jumps(clock: Clock, ordering: Sender<Input<ProofOfWork>>) {
     let offset_ms = || clock.wall().0.saturating_sub(clock.now().0 / 1_000);
     let mut known = offset_ms();

@@ -2,8 +2,8 @@
 //! outgoing messages.
 //!
 //! Messages are read on the `wire` thread, so that decoding and checking (hashes, work and body digests)
-//! never delay the ordering thread. Each sender's messages keep their order. They are forwarded with a
-//! blocking send, so while the ordering thread is busy, the network's own bounded queues fill up and decide
+//! never delay the consensus thread. Each sender's messages keep their order. They are forwarded with a
+//! blocking send, so while the consensus thread is busy, the network's own bounded queues fill up and decide
 //! what to drop.
 
 use std::sync::Arc;
@@ -24,8 +24,9 @@ use crate::network::{
 /// A gossiped block is not relayed if its target is more than this many times easier than the tip's, because
 /// such blocks are cheap to produce.
 const EASIER_LIMIT: u64 = 64;
-/// The rate-limit cost of a request for a block body, expressed in response bytes. It is a quarter of the
-/// cost of other requests, because a syncing node sends one request per block.
+/// The number of bytes charged to a peer's rate limit for each request for a block body, in addition to the
+/// response's size. It is a quarter of the charge for other requests, because a syncing node sends one
+/// request per block.
 const BODY_QUERY_BYTES: usize = 8 * 1024;
 
 /// The tip's compact difficulty target, shared with the code that validates gossip.

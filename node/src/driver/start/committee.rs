@@ -53,7 +53,7 @@ use crate::driver::storage::block_log::SharedBlocks;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::{NetworkEvents, PeerName, Reply};
 
-/// Starts the ordering thread, the ledger's thread, and the committee's supporting threads and tasks.
+/// Starts the consensus thread, the ledger's thread, and the committee's supporting threads and tasks.
 pub(in crate::driver) fn start(
     parts: Parts<'_>,
     keys: OwnKeys,
@@ -118,7 +118,7 @@ pub(in crate::driver) fn start(
     Ok((Running { status, prove: prove_through(commands), rpc_backend }, Workers { threads, tasks }))
 }
 
-/// Builds the state of each thread and task from the handles that they share.
+/// The shared configuration and handles from which a committee node's threads and tasks are set up.
 struct Wiring<'a> {
     config: &'a Config,
     genesis: &'a Genesis,

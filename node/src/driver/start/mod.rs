@@ -169,7 +169,7 @@ struct Startup<'a> {
     clock: Clock,
     stop: Stop,
     progress: Progress,
-    /// The connection limit of each server.
+    /// The maximum number of connections for each of the node's servers, such as RPC and web.
     shares: Shares,
     web: WebServer,
     /// The locked data directory. This must be the last field, so that a failed start releases the lock last.
@@ -345,7 +345,7 @@ fn guard_parts(backend: &NodeBackend, ordering: Workers, intake: IntakeWorkers) 
     guard
 }
 
-/// The ordering thread's input queues. They are created early, because the mempool needs them before that
+/// The consensus thread's input queues. They are created early, because the mempool needs them before that
 /// thread starts.
 pub(super) enum OrderingQueues {
     Pow(Inputs<ProofOfWork>, Inbox<ProofOfWork>),

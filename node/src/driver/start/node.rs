@@ -11,8 +11,8 @@ use crate::network::Network;
 use crate::port_mapping::PortMapper;
 use crate::web::WebServer;
 
-/// The shutdown timeout after a failure, which is needed because other components may be waiting for the
-/// failed component.
+/// The maximum time to wait for shutdown after a fatal error. Without a limit, shutdown could hang on a
+/// thread that is waiting for the failed component.
 const FAILED_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A running node.

@@ -27,7 +27,7 @@ pub(in crate::driver) struct Opening<'a> {
     pub(in crate::driver) key: &'a SecretKey,
     /// The web server, which reports the progress of startup to monitors.
     pub(in crate::driver) web: &'a WebServer,
-    /// The connection limit of each server.
+    /// The maximum number of connections for each of the node's servers, such as RPC and web.
     pub(in crate::driver) shares: Shares,
 }
 

@@ -31,7 +31,7 @@ use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::lost_blocks::LostWork;
 use crate::driver::storage::records::DiskRecords;
 
-/// Starts the ordering thread, the ledger's thread and the miner.
+/// Starts the consensus thread, the ledger's thread and the miner.
 pub(in crate::driver) fn start(
     parts: Parts<'_>,
     inputs: Inputs<ProofOfWork>,

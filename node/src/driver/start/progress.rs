@@ -40,8 +40,8 @@ impl Progress {
         Arc::new(move || ReadyView::not_yet(sentence.borrow().clone()))
     }
 
-    /// Returns a progress callback for opening the block log. Its argument is the number of bytes of old
-    /// segments sealed so far.
+    /// Returns a callback that reports progress while the block log is opened. Opening may have to index old
+    /// log segments, and the callback's argument is the number of bytes indexed so far.
     pub(super) fn reading(&self, folder: &Path) -> impl FnMut(u64) {
         self.say("reading the block log");
         let mut all = None;

@@ -23,13 +23,15 @@ use crate::home::GENESIS_FILE;
 use crate::identity::VALIDATOR_KEY_FILE;
 use crate::ports;
 
-/// The name of the duplicate node's data directory within `lies/`.
+/// The name of the data directory, inside `lies/`, of the second node that the twins attack runs with the
+/// same validator key.
 const TWIN: &str = "twin";
-/// The files copied from the original node's data directory. The duplicate node generates its own network
-/// key.
+/// The files that the twins attack copies into the second node's data directory. The network key is not among
+/// them, so the second node gets its own peer ID.
 const COPIED: [&str; 5] = [GENESIS_FILE, VALIDATOR_KEY_FILE, "blocks", "certificates", "snapshots"];
-/// How long this node waits for its duplicate's first connection. A duplicate that connects after this node
-/// is rejected by all members.
+/// In the twins attack, how long this node delays its startup so that its duplicate can connect to a peer
+/// first. Validators accept only the first node that presents a key, so a duplicate that came second would be
+/// rejected by all.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -107,8 +109,9 @@ fn run(config: Config, connected: &Sender<()>, stop: &Stop) -> Result<(), NodeEr
     })
 }
 
-/// Returns the directory that contains the node's vote journal, and starts a duplicate node if the twins
-/// attack is enabled. An honest node uses its data directory and has no duplicate.
+/// Prepares a test node that is configured to misbehave: moves its vote journal into `lies/`, and, for the
+/// twins attack, starts a second node with the same key. Returns the directory that now contains the journal,
+/// and the second node's thread. For an honest node, just returns the data directory.
 ///
 /// # Errors
 /// Fails on an I/O error, or if no port or thread is available.

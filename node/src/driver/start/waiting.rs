@@ -33,7 +33,8 @@ const RETRY: Duration = Duration::from_secs(1);
 
 type Attempt = dyn Fn(&Peers) -> Result<(), Failed> + Send + Sync;
 
-/// Connects to peers without serving them any data, and retries `attempt` until it succeeds.
+/// Runs a repair that needs data from peers before the node can start. Connects to peers without serving them
+/// any data, and retries the repair, `attempt`, until it succeeds.
 ///
 /// # Errors
 /// Fails if the network or the RPC server cannot be started.

@@ -123,9 +123,11 @@ impl Archive {
     }
 }
 
-/// Returns true if the file is truncated inside an entry, as opposed to having a corrupt length that points
-/// beyond its end. `rest` holds the bytes after the entry's kind and length. The encoding is self-delimiting,
-/// so a complete value reveals a wrong length.
+/// Returns true if an archive entry is incomplete because the file was cut short. `rest` holds the bytes
+/// after the entry's kind and length.
+///
+/// A corrupt length field can also point beyond the end of the file. The cases are told apart by decoding
+/// `rest`: if it holds a complete value that is shorter than `length`, the length is wrong.
 fn is_truncated(kind: u8, length: usize, rest: &[u8]) -> bool {
     if length > BLOCK_LIMIT || rest.len() >= length + 8 {
         return false;

@@ -46,8 +46,9 @@ impl<D: Disk> SharedBlocks<D> {
         stored.map(|stored| Ok(Block::from_bytes(&stored.bytes)?)).transpose()
     }
 
-    /// Returns the headers of the most recently reverted blocks, in arrival order. Their branch may still
-    /// have the most work, for example after a power failure during a reorganisation.
+    /// Returns the headers of the most recently reverted blocks, in arrival order. Fork choice needs them at
+    /// startup: if a power failure interrupted a reorganisation, the reverted branch may have more work than
+    /// the stored part of the new one.
     pub fn undone(&self) -> Result<Vec<Header>, HistoryError> {
         let blocks = self.lock();
         let stored = blocks.log().off_chain(UNDONE)?.into_iter();
@@ -82,7 +83,8 @@ impl<D: Disk> SharedBlocks<D> {
         self.base().map(|base| base.height)
     }
 
-    /// Seals all full log segments that are due, by writing their index tables.
+    /// Writes an index table for each full segment of the block log that is ready for one. This is called
+    /// sealing, and lets startup skip the segment.
     pub fn seal(&self) -> Result<(), HistoryError> {
         let Some(sealed) = self.sealed() else { return Ok(()) };
         while sealed.seal_next().map_err(BlockLogError::from)? {}
@@ -167,8 +169,9 @@ impl<D: Disk> BlockHistory for SharedBlocks<D> {
     }
 }
 
-/// Opens the block log called `name` in the data directory. Any full but unsealed segments, such as those
-/// written by an earlier release, are sealed first. `sealing` receives the number of bytes sealed so far.
+/// Opens the block log called `name` in the data directory. First writes the index table of any full segment
+/// that lacks one, such as a segment written by an earlier release. The progress callback `sealing` receives
+/// the number of bytes indexed so far.
 pub(in crate::driver) fn open_log(
     config: &Config,
     genesis: &Genesis,

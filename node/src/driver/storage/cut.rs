@@ -45,8 +45,9 @@ pub(in crate::driver) fn cut_before_damage(
     Ok(())
 }
 
-/// Renames an existing `blocks.aside` with a numeric suffix. It may hold the only copy of intact blocks, for
-/// example after a crash during a truncation.
+/// Renames an existing `blocks.aside`, the saved tail of a previously damaged block log, by adding a number.
+/// It must not be overwritten, because it may hold the only copy of some blocks, for example after a crash
+/// during a truncation.
 pub(super) fn keep_earlier_aside(config: &Config) -> Result<(), NodeError> {
     let aside = config.folder.join(format!("{BLOCKS}.aside"));
     let free = (1..u32::MAX)

@@ -26,8 +26,8 @@ pub(in crate::driver) fn open_disk(path: &Path, sync: bool) -> Result<NodeDisk, 
 /// The number of disk syncs that this process has performed.
 static SYNCS: AtomicU64 = AtomicU64::new(0);
 
-/// Returns the number of file and directory syncs that this process has performed. Benchmarks use it to
-/// measure the cost of a decision.
+/// Returns the number of file and directory syncs that this process has performed. Benchmarks use it to count
+/// the syncs per consensus decision.
 pub(in crate::driver) fn syncs() -> u64 {
     SYNCS.load(Ordering::Relaxed)
 }

@@ -23,8 +23,8 @@ fn line(floor: Floor) -> String {
     format!("{heights} {}\n", sha256(&[heights.as_bytes()]))
 }
 
-/// Reads the pruning heights. Returns `None` if the file is damaged, or is missing because an earlier release
-/// wrote the data directory.
+/// Reads the `floor` file, which records the heights up to which blocks and historical state have been
+/// pruned. Returns `None` if the file is damaged or missing. Earlier releases did not write it.
 pub(in crate::driver) fn read(folder: &Path) -> Option<Floor> {
     let text = crate::files::read_text(&folder.join(FLOOR), 256).ok()?;
     let mut heights = text.split(' ').map(|word| word.parse().ok().map(Height));
@@ -35,7 +35,8 @@ pub(in crate::driver) fn write(folder: &Path, floor: Floor) -> Result<(), NodeEr
     if read(folder) == Some(floor) { Ok(()) } else { write_text(&folder.join(FLOOR), &line(floor)) }
 }
 
-/// Raises the stored pruning heights to at least `to`. Safe to call from any thread.
+/// Raises the heights up to which blocks and historical state are recorded as pruned, to at least `to`. Safe
+/// to call from any thread.
 pub(in crate::driver) fn raise(folder: &Path, to: Floor) -> Result<(), NodeError> {
     static RAISING: Mutex<()> = Mutex::new(());
     let _alone = RAISING.lock().unwrap_or_else(PoisonError::into_inner);
@@ -43,7 +44,7 @@ pub(in crate::driver) fn raise(folder: &Path, to: Floor) -> Result<(), NodeError
     write(folder, Floor { blocks: before.blocks, state: before.state.max(to.state) }.at_least(to.blocks))
 }
 
-/// Returns the greatest pruning heights that the retention settings allow for this log.
+/// Returns the heights up to which the retention settings allow blocks and historical state to be pruned.
 pub(in crate::driver) fn allowed(
     settings: &StorageConfig,
     log: &impl BlockHistory,

@@ -35,8 +35,9 @@ pub(in crate::driver) fn extend(headers: &mut Vec<Header>, base: Tip, more: impl
     }
 }
 
-/// Reads the headers up to `base` from the file, and continues with `in_tables` where the file ends or is
-/// damaged. Also returns the number of headers that came from the file.
+/// Reads the headers of pruned blocks, up to block `base`, from the `headers` file. Where the file ends or is
+/// damaged, continues with `in_tables`, which looks up a header in the block log's index tables. Also returns
+/// how many headers came from the file.
 pub(in crate::driver) fn read(
     folder: &Path,
     base: Tip,

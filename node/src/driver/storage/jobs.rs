@@ -122,7 +122,7 @@ impl Jobs {
     }
 }
 
-/// The pause between two complete scrubbing passes over the stored data.
+/// The pause between two complete integrity checks of the node's stored data.
 pub(in crate::driver) const ROUND_PAUSE: Duration = Duration::from_secs(24 * 3_600);
 
 #[cfg(test)]

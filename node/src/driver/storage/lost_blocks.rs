@@ -39,14 +39,16 @@ impl LostWork {
         write_text(&folder.join(LOST), &format!("{} {had}", now.0))
     }
 
-    /// Starts the pause in mining, if `blocks.lost` records a loss.
+    /// Reads `blocks.lost`. If the file records that stored blocks were lost, starts a pause in mining, which
+    /// gives peers time to resend them.
     pub(in crate::driver) fn read(folder: &Path) -> Option<Self> {
         let path = folder.join(LOST);
         let had = Height(read_text(&path).ok()??.split_once(' ')?.1.parse().ok()?);
         Some(Self { path, had, until: Instant::now() + WORK_TIMEOUT })
     }
 
-    /// Returns true if mining may resume at `height`, and then removes the record of the loss.
+    /// Returns true if the pause in mining after a loss of blocks is over, because the next block's `height`
+    /// is above the old tip or the timeout has passed. `blocks.lost` is then deleted.
     pub(in crate::driver) fn is_over(&self, height: Height, now: Instant) -> bool {
         let is_over = height > self.had || now >= self.until;
         if is_over {
@@ -57,8 +59,9 @@ impl LostWork {
     }
 }
 
-/// Returns true if the block log may have lost a block that this member signed. That is ruled out once the
-/// tip's time is later than the loss, or if the member has never signed anything.
+/// Returns true if the block log may be missing a block that this validator has signed, because `blocks.lost`
+/// records a loss of blocks. The record is obsolete, and is deleted, if the validator has never signed or the
+/// chain has caught up. The chain has caught up once the tip's timestamp is well after the time of the loss.
 pub(in crate::driver) fn may_lack_signed(
     folder: &Path,
     tip: UnixMillis,

@@ -21,8 +21,9 @@ use crate::config::Config;
 use crate::driver::clock::Clock;
 use crate::driver::error::NodeError;
 
-/// Opens the node's block log, after completing any operation that a crash interrupted. A damaged tail is
-/// truncated. Any possible loss of blocks is recorded first.
+/// Opens the node's block log, after completing any replacement or move of the log that a crash interrupted.
+/// A damaged tail is truncated. If blocks may have been lost, this is recorded in `blocks.lost` before the
+/// truncation.
 pub(in crate::driver) fn open_own_log(
     config: &Config,
     genesis: &Genesis,

@@ -20,18 +20,19 @@ const GROUP_LIMIT: usize = 64 * 1024 * 1024;
 #[derive(Debug)]
 pub struct DiskRecords<D: Disk, R> {
     log: FrameLog<D>,
-    /// The difference between the log's and the replica's frame numbers, which grows when an oversized frame
-    /// is split.
+    /// The number of extra frames (atomic writes) in the log because oversized writes were split. The
+    /// consensus state machine counts each write as one frame, so this offset converts between its frame
+    /// numbers and the log's.
     parts: u64,
     record: PhantomData<fn() -> R>,
 }
 
 impl<D: Disk + Clone, R: Serialize + DeserializeOwned> DiskRecords<D, R> {
-    /// Opens or creates the journal, and reads its records in order.
+    /// Opens or creates the consensus journal, and returns its records in order.
     ///
-    /// If the journal fills whole segments and `live` filters out some records, the remaining records are
-    /// rewritten and the old segments are removed. Protocols that trim the journal themselves, by writing
-    /// frames that restate the earlier frames, keep all records here.
+    /// `live` selects the records that are still needed. If it drops some and the journal has filled a
+    /// segment, the journal is compacted: the remaining records are rewritten and the old segments removed. A
+    /// protocol that compacts its journal while running passes a `live` that keeps everything.
     pub fn open(
         disk: D,
         options: LogOptions,
@@ -68,8 +69,9 @@ impl<D: Disk + Clone, R: Serialize + DeserializeOwned> DiskRecords<D, R> {
     }
 }
 
-/// Rewrites the live records, and then removes the old frames. Nothing is removed before its replacement is
-/// durable (GEN-12). A crash in between leaves both copies, and replaying both gives the same result.
+/// Compacts the journal by appending the `records` that are still needed, and then removing everything before
+/// them. Nothing is removed until the new copy is durable (rule GEN-12). A crash in between leaves both
+/// copies, which is harmless because replaying a record twice gives the same state.
 fn compact<D: Disk, R: Serialize>(log: &mut FrameLog<D>, records: &[R]) -> Result<(), LogError> {
     let first = log.next_frame();
     for piece in pieces(records, log.largest_payload()) {
@@ -165,7 +167,8 @@ mod tests {
         }
     }
 
-    /// The live records may exceed one log frame. A journal whose records are all live is not rewritten.
+    /// Compacting the journal at startup must work when the surviving records are too large for one write
+    /// (frame). If no record is obsolete, the journal is not rewritten.
     #[test]
     fn a_start_keeps_more_records_than_one_frame_holds() {
         let long = |number: u64| vec![number as u8; 3_000];
@@ -188,8 +191,8 @@ mod tests {
         assert_eq!(records, (6..=20).map(long).collect::<Vec<_>>());
     }
 
-    /// Simulates a power failure at each disk operation of a startup. The newest records must always survive
-    /// in order, and end up in a few frames.
+    /// Simulates a power failure at each disk operation while startup compacts the journal. The newest
+    /// records must always survive in order, and the journal must end up compacted.
     #[test]
     fn gen_12_a_long_journal_is_compacted_and_a_crash_amid_it_loses_nothing() {
         let disk = SimDisk::new(0);

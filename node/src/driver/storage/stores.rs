@@ -137,8 +137,9 @@ fn open_snapshots(
     Ok((Arc::new(snapshots), damaged.collect()))
 }
 
-/// Makes an empty block log start at the newest snapshot at or below the pruning height, so that all blocks
-/// that should be kept are fetched again. Only a node with pruning enabled may start higher.
+/// If the block log is empty and old blocks are recorded as pruned, makes the log start at a local snapshot
+/// instead of the genesis. Prefers the newest snapshot at or below the pruned height, so that every block
+/// that the node should keep is fetched again. A higher snapshot is used only if pruning is enabled.
 fn begin_at_snapshot(
     config: &Config,
     genesis: &Genesis,

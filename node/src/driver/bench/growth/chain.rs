@@ -39,7 +39,8 @@ use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::stores::{INDEX, open_ledger};
 use crate::identity;
 
-/// The number of certificates per log frame, which matches a real node at 160 blocks per second.
+/// The number of finality certificates that the benchmark writes in one log record. A real node forms groups
+/// of this size when it produces 160 blocks per second.
 const CERTIFICATES: usize = 16;
 
 /// Returns the genesis of the benchmark's network, in which account 0 holds all funds.
@@ -163,8 +164,8 @@ impl Growing {
         self.certify(false)
     }
 
-    /// Adds a certificate for the head block. If `is_last` is true, the certificate always has real
-    /// signatures.
+    /// Adds a finality certificate for the head block. Its signatures are blank unless signing is enabled or
+    /// `is_last` marks it as the chain's last certificate.
     pub(super) fn certify(&mut self, is_last: bool) -> Result<(), NodeError> {
         let head = self.ledger.head();
         let statement =
@@ -191,8 +192,8 @@ impl Growing {
         Ok(())
     }
 
-    /// Turns `folder` into a member's data directory whose vote journal is full and about to be trimmed. The
-    /// votes are for single-payment blocks.
+    /// Gives the data directory `folder` a validator key and a vote journal of the largest size that a
+    /// journal reaches before it is trimmed. The journal holds PBFT votes for blocks with one payment each.
     pub(super) fn fill_votes(&self, folder: &Path) -> Result<(), NodeError> {
         identity::write_plain(&folder.join(identity::VALIDATOR_KEY_FILE), &[1; 32])?;
         begin_seat(folder, &member_key(1).public())?;

@@ -41,13 +41,15 @@ const SLOTS: [u8; 35] = hex!(
     "80610fff16601257" // DUP1, PUSH2 4095, AND, PUSH1 18, JUMPI
     "5000"             // POP, STOP
 );
-/// The number of storage slots to fill, which is more than one block's gas can read.
+/// The number of contract storage slots that the benchmark fills. Reading them all costs more than the block
+/// gas limit.
 const FILLED_SLOTS: u64 = 12 * 4_096;
 
 /// The disk space used per transfer, including historical state.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Written {
-    /// The bytes per transfer to a new account in a full block, excluding the account itself.
+    /// The disk space per transfer when blocks are full and every transfer creates an account, in bytes. The
+    /// space for the new account's state is not included.
     pub in_full_block: u64,
     /// The bytes per transfer in a single-transfer block, including the certificate.
     pub alone: u64,
@@ -62,8 +64,9 @@ pub struct Loaded {
     pub any_transfer_us: f64,
     /// The time to execute a block that spends all its gas on reading empty storage slots, in ms.
     pub reading_block_ms: f64,
-    /// The time to execute a block that spends all its gas on reading filled storage slots, in ms. No more
-    /// slots are filled than there are accounts.
+    /// The time to execute a block that spends all its gas on reading non-empty storage slots, in ms. The
+    /// benchmark fills at most one slot per account, so in a small benchmark some of the reads hit empty
+    /// slots.
     #[serde(default)]
     pub reading_filled_block_ms: f64,
     /// The median time to read a balance at a historical height, in µs.
@@ -159,8 +162,9 @@ pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
     })
 }
 
-/// Writes two signed chains under `folder`, and measures how fast their archives are imported. The first has
-/// `lone` single-transfer blocks, and the second has twenty times as many transfers in full blocks.
+/// Measures how fast a node imports chain archives, using two signed chains that are generated under
+/// `folder`. One chain has `lone` blocks with a single transfer each. The other has twenty times as many
+/// transfers, packed into full blocks.
 ///
 /// # Errors
 /// Fails on an I/O error.

@@ -63,10 +63,11 @@ pub(in crate::driver) struct Fetching {
     pub(in crate::driver) certificates: Certificates<NodeDisk>,
     /// The node's data directory.
     pub(in crate::driver) folder: PathBuf,
-    /// The evidence directory, which records any divergence from the certified chain.
+    /// The `evidence/` directory, in which the node records any conflict between its own chain and the blocks
+    /// that the committee has certified.
     pub(in crate::driver) kept: EvidenceFolder,
-    /// Queries peers to detect a data directory restored from an outdated backup. `None` for a deliberately
-    /// Byzantine member of a test network.
+    /// The check that asks peers for this validator's latest signatures, to detect a data directory restored
+    /// from an outdated backup. `None` on a test node that deliberately misbehaves.
     pub(in crate::driver) inquiry: Option<Inquiry>,
     /// The tokio runtime that runs the network requests.
     pub(in crate::driver) runtime: Handle,
@@ -151,8 +152,9 @@ impl Fetching {
         let _ = self.commands.send(Command::Task(Task::FetchEnded));
     }
 
-    /// Returns true if this node is empty and far enough behind to sync from a snapshot. Peers may announce
-    /// false heights, but that only affects whether a snapshot is requested.
+    /// Returns true if this node has no chain data yet, and is far enough behind to sync from a snapshot. The
+    /// distance relies on the heights that peers announce. A false height is harmless, because it can only
+    /// cause an unnecessary snapshot request.
     fn is_far_behind(&self, from: Height, goal: Height) -> bool {
         let told = self.network.peers().into_iter().filter_map(|peer| self.heights.height(peer.name)).max();
         let ahead = told.unwrap_or(goal).max(goal).0.saturating_sub(from.0);

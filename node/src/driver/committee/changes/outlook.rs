@@ -10,11 +10,13 @@ use crate::driver::committee::queries::{Query, ask};
 use crate::network::{Network, PeerInfo, PeerName, RequestError};
 use crate::rpc::types::FollowerView;
 
-/// The maximum number of rules, and of followers, listed in one response.
+/// The maximum length of each list in a validator's report: the chain rules that it supports, and the
+/// non-voting nodes connected to it.
 const LISTED: usize = 256;
 
-/// A member's report of the chain rules that it supports, its connected followers, and whether its RPC
-/// requires tokens.
+/// The report that a validator gives before the chain rules are changed. It lists the rules that the
+/// validator's release supports and the non-voting nodes (followers) connected to it, and says whether its
+/// RPC requires access tokens.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Seen {
     /// The names of the chain rule changes that the member's release supports.

@@ -31,18 +31,21 @@ use crate::rpc::types::{
     CandidateView, CaughtView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView, Refusal,
 };
 
-/// The body of a readiness request, which carries no information.
+/// The body of the request that asks a validator whether it is ready for a committee change. The request has
+/// no parameters, so the body is a constant.
 const QUERY: &[u8] = &[0];
 /// The maximum size of a readiness response, in bytes. Each proof of misbehaviour may take 64 KiB.
 const ANSWER_LIMIT: usize = 5 * 1024 * 1024;
 /// The maximum number of consensus protocols listed in a response.
 const ORDERINGS: usize = 64;
-/// The timeout for a member's response. It must fit within the 10 s for which the CLI waits.
+/// The timeout for a validator's response to a readiness request. It must be shorter than the 10 s for which
+/// the CLI waits for the combined report.
 const TIMEOUT: Duration = Duration::from_secs(4);
 /// The delay before retrying a request to a busy member.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// A member's response to a readiness request.
+/// A validator's response when asked whether it is ready for a committee change: its voting status and
+/// height, the consensus protocols that it supports, and its evidence of misbehaviour.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(in crate::driver) struct ReadinessResponse {
     stand: Stand,
@@ -174,8 +177,9 @@ impl Readiness {
         })
     }
 
-    /// Collects each responding member's report of supported chain rules and followers. A member with an
-    /// older release gets an empty report.
+    /// Asks each validator which chain rules it supports and which non-voting nodes are connected to it.
+    /// Validators that do not respond are omitted. A validator whose release does not support the request
+    /// gets an empty report.
     async fn outlooks(&self, current: &Current) -> BTreeMap<MemberIndex, Seen> {
         let mut answers = JoinSet::new();
         for member in current.committee().indexes() {

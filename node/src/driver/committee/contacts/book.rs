@@ -26,7 +26,7 @@ const FILE_LIMIT: usize = 512 * 1024;
 const QUERY_LIMIT: usize = 4 * 1024;
 /// The maximum size of a contacts response in bytes, which is enough for all members.
 const ANSWER_LIMIT: usize = 128 * 1024;
-/// The number of committee members that a follower stays connected to.
+/// The number of validators to which a non-voting node stays connected.
 const FOLLOWED: usize = 3;
 
 /// A stored contact record of a committee member.
@@ -200,8 +200,9 @@ impl Contacts {
         record.members.iter().any(|member| self.is_own(&member.key))
     }
 
-    /// Returns the members to stay connected to: all members if this node is a member, or a few if it is a
-    /// follower. A follower adds a replacement for each chosen member that is `down`.
+    /// Returns the validators that this node should stay connected to. A validator connects to all others. A
+    /// non-voting node picks a few, plus one more for each of its picks that is listed in `down` as
+    /// unreachable.
     pub(super) fn peers(&self, own: PeerName, record: &EpochRecord, down: &[PeerName]) -> Vec<LearntPeer> {
         if !self.0.learns {
             return Vec::new();

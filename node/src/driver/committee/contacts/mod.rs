@@ -80,8 +80,8 @@ fn announced(config: &P2pConfig, network: &Network) -> Vec<Endpoint> {
     places
 }
 
-/// Returns the members that this node is connected to, identified either by their proof of identity or by the
-/// peer ID in their contact record.
+/// Returns the set of committee members that this node is connected to. A peer counts as a member if it has
+/// proved that it holds the member's key, or if the member's contact record names its peer ID.
 fn links(current: &Current, contacts: &Contacts, connected: &BTreeSet<PeerName>) -> Links {
     let committee = current.committee();
     let is_connected = |index: &MemberIndex| {

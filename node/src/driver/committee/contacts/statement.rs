@@ -20,8 +20,9 @@ const ADDRESS_LIMIT: usize = 280;
 pub(in crate::driver::committee) struct Contact {
     /// The member's validator key, which signs this contact.
     pub(in crate::driver::committee) member: PublicKey,
-    /// The record's version; the record with the higher counter wins. The counter follows the clock, so a
-    /// member that has lost its disk can still supersede its earlier records.
+    /// The version of the contact record; a higher counter supersedes a lower one. The counter is at least
+    /// the Unix time in milliseconds, so a member that has lost its disk can still supersede its earlier
+    /// records.
     pub(in crate::driver::committee) counter: u64,
     /// The member's peer ID.
     #[serde(with = "codec::fixed")]

@@ -16,13 +16,14 @@ use crate::network::{Demerit, LearntPeer, Network, PeerName, RequestError, Subje
 
 /// The interval between rounds of contact requests to peers.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The number of peers that are polled again in each round. A few are enough, because peers relay the records
-/// that they learn.
+/// The maximum number of known peers that are asked for new contact records in each polling round. A few are
+/// enough, because peers relay the records that they learn.
 const PEERS: usize = 4;
-/// The retry delay for a peer that does not support contact requests. The peer may have been upgraded by
-/// then.
+/// How long to wait before asking a peer for contact records again if its release does not support the
+/// request. The request is retried because the peer may have been upgraded.
 const OLD_RELEASE: Duration = Duration::from_secs(60);
-/// How long a follower waits for a disconnected member before connecting to another member instead.
+/// How long a non-voting node waits for a disconnected validator to return before it connects to another
+/// validator instead.
 const DOWN: Duration = Duration::from_secs(3);
 
 /// A peer and the result of the contact request sent to it.

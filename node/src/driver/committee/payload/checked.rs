@@ -53,9 +53,9 @@ impl CheckedPayloads {
     }
 }
 
-/// Validates a payload before this member votes for it: the payload must decode, fit into a block and contain
-/// only valid signatures. Its transactions are also marked as proposed elsewhere, so that this node does not
-/// propose them again.
+/// Validates a proposed batch of transactions (payload) before this node votes for it. The batch must decode,
+/// fit into a block and contain only valid signatures. The mempool is also told that another node has
+/// proposed these transactions, to avoid duplicate proposals.
 pub(in crate::driver) struct Payloads {
     pub(in crate::driver) signatures: Arc<SignatureCheck>,
     pub(in crate::driver) demand: Arc<DemandReport>,
@@ -93,7 +93,8 @@ mod tests {
 
     use super::*;
 
-    /// Caches `count` payloads of this size, and returns the numbers of those that were not evicted.
+    /// Inserts `count` numbered payloads of `bytes` bytes each into a new cache, and returns the sequence
+    /// numbers of those still cached.
     fn kept(count: u8, bytes: usize) -> Vec<u64> {
         let checked = CheckedPayloads::default();
         let mut digests = Vec::new();

@@ -106,8 +106,9 @@ mod tests {
         assert!(one.meets(&touched(&[terms(2, 8)])) && !one.meets(&touched(&[terms(2, 7)])));
     }
 
-    /// The transaction has no gas left to run code, but its authorization changes the nonce of an account
-    /// that is not listed.
+    /// A transaction with an EIP-7702 authorization must conflict with all others, even if it has no gas to
+    /// run code. The authorization changes its signer's nonce, and the signer is neither the sender nor the
+    /// recipient.
     #[test]
     fn epx_10_an_authorization_touches_everything() {
         let key = |byte| EthereumKey::from_bytes(&[byte; 32]).unwrap();

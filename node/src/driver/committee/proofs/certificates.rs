@@ -29,15 +29,16 @@ use crate::driver::error::{NodeError, random};
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 
-/// The capacity of the write queue. Certificates that do not fit are not persisted, and later certificates
-/// cover their blocks.
+/// The maximum number of finality certificates waiting to be written to disk. If the queue is full, a new
+/// certificate is not written. This is safe, because any later certificate also proves the earlier blocks
+/// final.
 const QUEUE: usize = 4_096;
 /// The time for which certificates are collected before each write to disk.
 const PACE: Duration = Duration::from_millis(100);
 /// The number of recent certificates kept in memory.
 const RECENT: usize = 1_024;
-/// The maximum number of certificates per log frame. A frame then fits into a segment even if each
-/// certificate has 64 signatures.
+/// The maximum number of certificates in one record (frame) of the log. The limit ensures that a record fits
+/// into one log file even if each certificate has 64 signatures.
 pub(in crate::driver) const GROUP: usize = 128;
 /// The name of the file that stores the latest certificate signed by each member.
 const SIGNERS: &str = "signers";
@@ -45,8 +46,8 @@ const SIGNERS: &str = "signers";
 /// The persistent store of finality certificates. Clones share their state.
 pub(in crate::driver) struct Certificates<D: Disk> {
     shared: Arc<Mutex<Store<D>>>,
-    /// Serialises writers from a frame's append until its sync, because the log accepts one frame at a time.
-    /// Readers do not take this lock.
+    /// A lock that a writer holds from appending a record until it is synced, because the log allows only one
+    /// unsynced record. Readers do not take this lock.
     writing: Arc<Mutex<()>>,
     sealed: Arc<SealedSegments<D>>,
     disk: Arc<D>,
@@ -69,8 +70,8 @@ impl<D: Disk> Clone for Certificates<D> {
 
 struct Store<D: Disk> {
     log: FrameLog<D>,
-    /// The log frame that holds each height's certificate. Sealed segments have their own index and are not
-    /// listed.
+    /// Maps a block height to the log record (frame) that holds its certificate. Only the newest log segments
+    /// are covered, because older, sealed segments have an index on disk.
     frames: BTreeMap<Height, FrameNumber>,
     recent: VecDeque<Certificate>,
     newest: Option<Certificate>,
@@ -84,8 +85,8 @@ where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    /// Opens or creates the certificate log. A damaged log is truncated at the damage, and the intact
-    /// certificates after it are appended again.
+    /// Opens or creates the log of finality certificates. A damaged log is repaired by dropping the damaged
+    /// records and keeping all intact certificates.
     ///
     /// # Errors
     /// Fails on an I/O error.
@@ -293,8 +294,9 @@ fn read<D: Disk>(log: &FrameLog<D>, number: FrameNumber) -> Option<Vec<Certifica
     Some(decode(&log.read(number).ok()?))
 }
 
-/// Reads the file with each member's latest certificate, which ends with a SHA-256 checksum. If the file is
-/// missing or damaged, only the signatures in the newest log segments are known.
+/// Reads the checksummed file that stores the latest certificate signed by each member. Returns an empty list
+/// if the file is missing or damaged. The node then knows only the signatures in the newest segments of the
+/// certificate log.
 fn read_signers<D: Disk>(disk: &D) -> Vec<Certificate> {
     let read = || {
         let file = disk.open(SIGNERS).ok()?;

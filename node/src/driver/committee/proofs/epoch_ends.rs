@@ -19,7 +19,7 @@ use crate::driver::storage::disk::NodeDisk;
 
 pub(in crate::driver) const EPOCHS: &str = "epochs";
 
-/// Returns the record of the next epoch if `block` ends an epoch.
+/// If `block` ends an epoch, returns the members and consensus protocol of the next epoch.
 pub(in crate::driver) fn next_record(block: &Block) -> Option<EpochRecord> {
     record_in_body(
         block.transactions.iter().map(Transaction::body),
@@ -68,9 +68,12 @@ pub(in crate::driver) fn first_committee(genesis: &Genesis) -> Result<Option<Com
     EpochRecord::first(genesis).map(|record| Committee::new(genesis.hash(), record)).transpose()
 }
 
-/// Returns the proofs of earlier committee changes for a node that lacks its earliest blocks, taken from its
-/// newest snapshot. Also adds that snapshot's certificate to the certificate store. If no snapshot has a
-/// valid proof, returns nothing, and the proofs are restored later.
+/// Returns the proofs of past committee changes, read from the newest snapshot that has a valid finality
+/// proof. A node without its earliest blocks cannot derive these proofs from its chain. The snapshot's
+/// certificate is also added to the certificate store.
+///
+/// The list is empty if the node has all blocks or no snapshot is usable. Missing proofs are restored later
+/// in the background.
 pub(in crate::driver) fn inherited(
     chain: &Chain,
     snapshots: &Snapshots<NodeDisk>,

@@ -25,11 +25,12 @@ use crate::rpc::types::{ContradictionView, DivergenceView, EvidenceView};
 const OF_ONE_MEMBER: usize = 16;
 /// The maximum number of evidence files that are read.
 const ALL: usize = 1_024;
-/// The maximum size of an evidence file, which fits two hex-encoded view changes with all their certificates.
+/// The maximum size of an evidence file, in bytes. The largest evidence is a pair of conflicting view-change
+/// messages with all their certificates, encoded as hex.
 const FILE_LIMIT: u64 = 24 * 1024 * 1024;
 
-/// The maximum size of a proof of misbehaviour that is sent to peers. A pair of votes or attestations is much
-/// smaller.
+/// The maximum size of a proof of misbehaviour that is sent to peers, in bytes. The usual proof, a pair of
+/// conflicting votes, is much smaller.
 const TOLD_BYTES: usize = 64 * 1024;
 /// The maximum number of Byzantine members that are reported to peers.
 pub(in crate::driver) const TOLD: usize = 64;
@@ -125,7 +126,8 @@ impl EvidenceFolder {
         self.write(&format!("{of_member}{}.json", &evidence.id().to_string()[2..18]), &view)
     }
 
-    /// Records the disagreement with the committee that makes this member stop, and returns the file's name.
+    /// Writes an evidence file recording that this node's block at `height` differs from the committee's, and
+    /// returns the file's name. The node stops after such a divergence.
     pub(in crate::driver) fn divergence(
         &self,
         position: Position,
@@ -185,7 +187,8 @@ impl EvidenceFolder {
     }
 }
 
-/// Returns the latest recorded disagreement with the committee that stopped the node in this data directory.
+/// Returns the latest divergence recorded in the data directory `node`. A divergence is a mismatch between
+/// the node's block and the committee's at the same height, which makes the node stop.
 pub fn divergence(node: &Path) -> Option<DivergenceView> {
     let divergences = EvidenceFolder::of(node).all().ok()?.into_iter().filter_map(|view| match view {
         EvidenceView::Divergence(view) => Some(view),

@@ -8,7 +8,8 @@ use synod_types::{BlockHash, Genesis, Header, Height, codec};
 
 /// The maximum encoded size of a snapshot's finality proof, which is enough for thousands of epochs.
 const PROOF_LIMIT: usize = 4 * 1024 * 1024;
-/// The maximum number of headers between the snapshot's block and the certified block.
+/// The maximum number of headers in a snapshot's finality proof. The headers link the snapshot's block to a
+/// later block that has a certificate.
 pub(in crate::driver) const LINKS: u64 = 1_024;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,7 +9,9 @@ use std::ops::RangeInclusive;
 use super::is_mutant;
 use super::rule::Place;
 
-/// The maximum number of ranges of attested blocks. Each catch-up and each epoch starts a new range.
+/// The maximum number of height ranges used to remember which blocks this process has signed (attested). A
+/// new range starts with each epoch, and after each stretch of blocks that were fetched from peers instead of
+/// signed.
 const RANGE_LIMIT: usize = 1_024;
 
 /// The disjoint ranges of blocks that this process has attested, in ascending order.
@@ -17,7 +19,8 @@ const RANGE_LIMIT: usize = 1_024;
 pub(super) struct AttestedRanges(Vec<RangeInclusive<Place>>);
 
 impl AttestedRanges {
-    /// Records a block. Blocks must be recorded in ascending order, and the last one may be repeated.
+    /// Records that this process signs the block at the given epoch and height. Blocks must be recorded in
+    /// ascending order, and the last one may be repeated.
     pub(super) fn record(&mut self, place: Place) {
         let is_full = self.0.len() >= RANGE_LIMIT;
         match self.0.last_mut() {
@@ -28,7 +31,7 @@ impl AttestedRanges {
         }
     }
 
-    /// Returns true if this process may have attested the block at `place`.
+    /// Returns true if this process may have signed the block at the given epoch and height.
     pub(super) fn contains(&self, place: Place) -> bool {
         let index = self.0.partition_point(|range| *range.end() < place);
         self.0

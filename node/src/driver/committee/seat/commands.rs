@@ -20,7 +20,7 @@ use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, VALIDATOR_KEY_FILE};
 /// The state of the vote journal in a member's data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberMemory {
-    /// There is no vote journal, or the journal does not record its owner.
+    /// There is no vote journal, or the journal lacks the header that says whose votes it holds.
     Missing,
     /// The vote journal belongs to this incarnation (rejoin count) of the member.
     Of(u32),
@@ -52,31 +52,34 @@ pub fn begin_seat(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
     begin_seat_in(folder, key, Epoch(0))
 }
 
-/// Creates an empty vote journal, valid from `first_epoch`, for a key that is not currently a member. A
-/// quorum must have confirmed that `first_epoch` has not begun.
+/// Creates an empty vote journal for a validator key that is not in the current committee. The journal can be
+/// used from `first_epoch` on. The caller must have confirmed with a quorum that this epoch has not begun, so
+/// that the key cannot have voted in it already.
 pub fn begin_seat_in(folder: &Path, key: &PublicKey, first_epoch: Epoch) -> Result<(), NodeError> {
     files::make(folder, MadeFor { seat: Seat { key: address_of(key), incarnation: 0 }, first_epoch })
 }
 
-/// Creates an empty vote journal for the given incarnation of whichever validator key the node finds in the
-/// data directory.
+/// Creates an empty vote journal for the given incarnation (rejoin count). The journal does not name a
+/// validator key, so the node uses it with whichever key is in the data directory.
 #[deprecated(since = "0.4.0", note = "`begin_seat` and `synod validator rejoin` bind the journal to its key")]
 pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
     Stored::open(&folder.join(VOTES), true)?.begin(Owner { incarnation, epoch: None }).map(drop)
 }
 
-/// Allows the vote journal to continue under a newly generated key, for key rotation. Does nothing if the
-/// data directory has no journal.
+/// Prepares a key rotation by recording that the newly generated `key` may take over the existing vote
+/// journal. Does nothing if the data directory has no journal.
 pub fn note_next_key(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
     if has_votes(folder) { files::note_next(folder, address_of(key)) } else { Ok(()) }
 }
 
-/// Returns true if the data directory has a vote journal that is not known to be unusable.
+/// Returns true if the data directory has a vote journal with readable metadata. The journal's records are
+/// not checked.
 pub fn has_votes(folder: &Path) -> bool {
     files::read_notes(folder).is_ok()
 }
 
-/// Returns the state and owner of the vote journal in a data directory.
+/// Reports whether a data directory's vote journal is missing, locked by a running node, or available. For an
+/// available journal, the result includes the member's incarnation (rejoin count).
 pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     let votes = folder.join(VOTES);
     if !votes.is_dir() {
@@ -99,8 +102,9 @@ pub fn journal_fits_genesis(folder: &Path, genesis: B256) -> Result<bool, NodeEr
     Ok(is_unused || notes.genesis == Some(genesis))
 }
 
-/// Creates the vote journal that a rejoining `member` will use after `epoch`, and returns its new incarnation
-/// number. A quorum must have confirmed that `epoch` is the current epoch.
+/// Creates an empty vote journal for a `member` that has lost its old one, and returns the member's new
+/// incarnation (rejoin count). The journal is valid only after `epoch`. The caller must have confirmed with a
+/// quorum that `epoch` is the current epoch.
 pub fn prepare_rejoin(
     folder: &Path,
     member: &Member,
@@ -145,8 +149,8 @@ fn is_in_use(votes: &Path) -> bool {
     votes.is_dir() && matches!(NodeDisk::open(votes, true), Err(DiskError::Locked { .. }))
 }
 
-/// Searches the data directory's former key files for `key`. Also searches outdated journals, because release
-/// 0.3.0 moved the next validator key aside with them.
+/// Returns the path of a key file in the data directory that holds `key`. Searches the `validator.*` files
+/// and the `votes.outdated` directories, into which release 0.3.0 moved `validator.next.key`.
 fn find_key(folder: &Path, key: Address) -> Option<PathBuf> {
     let mut places =
         std::fs::read_dir(folder).ok()?.flatten().filter_map(|entry| match entry.file_name().to_str()? {

@@ -49,8 +49,9 @@ impl LatestSignatures {
         }
     }
 
-    /// Moves the vote journal aside if the recorded signatures prove that it is outdated, and returns true in
-    /// that case.
+    /// Checks whether the imported archive holds a signature by this validator that its data directory does
+    /// not know of. If so, the vote journal comes from an outdated backup: it is moved aside, and the result
+    /// is true.
     ///
     /// # Errors
     /// Fails on an I/O error, or if a validator key cannot be read.
@@ -81,8 +82,9 @@ impl LatestSignatures {
     }
 }
 
-/// Returns the greatest height mentioned in a vote journal of the committee's epoch. Only the protocol can
-/// interpret the records, so they are replayed into a replica that has no key and never runs.
+/// Returns the greatest block height that appears in a vote journal. The journal must belong to the epoch of
+/// `committee`. Its records are specific to the consensus protocol, so they are read by replaying them into a
+/// temporary protocol instance that cannot sign.
 fn highest_voted(stored: Stored, owner: Owner, committee: &Committee) -> Result<Height, NodeError> {
     let (journal, records) = stored.resume(owner);
     let config = Config::new(committee.clone(), None, Arc::new(AlreadyChecked), &Limits::default())?;

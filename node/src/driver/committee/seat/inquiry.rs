@@ -21,9 +21,11 @@ use crate::driver::committee::queries::ask_signed;
 use crate::driver::stop::Stop;
 use crate::network::{Network, PeerName, RequestError};
 
-/// The longest time that a starting member waits for peers' certificates before it begins to vote.
+/// The longest time that a validator delays voting at startup while it asks peers for its own latest
+/// signatures. These would reveal that its data was restored from an outdated backup.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a starting member waits for the remaining members after a quorum has responded.
+/// During the startup check for a restored backup, the extra time to wait for the remaining validators once a
+/// quorum has responded.
 const GRACE: Duration = Duration::from_millis(200);
 /// The interval at which the node checks for new peers to query during startup.
 const TICK: Duration = Duration::from_millis(10);
@@ -68,8 +70,9 @@ struct Queries {
 }
 
 impl Inquiry {
-    /// Queries peers until the node stops. Drops `waiting`, the sender of [`Inquired`], once the node may
-    /// sign.
+    /// Asks each peer that connects for this validator's latest signatures, until the node stops. Once enough
+    /// peers have responded or the timeout has passed, drops `waiting`, which opens the [`Inquired`] latch
+    /// and lets the node vote.
     pub(in crate::driver) async fn run(self, waiting: Sender<()>) {
         let mut queries = Queries::default();
         let mut until = Instant::now() + TIMEOUT;
@@ -112,8 +115,9 @@ impl Inquiry {
         late_members.note_responses(members.into_iter().filter(|peer| answered.contains(peer)));
     }
 
-    /// Queries every connected peer once more. A node does this before it restarts from a snapshot, because the restart
-    /// raises the height that signatures are compared with.
+    /// Asks every connected peer again for signatures that would reveal a restored backup. Call this before
+    /// restarting from a snapshot. The check looks for this node's signatures above its chain height at
+    /// startup, so it would miss them once the snapshot has raised that height.
     pub(in crate::driver) async fn query_all_peers(&self) {
         let mut requests = JoinSet::new();
         for peer in self.network.peers() {
@@ -127,7 +131,8 @@ impl Inquiry {
         }
     }
 
-    /// Records a block decided by consensus, which a voting member will attest once the block is durable.
+    /// Records that this node will sign the block just decided at `position`. The check for a restored backup
+    /// then does not mistake that signature for a forgotten one.
     pub(in crate::driver) fn note_decided(&self, position: Position) {
         let current = self.now.current();
         if current.config.signer().is_some() {
@@ -136,17 +141,18 @@ impl Inquiry {
         }
     }
 
-    /// Checks whether a certificate verified by the protocol reveals that the data directory is an outdated
-    /// backup. Returns true if the node may continue.
+    /// Checks whether a certificate that consensus has accepted holds a signature that this validator has no
+    /// record of making. Such a signature proves that the data directory is an outdated backup. Returns true
+    /// if the node may continue.
     pub(in crate::driver) fn judge_adopted(&self, certificate: &Certificate) -> bool {
         let has_own_signature =
             self.now.current().config.me().is_some_and(|me| certificate.signatures.has(me));
         !has_own_signature || self.judge(std::slice::from_ref(certificate))
     }
 
-    /// Returns how much longer to wait for responses, given the peers that have responded. A quorum of the
-    /// *other* members is enough, because it includes an honest signer of every certificate that this member
-    /// has signed.
+    /// Returns how much longer the startup check for a restored backup should wait, given the peers that have
+    /// responded. Responses from a quorum of the *other* members are enough. For every certificate that this
+    /// member has signed, such a quorum includes an honest member that signed it too.
     fn time_limit(&self, answered: &BTreeSet<PeerName>) -> Duration {
         let current = self.now.current();
         let committee = current.committee();

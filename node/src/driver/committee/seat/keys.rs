@@ -35,9 +35,9 @@ struct Inner {
     testnet: bool,
     password: Option<Password>,
     keys: Mutex<Keys>,
-    /// The modification time, length and owner of `validator.next.key` when it was last read. The owner is
-    /// tracked because it changes after `sudo` has written the file. The mutex is held while the file is
-    /// decrypted.
+    /// The modification time, length and owner of `validator.next.key` when it was last read. The file is
+    /// read again if any of them changes. The owner matters because a file written with `sudo` becomes
+    /// readable only once it is handed to the node's user. The mutex is held while the file is decrypted.
     read_at: Mutex<Option<(SystemTime, u64, u32)>>,
 }
 
@@ -125,8 +125,8 @@ impl OwnKeys {
         }
     }
 
-    /// Returns this node's key that belongs to a member in `record`, preferring the current key to its
-    /// replacement.
+    /// Returns whichever of this node's validator keys is in the committee that `record` describes. If both
+    /// the current key and its replacement are, returns the current key.
     pub(in crate::driver) fn member_key(&self, record: &EpochRecord) -> Option<SecretKey> {
         self.read_next();
         self.all().into_iter().find(|key| record.find(&key.public()).is_some())

@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 use super::lock;
 use crate::network::PeerName;
 
-/// The total time for which consensus may be paused to wait for late members, over the life of the process.
+/// The maximum total time for which consensus is paused over the life of the process. It pauses when a
+/// validator connects late and has not yet responded to this node's check for a restored backup.
 const WAIT_BUDGET: Duration = Duration::from_secs(5);
 /// The maximum number of responding peers that are remembered. A limit is needed because a member can change
 /// its peer ID at will.
@@ -42,13 +43,15 @@ impl LateMembers {
         self.changed.notify_all();
     }
 
-    /// Permanently ends all waiting, because enough members have responded or the node is stopping.
+    /// Stops pausing consensus for validators that have not responded to the check for a restored backup.
+    /// Called when enough validators have responded or the node is stopping.
     pub(super) fn release(&self) {
         lock(&self.state).is_released = true;
         self.changed.notify_all();
     }
 
-    /// Blocks until every member that `connected` lists has responded. Returns whether it had to wait.
+    /// Blocks until every validator that `connected` lists has responded to the check for a restored backup,
+    /// or until the time budget is used up. Returns true if it had to wait.
     pub(super) fn wait_for(&self, connected: impl Fn() -> Vec<PeerName>) -> bool {
         let is_pending = |state: &mut State| {
             !state.is_released && connected().iter().any(|peer| !state.responded.contains(peer))

@@ -69,14 +69,14 @@ struct State {
     /// Set if the vote journal was unusable at the start of the epoch. The inner value is its `seat.json`
     /// metadata, if any.
     unusable: Option<Option<MadeFor>>,
-    /// The data directory's progress when the vote journal was first read. It changes only if the journal is
-    /// replaced.
+    /// The epoch and height that the node had reached when this process first read the vote journal. Used to
+    /// detect a restored backup. The value changes only if the journal is replaced.
     baseline: Baseline,
     /// The current epoch, if the node votes in it.
     seated: Option<Epoch>,
     is_inquiring: bool,
-    /// For each of this node's keys, the latest attestation seen that this process did not make. See
-    /// [`Facts`].
+    /// For each of this node's validator keys, the epoch and height of the latest known block signature that
+    /// this process did not make itself. Such signatures can reveal a restored backup; see [`Facts`].
     shown: BTreeMap<Address, Place>,
 }
 
@@ -87,8 +87,8 @@ pub(in crate::driver) struct Opened {
     pub(in crate::driver) records: Vec<Record>,
     /// The signer for this node's votes, or `None` if the node may not vote.
     pub(in crate::driver) signer: Option<Signer>,
-    /// The incarnation and epoch that the journal recorded before it was opened. `None` if the node does not
-    /// vote.
+    /// The incarnation (rejoin count) and epoch in the vote journal's header, before the header was updated
+    /// for the new epoch. `None` if the node does not vote.
     pub(in crate::driver) found: Option<Owner>,
 }
 
@@ -97,10 +97,11 @@ pub(in crate::driver) struct Opened {
 pub(in crate::driver) enum Offer {
     /// The node has no vote journal for the key.
     None,
-    /// The node has a vote journal, but its incarnation is unknown because an older release does not report
-    /// it.
+    /// The node has a vote journal, but the journal's incarnation (rejoin count) is unknown. Older releases
+    /// do not report it.
     Unknown,
-    /// The node would vote if the committee lists the key with this incarnation number.
+    /// The node would vote if the committee lists the key with this incarnation, the number of times that the
+    /// member has rejoined.
     Incarnation(u32),
 }
 
@@ -109,9 +110,11 @@ impl OwnSeat {
         Self(Arc::new(Inner { folder, sync, keys, ..Inner::default() }))
     }
 
-    /// Opens this node's vote journal for the committee's epoch, or a follower's journal if the node may not
-    /// vote. The previous journal must already be closed. If only the replacement key belongs to a member, it
-    /// becomes the current key. After a crash, the next start safely repeats these steps.
+    /// Opens the vote journal for the epoch of `committee`. A node that may not vote gets a disposable
+    /// journal instead. If the committee lists this node's replacement key rather than its current key, this
+    /// call completes the key rotation.
+    ///
+    /// The previous epoch's journal must already be closed. The call can safely be repeated after a crash.
     ///
     /// # Errors
     /// Fails if the journal or the key files cannot be read or written.
@@ -131,15 +134,17 @@ impl OwnSeat {
         })
     }
 
-    /// Starts the check for a restored backup, after startup has opened its epoch. `height` becomes the
-    /// height of the [`Baseline`].
+    /// Starts checking whether the data directory was restored from an outdated backup. `height` is the
+    /// highest block that the node has stored or voted on, if known, and is saved in the [`Baseline`]. Call
+    /// this at startup, after the vote journal has been opened.
     pub(in crate::driver) fn begin_inquiry(&self, height: Option<Height>) {
         let mut state = lock(&self.0.state);
         state.baseline.height = height;
         state.is_inquiring = true;
     }
 
-    /// Ends the wait for responses: enough peers have responded, or the timeout has passed. The node may sign from now on.
+    /// Ends the startup check for a restored backup, because enough peers have responded or the timeout has
+    /// passed. The node may sign from now on.
     pub(super) fn end_inquiry(&self) {
         lock(&self.0.state).is_inquiring = false;
     }
@@ -149,7 +154,8 @@ impl OwnSeat {
         lock(&self.0.attested).record((epoch, height));
     }
 
-    /// Records the stored but uncertified blocks, which the protocol attests when it starts.
+    /// Records that this process will sign the stored blocks that have no finality certificate yet, as
+    /// consensus does on startup. The check for a restored backup then ignores those signatures.
     pub(super) fn will_attest_again(&self, committee: &Committee, history: &History) {
         let tip = committee.record().base.0.saturating_add(history.executed.0);
         for depth in (0..history.uncertified.len() as u64).rev() {
@@ -157,15 +163,16 @@ impl OwnSeat {
         }
     }
 
-    /// Checks certificates from any source, and moves the vote journal aside if they prove that it is
-    /// outdated. Returns true if the node has thereby lost its vote and must restart.
+    /// Searches certificates for a signature that this validator has no record of making. Such a signature
+    /// proves that the vote journal is outdated, so the journal is moved aside. Returns true if the node was
+    /// voting and must therefore restart. The certificates may come from an untrusted source.
     ///
     /// # Errors
     /// Fails if the journal cannot be moved.
     pub(super) fn hear(&self, shown: &[Certificate], genesis: B256) -> Result<bool, NodeError> {
         let mut unexplained: Vec<&Certificate> =
             shown.iter().filter(|one| !lock(&self.0.attested).contains(place_of(one))).collect();
-        // The ordering thread calls this for each block, and must not read files then.
+        // The consensus thread calls this for each block, and must not read files then.
         if unexplained.is_empty() {
             return Ok(false);
         }
@@ -309,8 +316,9 @@ impl OwnSeat {
         Ok(Ok((stored, self.facts_of(state, Memory::new(owner, notes)))))
     }
 
-    /// Writes `seat.json` for a vote journal that lacks it. Such a journal implicitly belongs to the key in
-    /// `validator.key`, which must be recorded before a key rotation replaces that file.
+    /// Writes `seat.json`, the file that names a vote journal's validator key, if it is missing. A journal
+    /// without this file implicitly belongs to the key in `validator.key`. The link must be made explicit
+    /// before a key rotation replaces that key.
     fn bind(&self, state: &mut State, facts: &Facts) -> Result<(), NodeError> {
         let Memory { owner, mut notes } = facts.memory;
         if notes.made_for.is_some() || facts.memory.is_of_unknown_rejoin() {
@@ -334,8 +342,8 @@ impl OwnSeat {
         files::put_aside(&self.0.folder)
     }
 
-    /// Collects the current inputs for deciding whether the node may vote. The journal's metadata files are
-    /// re-read, because an operator command may have changed them; the journal itself is not.
+    /// Collects the inputs for deciding whether the node may vote. The vote journal's metadata files are read
+    /// again, because an operator command may have changed them. The journal's header is taken from `state`.
     fn facts(&self, state: &State) -> Option<Facts> {
         let notes = files::read_notes(&self.0.folder).ok()?;
         if let Some(known) = state.memory.filter(|known| known.notes.made_for == notes.made_for) {

@@ -80,7 +80,8 @@ pub(super) struct Baseline {
 }
 
 impl Baseline {
-    /// Returns a baseline with the journal's epoch and an unknown block height.
+    /// Returns the starting point for detecting a restored backup, with the epoch from the vote journal's
+    /// header and an unknown block height.
     pub(super) fn of(owner: Owner) -> Self {
         Self { epoch: owner.epoch, height: None }
     }
@@ -135,12 +136,14 @@ pub(super) struct Facts {
     pub(super) next: Option<Address>,
     pub(super) memory: Memory,
     pub(super) baseline: Baseline,
-    /// For each key, the latest attestation that this process has received but did not sign itself.
+    /// For each validator key, the epoch and height of the latest block signature that this process has seen
+    /// in a certificate but did not make itself.
     pub(super) shown: BTreeMap<Address, Place>,
 }
 
 impl Facts {
-    /// Checks whether the node may sign with the key and incarnation of `seat` in `epoch`.
+    /// Checks whether the node may vote in `epoch` under the identity `seat`, which consists of a validator
+    /// key and its incarnation (rejoin count).
     pub(super) fn may_sign(&self, seat: Seat, epoch: Epoch) -> Result<(), NoVote> {
         if self.incarnation_of(seat.key, epoch).ok_or(NoVote::OtherKey)? != seat.incarnation {
             return Err(NoVote::OtherIncarnation);
@@ -151,7 +154,8 @@ impl Facts {
         if epoch < self.memory.earliest() { Err(NoVote::Behind) } else { Ok(()) }
     }
 
-    /// Returns the incarnation number with which the node may sign for `key` in `epoch`.
+    /// Returns the incarnation (rejoin count) under which the node may vote with `key` in `epoch`, or `None`
+    /// if it may not vote.
     pub(super) fn offer(&self, key: Address, epoch: Epoch) -> Option<u32> {
         let incarnation = self.incarnation_of(key, epoch)?;
         self.may_sign(Seat { key, incarnation }, epoch).ok().map(|()| incarnation)
@@ -175,8 +179,9 @@ impl Facts {
         self.passes_to(key, epoch).then_some(0)
     }
 
-    /// Returns true if the replacement `key` may take over the vote journal. The journal must predate
-    /// anything that the key could have signed in `epoch`.
+    /// Returns true if, in a key rotation, the new `key` may take over the existing vote journal. The journal
+    /// must be older than any vote that the key could have cast in `epoch`; otherwise it might lack such a
+    /// vote.
     fn passes_to(&self, key: Address, epoch: Epoch) -> bool {
         let Memory { owner, notes } = self.memory;
         let is_older = match owner.epoch {
@@ -186,16 +191,18 @@ impl Facts {
         notes.next == Some(key) || (self.next == Some(key) && is_older)
     }
 
-    /// Returns true if a received attestation proves that the data directory is an outdated backup. `seated`
-    /// is an epoch whose committee lists the journal's key and incarnation.
+    /// Returns true if this validator is known to have signed a block that its data directory has no record
+    /// of, which proves that the directory is an outdated backup. `seated` is an epoch in which the vote
+    /// journal's owner is known to be a committee member.
     pub(super) fn is_outdated(&self, seated: Option<Epoch>) -> bool {
         self.shown.iter().any(|(key, (epoch, height))| {
             self.incarnation_of(*key, *epoch).is_some() && self.is_beyond(*epoch, *height, seated)
         })
     }
 
-    /// Returns true if an attestation by this member at `epoch` and `height` would be newer than anything
-    /// that its data directory accounts for.
+    /// Returns true if the block at `epoch` and `height` is newer than anything that this validator can have
+    /// signed, according to its data directory. Its signature on such a block proves that the directory is
+    /// outdated.
     pub(super) fn is_beyond(&self, epoch: Epoch, height: Height, seated: Option<Epoch>) -> bool {
         match self.baseline.epoch {
             Some(named) if epoch == named => self.baseline.height.is_some_and(|held| height > held),

@@ -18,8 +18,9 @@ use crate::driver::storage::disk::NodeDisk;
 /// The subdirectory of the data directory that holds a deliberately Byzantine member's files.
 const LIES: &str = "lies";
 
-/// Moves a member's vote journal into `lies/`, which is used only in Byzantine test mode, and returns that
-/// directory. If there is no journal to move, the journal already in `lies/` is kept.
+/// Moves the vote journal into `lies/` before a test node starts to misbehave on purpose, so that the journal
+/// is never used for honest voting again. Returns the path of `lies/`. If there is no journal to move, any
+/// journal already in `lies/` is kept.
 ///
 /// # Errors
 /// Fails on an I/O error.

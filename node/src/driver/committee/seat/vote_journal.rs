@@ -30,7 +30,8 @@ pub(in crate::driver) const VOTES: &str = "votes";
 /// The name of the directory for a non-voting node's journal, which can safely be discarded.
 const FOLLOWER: &str = "follower";
 
-/// The header record of a vote journal, which identifies the member's incarnation and the epoch.
+/// The header of a vote journal. It names the member's incarnation (rejoin count) and the epoch to which the
+/// votes belong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::driver) struct Owner {
     pub(super) incarnation: u32,
@@ -44,9 +45,11 @@ enum Kept {
     /// A new journal header, which supersedes all earlier records.
     Owner(Owner),
     Said(Record),
-    /// A live record that was rewritten during trimming. It takes effect only if a [`Kept::Copied`] follows.
+    /// A voting record that is still needed, and was copied while the journal was being compacted. The copy
+    /// is valid only if a [`Kept::Copied`] marker follows.
     Copy(Record),
-    /// The marker that completes a trim: the given number of preceding copies supersede all earlier records.
+    /// The marker that completes a compaction of the journal. It holds the journal's header and the number of
+    /// preceding `Copy` records, which replace all earlier records.
     Copied(Owner, u64),
 }
 
@@ -62,7 +65,7 @@ pub(in crate::driver) struct VoteJournal {
 /// A vote journal as read from disk, before it is resumed or reset for a new epoch.
 pub(super) struct Stored {
     log: DiskRecords<NodeDisk, Kept>,
-    /// The live records, starting with the latest `Owner` header.
+    /// The journal's records that have not been superseded, starting with the latest `Owner` header.
     records: Vec<Kept>,
 }
 

@@ -22,7 +22,8 @@ use crate::network::Network;
 
 /// The interval between evidence requests to each peer.
 const PAUSE: Duration = Duration::from_secs(5);
-/// The maximum number of remembered proof IDs, which keep proofs from being verified again after every poll.
+/// The maximum number of misbehaviour proofs whose IDs are remembered. Peers return the same proofs at every
+/// poll, and a remembered proof is not verified again.
 const JUDGED: usize = 4_096;
 
 /// The task that polls peers for evidence of members' misbehaviour.

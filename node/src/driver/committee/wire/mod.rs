@@ -44,17 +44,19 @@ use crate::network::{
 /// The maximum size of a direct message between nodes, in bytes.
 const WIRE_LIMIT: usize = MESSAGE_LIMIT + 1024;
 
-/// The maximum size of a message that the network task decodes itself, bypassing the `wire` thread.
+/// Messages up to this size, in bytes, are decoded directly by the network task that receives them. This
+/// saves a hand-off to the `wire` thread, which decodes all other messages.
 const SHORT: usize = 4 * 1024;
-/// The maximum size of a message with a payload that bypasses the `wire` thread. Such a payload has fewer
-/// than ten transactions to verify.
+/// Proposals up to this size, in bytes, are verified directly by the network task instead of the `wire`
+/// thread. They contain fewer than ten transactions, so verification is quick.
 const SHORT_WITH_BODY: usize = 1024;
 
 /// The minimum interval between certificates sent to the same lagging peer.
 const SHOWING_PAUSE: Duration = Duration::from_millis(250);
 /// The interval at which this node announces its epoch and height to its peers.
 const SAYING_PAUSE: Duration = Duration::from_secs(2);
-/// The size from which a transaction batch is not relayed if its sender is connected to all members, to save
+/// A gossiped transaction batch of at least this many bytes is not relayed if its sender is directly
+/// connected to all validators. The validators probably have the batch already, so relaying would waste
 /// bandwidth.
 const LARGE_BATCH: usize = 16 * 1024;
 /// The placeholder sender ID for messages from a peer that is not a committee member.
@@ -78,12 +80,12 @@ enum Wire {
         /// The height of the sender's chain tip.
         height: Height,
     },
-    /// Pending transactions that clients submitted to the sender. A node under load sends them straight to
-    /// the proposer (`intake::direct`). Members running the first release must also have them pushed this
-    /// way, while later releases request them (`intake::pool_sync`).
+    /// A batch of pending transactions that clients submitted to the sending node. Under load, a node sends
+    /// such batches straight to the proposer (`intake::direct`). They are also pushed to validators that run
+    /// Synod's first release, which cannot request them through mempool sync (`intake::pool_sync`).
     Waiting(Vec<Bytes>),
-    /// The sender's self-reported timing and connectivity. Older releases cannot decode this variant or the
-    /// following variants.
+    /// The sender's report of its leader timeout, disk latency and connections. Older releases cannot decode
+    /// this variant or the following ones.
     Claims(Claims),
     /// Asks the leader to prioritise this transaction, which is next in line in the sending member's mempool.
     Urge(Bytes),
@@ -94,17 +96,19 @@ pub(in crate::driver) struct Reader<T, K> {
     pub(in crate::driver) events: NetworkEvents,
     /// The network handle, used to send replies, validate gossip and penalise peers.
     pub(in crate::driver) network: Network,
-    /// The current epoch's committee, its members' peer IDs, and the ordering thread's input queue.
+    /// The current epoch's committee, its members' peer IDs, and the consensus thread's input queue.
     pub(in crate::driver) now: Now,
     /// The history of earlier committees and their certificates.
     pub(in crate::driver) epochs: K,
-    /// Each peer's epoch and the time when it was last sent a catch-up message, for rate limiting.
+    /// For each peer, when it was last sent a catch-up message and which epoch it was in at the time. Used to
+    /// rate-limit these messages.
     pub(in crate::driver) shown: BTreeMap<PeerName, (Epoch, Instant)>,
     /// The members' addresses.
     pub(in crate::driver) contacts: Contacts,
     /// This node's validator keys, and whether it could vote with them.
     pub(in crate::driver) seat: OwnSeat,
-    /// Reports this node's supported chain rules and followers before a rule change.
+    /// Builds the report that peers request before a change of the chain rules: the rules that this release
+    /// supports, and the non-voting nodes connected to this node.
     pub(in crate::driver) outlook: Outlook,
     /// The stored evidence against Byzantine members.
     pub(in crate::driver) kept: EvidenceFolder,
@@ -211,13 +215,16 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         reply.send(answer);
     }
 
-    /// Returns true if a gossiped transaction batch need not be relayed, because its sender is connected to
-    /// all of this node's peers. If a member claims this falsely, the peers still fetch the batch from each
-    /// other's mempools.
+    /// Returns true if a gossiped transaction batch need not be relayed, because this node's peers have
+    /// probably received it already. All of these must hold:
     ///
-    /// If the network consists only of the committee, a batch's origin has sent it to everyone. Otherwise the
-    /// sender may have relayed it to only a few peers. That risk is accepted for large batches, which would
-    /// compete with payloads for bandwidth on slow links.
+    /// - All of this node's peers are committee members.
+    /// - The sender reports that it is connected to every member.
+    /// - The network has only members, or the batch is large.
+    ///
+    /// A batch from a non-member may have reached only a few peers. That risk is accepted for large batches,
+    /// which would compete with proposals for bandwidth. Peers that miss a batch, even through a false
+    /// report, still get it through mempool sync.
     fn is_everywhere(&self, from: PeerName, bytes: usize) -> bool {
         let current = self.now.current();
         let members = &current.members;
@@ -237,8 +244,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         }
     }
 
-    /// Sends a certificate in the message format of its epoch's protocol, because the peer may still be in
-    /// that epoch and run an older release.
+    /// Sends a finality certificate to a peer. The message uses the format of the consensus protocol that ran
+    /// in the certificate's epoch, because the peer may still be in that epoch and run an older release.
     fn show(&self, peer: PeerName, certificate: Certificate) {
         let epoch = certificate.statement.position.epoch;
         let current = self.now.current();
@@ -351,8 +358,9 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         }
     }
 
-    /// Sends a lagging peer the certificate that ends its epoch, and this node's height. The height lets the
-    /// peer choose a snapshot instead of following every epoch.
+    /// Helps a peer that is still in the earlier `epoch`, by sending it the certificate of that epoch's last
+    /// block. Also sends this node's height, so that a peer that is far behind can choose to sync from a
+    /// snapshot.
     fn lead_on(&mut self, peer: PeerName, epoch: Epoch) {
         if self.may_show(peer, epoch)
             && let Some(end) = self.epochs.end_of(epoch)
@@ -378,9 +386,10 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
     }
 }
 
-/// Handles a member's vote, single-payment proposal or other short message on the network task, without
-/// blocking. Returns `None` if the message is not eligible, fails a check or finds the queue full. The `wire`
-/// thread then handles it, and applies backpressure or penalises the sender.
+/// The fast path for short consensus messages, such as votes: verifies the message on the network task and
+/// queues it for the consensus thread, without blocking. Returns `None` if the message is not eligible, is
+/// invalid, or finds the queue full. The message then takes the normal path through the `wire` thread, which
+/// can wait or penalise the sender.
 fn take_vote(now: &Now, heights: &PeerTable, from: PeerName, data: &[u8]) -> Option<()> {
     let current = now.current();
     let data = Some(data).filter(|data| data.len() <= SHORT)?;
@@ -452,7 +461,7 @@ impl Writer {
         }
     }
 
-    /// Sends this member's timing and connectivity status to the other members.
+    /// Reports this validator's leader timeout, disk latency and connection count to the other validators.
     pub(super) fn claim(&self, claims: Claims) {
         let bytes = Bytes::from(codec::encode(&Wire::Claims(claims)));
         for peer in self.now.current().members.peers() {
@@ -507,7 +516,7 @@ impl Writer {
         }
     }
 
-    /// Lowers the score of a member's peer.
+    /// Penalises a committee member for a protocol violation, by lowering the peer score of its node.
     pub(in crate::driver) fn accuse(&self, member: Peer, fault: &Fault) {
         let member = u8::try_from(member.0).ok().map(MemberIndex);
         if let Some(peer) = member.and_then(|member| self.now.current().members.peer(member)) {

@@ -85,8 +85,9 @@ impl Outlet<Agreement> for CommitteeOutlet {
 }
 
 impl CommitteeOutlet {
-    /// Passes an effect to the check for a restored backup, which must see each decision before its block is
-    /// attested and each certificate before it is stored.
+    /// Lets the check for a restored backup inspect a consensus action (effect) before it is carried out. The
+    /// check must learn of each decided block before this node signs it, and of each certificate before it is
+    /// stored.
     fn show_to_inquiry(&mut self, effect: &Effect<Agreement>) {
         let Some(inquiry) = &self.inquiry else { return };
         self.is_silenced |= !inquiry.wait_for_late_members();
@@ -99,8 +100,8 @@ impl CommitteeOutlet {
         }
     }
 
-    /// Queues a task for the ledger's thread. If the queue is full, returns the effect so that it can be
-    /// retried.
+    /// Queues a task for the ledger's thread. If the queue is full, returns the consensus action (effect)
+    /// that requested the task, so that the caller can retry it.
     fn ask(
         &self,
         task: Task,

@@ -74,7 +74,8 @@ pub(crate) fn attestation(committee: &Committee, signer: &Signer, height: Height
     Certificate { statement, signatures: Signatures::new(&[(signer.index(), signature)].into()) }
 }
 
-/// Creates a temporary directory, in memory if possible, because the model syncs thousands of times.
+/// Creates a temporary directory, on a RAM disk if possible, because this test syncs files thousands of
+/// times.
 fn empty_folder() -> TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
@@ -273,7 +274,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Returns the incarnation number with which the node reports that it could vote with `key`.
+    /// Returns the incarnation (rejoin count) under which the simulated node says that it could vote with
+    /// `key`, or `None` if it could not.
     pub(crate) fn offer(&self, key: &PublicKey) -> Option<u32> {
         self.node.as_ref()?.seat.offers().into_iter().find_map(|(own, offer)| match offer {
             Offer::Incarnation(incarnation) if own.public() == *key => Some(incarnation),

@@ -48,7 +48,8 @@ pub(super) fn may_write() -> Result<(), NodeError> {
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Step {
     Start,
-    /// The node starts alone, catches up and votes. Only then do its peers respond.
+    /// The node starts, catches up and votes before any peer has responded to its check for a restored
+    /// backup. The responses arrive afterwards.
     StartBeforePeers,
     Import,
     /// `synod init --state` makes a new network with this member's key.
@@ -136,8 +137,8 @@ struct World {
     file: Option<CommitteeChange>,
     /// True if `votes/` may have been restored from an outdated backup.
     is_restored: bool,
-    /// The epoch in which the node is expected to vote, because it was ready for that epoch or has voted in
-    /// it, and has lost no data since.
+    /// The epoch in which the test requires the node to be able to vote. It is set when the node was ready
+    /// for an epoch or has voted in it, and cleared when the node loses data.
     owed: Option<Epoch>,
 }
 
@@ -238,8 +239,8 @@ impl World {
         CommitteeChange { epoch: self.record().epoch, ordering: "paxos".to_owned(), members: members(ours) }
     }
 
-    /// Submits a committee change that lists `key` with the incarnation that its node reports, as `synod
-    /// validator add` and `replace` do.
+    /// Submits a committee change that makes `key` a member, as `synod validator add` and `replace` do. The
+    /// change uses the incarnation (rejoin count) that the node reports for the key.
     fn seat(&mut self, key: PublicKey) {
         self.submit(self.change(Some((key, self.machine.offer(&key).unwrap_or(0)))));
     }
@@ -355,7 +356,8 @@ impl World {
     }
 }
 
-/// Runs the model with one seed. The error describes the violation and the steps that led to it.
+/// Runs one random sequence of operator actions, generated from `seed`. The error names the violated property
+/// and the actions that led to it.
 fn run(seed: u64) -> Result<(), String> {
     let mut world = World::new(seed);
     let mut story = Vec::new();
