@@ -16,7 +16,7 @@ use crate::network::PeerAddress;
 /// A Byzantine behaviour of a committee member on a test network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Attack {
-    /// The member sends conflicting proposals for one slot, and conflicting votes.
+    /// The member sends conflicting proposals for one consensus sequence number, and conflicting votes.
     Equivocate,
     /// The member stays connected, but sends no proposals or votes.
     Silent,

@@ -39,10 +39,10 @@ use crate::files::{self, FileError};
 pub const GENESIS_FILE: &str = "genesis.json";
 /// The name of the file with the process id.
 pub const PID_FILE: &str = "node.pid";
-/// The name of the file that a node locks.
+/// The name of the lock file that keeps a second node from using the same data directory.
 pub const LOCK_FILE: &str = "lock";
-/// How long a starting node waits for commands that briefly hold a shared lock to check whether a node is
-/// running.
+/// How long a starting node keeps trying to lock its data directory while another process holds a shared
+/// lock. CLI commands briefly take such a lock to check whether a node is running.
 const LOOKING: Duration = Duration::from_secs(5);
 /// The maximum size of a genesis file. It is enough for three million accounts.
 pub const GENESIS_LIMIT: usize = 256 * 1024 * 1024;
@@ -96,7 +96,7 @@ impl Home {
         Self::with(folder, read_genesis(folder)?)
     }
 
-    /// Like [`Home::open`], but takes a genesis that has already been read.
+    /// Locks the data directory like [`Home::open`], but takes a genesis that has already been read.
     pub(crate) fn with(folder: &Path, genesis: Genesis) -> Result<Self, HomeError> {
         let lock = take_lock(folder)?;
         if genesis.testnet {

@@ -86,7 +86,8 @@ pub fn needs_password(folder: &Path) -> Result<bool, IdentityError> {
     Ok(is_sealed(NODE_KEY_FILE)? || is_sealed(VALIDATOR_KEY_FILE)?)
 }
 
-/// Checks, without a password, that the node may run with the key in `folder`.
+/// Checks, without decrypting it, that the identity key in `folder` is acceptable. Only test networks allow a
+/// missing or unencrypted key.
 pub fn check(folder: &Path, testnet: bool) -> Result<(), IdentityError> {
     let path = folder.join(NODE_KEY_FILE);
     match read(&path)? {
@@ -218,8 +219,11 @@ fn is_exposed(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| file.permissions().mode() & 0o077 != 0)
 }
 
-/// Returns true if `chmod 600` works on the file. Some file systems report success and change nothing, so the
-/// only test is to try. The original mode is restored, so that the operator learns that the key was exposed.
+/// Returns true if `chmod 600` works on the key file. Some file systems report success and change nothing, so
+/// the only test is to try.
+///
+/// The original mode is restored afterwards. Fixing it silently would hide from the operator that other users
+/// could read the key.
 fn can_be_made_private(path: &Path) -> bool {
     let Ok(before) = path.metadata() else { return false };
     if std::fs::set_permissions(path, Permissions::from_mode(0o600)).is_err() || is_exposed(path) {
@@ -300,7 +304,8 @@ mod tests {
         assert_eq!(key.public(), SecretKey::from_seed(&[7; 32]).public());
     }
 
-    /// Encrypted by release 0.1.0 with a password file that had a byte order mark.
+    /// Checks that a node key from release 0.1.0 opens with the typed password, although it was encrypted
+    /// using a password file that began with a byte order mark.
     #[test]
     fn a_nodes_key_of_an_earlier_version_opens_with_the_typed_password() {
         let folder = tempfile::tempdir().unwrap();

@@ -16,7 +16,8 @@ use crate::serving::descriptors;
 
 /// How long the tasks of a stopped node may take to end.
 const LINGERING: Duration = Duration::from_secs(10);
-/// How long the last log lines may take to be written: normally, and when the process must exit at once.
+/// How long an exiting process waits for its queued log lines to be written. A forced exit uses the shorter
+/// `LAST_LINES_AT_ONCE`.
 const LAST_LINES: Duration = Duration::from_secs(2);
 const LAST_LINES_AT_ONCE: Duration = Duration::from_millis(100);
 /// How often a node of a test network checks that its data directory still exists.
@@ -63,10 +64,11 @@ pub fn run(config: Config, password: Option<Password>, log_file: Option<&Path>) 
     ended
 }
 
-/// Starts a thread that exits the process when the data directory is deleted or moved. There is no orderly
-/// shutdown, because the node's paths may by then lead into another node's directory.
+/// Starts a thread that exits the process when the data directory is deleted or moved. It skips the orderly
+/// shutdown, which could write into another node's directory that now has the same path.
 ///
-/// The thread keeps the lock file open, so that commands can find the process even while the node restarts.
+/// The thread also keeps the directory's lock file open. CLI commands find the process through that open
+/// file, even while the node restarts.
 #[doc(hidden)]
 pub fn end_with_folder(folder: &Path) -> Result<(), RunError> {
     // If the lock file cannot be opened, the node's startup reports the error.
@@ -181,8 +183,9 @@ fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
     Ok(told)
 }
 
-/// Runs a benchmark member that orders opaque bytes. It stops on a signal or when its standard input closes,
-/// so it never outlives its parent process.
+/// Runs a committee member for a consensus benchmark, in which the members agree on opaque bytes instead of
+/// transactions. It stops on a signal or when its standard input closes, so it never outlives its parent
+/// process.
 pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
     logging::start(&config.log, Some(log_file))?;
     let reason = runtime()?.block_on(async {
@@ -215,11 +218,12 @@ fn runtime() -> std::io::Result<Runtime> {
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()
 }
 
-/// The listeners for SIGTERM and SIGINT.
+/// The listeners for the signals that stop the node: SIGTERM, SIGINT and SIGHUP.
 struct Signals {
     terminate: Signal,
     interrupt: Signal,
-    /// The signal of a closed terminal, or `None` if the process may be running under `nohup`.
+    /// The listener for SIGHUP, which a closing terminal sends. It is `None` if the process may be running
+    /// under `nohup`, where that signal must stay ignored.
     hangup: Option<Signal>,
 }
 

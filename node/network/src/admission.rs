@@ -152,8 +152,8 @@ impl Driver {
         self.enforce_policy(Instant::now());
     }
 
-    /// Disconnects the peers whose role has changed under the admission policy. Peers that are still allowed
-    /// reconnect afterwards.
+    /// Disconnects the peers whose access rights have changed under the allowlist of a closed (permissioned)
+    /// network. Peers that are still allowed reconnect afterwards.
     fn enforce_policy(&mut self, now: Instant) {
         let policy = self.policy.borrow().clone();
         self.drop_peers(|link, is_held| {
@@ -224,7 +224,8 @@ impl Driver {
         }
     }
 
-    /// Closes the connections that have lost their outbound slot, unless the peer has become a member.
+    /// Closes the outbound connections that peer discovery opened and no longer wants, unless the peer has
+    /// become a committee member.
     fn close_unleased(&mut self) {
         for (id, (name, lease)) in &self.leases {
             if lease.is_closed() && !self.peers.is_member(name) {
@@ -233,7 +234,7 @@ impl Driver {
         }
     }
 
-    /// Dials a member or a configured peer.
+    /// Dials a committee member or a peer from the node's configuration.
     pub(super) fn dial(&mut self, peer: PeerName, sockets: &[SocketAddr]) {
         // Any peer can advertise a dead address for this key. A dial to such an address must not block dials
         // to the configured addresses.

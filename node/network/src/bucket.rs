@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-/// The number of fixed-point parts per token, which avoids rounding losses in slow refills. One token per
-/// second equals one part per nanosecond.
+/// The fixed-point scale of the token bucket: its balance is counted in billionths of a token. At this scale,
+/// the refill in each nanosecond is a whole number, so nothing is lost to rounding.
 const PARTS: i128 = 1_000_000_000;
 
 /// A token bucket that refills at a constant rate up to its burst size. The balance may become negative,

@@ -34,7 +34,8 @@ pub struct NetworkConfig {
     pub peers: Vec<PeerAddress>,
     /// The committee members, whose connections are reserved so that untrusted peers cannot crowd them out.
     pub reserved: Vec<PeerName>,
-    /// The initial admission policy, which [`Network::admit`](super::Network::admit) can update.
+    /// The initial policy for which peers may connect. [`Network::admit`](super::Network::admit) can update
+    /// it later.
     pub door: AdmissionPolicy,
     /// The bounds on connections, queues and messages.
     pub limits: NetworkLimits,
@@ -45,7 +46,7 @@ pub struct NetworkConfig {
 /// A committee member, with the addresses that the member has announced.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LearntPeer {
-    /// The peer id that the member must prove at these addresses.
+    /// The peer id with which the member must authenticate when it is dialled.
     pub name: PeerName,
     /// The addresses at which to dial the member.
     pub endpoints: Vec<Endpoint>,

@@ -47,7 +47,8 @@ pub(super) struct Disorder {
 }
 
 impl Disorder {
-    /// Returns true if fault injection is off and no message is held back.
+    /// Returns true if message duplication and reordering are both off, and no message is still being delayed
+    /// for reordering.
     pub(super) fn is_off(&self) -> bool {
         self.late.is_none() && rates() == (0, 0)
     }
@@ -72,7 +73,8 @@ impl Disorder {
         passed
     }
 
-    /// Releases the message that is held back, if any. Called when the peer has gone idle.
+    /// Returns the message that is being delayed to simulate reordering, if any. Called when the peer has
+    /// gone idle, so that the message is not delayed forever.
     pub(super) fn rest(&mut self) -> Option<Message> {
         self.late.take()
     }

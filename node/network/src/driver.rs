@@ -38,7 +38,8 @@ use tokio::time::{sleep_until, timeout};
 pub(super) const ROUND: Duration = Duration::from_secs(1);
 /// How long closing the last connections may take at shutdown.
 const CLOSING: Duration = Duration::from_secs(1);
-/// The maximum number of concurrent "busy" responses. Further streams are reset without a response.
+/// The maximum number of "busy" responses that the node sends to peers at the same time. Beyond that, a
+/// request that the node cannot serve has its stream reset without a response.
 const TURNED_AWAY: usize = 64;
 
 /// A command that the `Network` handle sends to the driver task.
@@ -51,8 +52,9 @@ pub(super) enum Command {
     DialLearnt { name: PeerName, socket: SocketAddr, lease: Lease },
 }
 
-/// A token that ties a connection to its outbound slot. The driver drops the token when the dial fails or the
-/// connection ends, and closes the connection when the receiver is dropped.
+/// A oneshot channel that lets peer discovery track and cancel an outbound connection. The network task drops
+/// this sender when the dial fails or the connection ends. If peer discovery drops the receiver, the network
+/// task closes the connection.
 pub(super) type Lease = oneshot::Sender<()>;
 /// The result of a session task: the peer, the connection, and the reason why the session ended.
 pub(super) type Ended = (PeerName, ConnectionId, End);
@@ -93,8 +95,8 @@ pub(super) struct Driver {
     /// respectively.
     pub(super) budgets: (Budget, Budget),
     pub(super) next_round: Instant,
-    /// Signals that all connections and listeners are closed when it is dropped. It must stay the last field,
-    /// so that it is dropped last.
+    /// A watch sender that is dropped together with the driver, which signals that all connections and
+    /// listeners are closed. It must stay the last field, so that it is dropped last.
     pub(super) _running: watch::Sender<()>,
 }
 
@@ -137,7 +139,7 @@ impl Driver {
         self.close().await;
     }
 
-    /// Lets the sessions send what is queued, then closes every connection.
+    /// Gives each peer session time to send its queued messages, and then closes every connection.
     async fn close(mut self) {
         self.commands.close();
         for (_, peer) in self.peers.all() {

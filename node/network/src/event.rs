@@ -24,8 +24,8 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-/// The maximum size of a direct message that uses the budget for short messages, such as votes, headers and
-/// locators.
+/// The size up to which a direct peer message counts as short, such as a vote or a header. Short messages
+/// have their own memory budget, so that long messages cannot delay them.
 const SHORT: usize = 64 * KIB;
 
 /// An event that the network delivers to the node.
@@ -118,9 +118,11 @@ impl fmt::Debug for NetworkEvents {
 }
 
 impl NetworkEvents {
-    /// Installs a fast path for direct messages. `take` is offered each message whose sender has no pending
-    /// event; if it returns true, the message does not become an event. `take` runs on the network's tasks,
-    /// so it must not block, and should leave slow work to the event consumer.
+    /// Installs a callback that can handle direct peer messages without the event queue.
+    ///
+    /// To preserve message order, `take` sees a message only if no earlier event from the same peer is
+    /// pending. If `take` returns true, the message is not queued. It runs on the network's tasks, so it must
+    /// not block, and should leave slow work to the queue's consumer.
     pub fn take_directly(&self, take: impl Fn(PeerName, &Bytes) -> bool + Send + Sync + 'static) {
         // Only the first call counts.
         let _ = self.shortcut.set(Box::new(take));
@@ -196,10 +198,12 @@ pub(super) struct EventSender {
     shortcut: Arc<OnceLock<Shortcut>>,
 }
 
-/// The byte budget for unprocessed direct messages from either trusted or untrusted peers.
+/// Limits the memory of direct messages that were received but not yet processed. Trusted and untrusted peers
+/// each have one such budget.
 ///
-/// Short messages have a separate share, so a peer that announces a long frame and then stalls does not delay
-/// votes. That share is not exhausted even if a short frame stalls on every connection.
+/// Memory is reserved as soon as a peer announces a frame's length. Short messages have a separate share, so
+/// a peer that announces a long frame and then stalls does not delay votes. The short share is large enough
+/// for one stalled frame on every connection.
 #[derive(Clone, Debug)]
 pub(super) struct Budget {
     short: Arc<Semaphore>,
@@ -242,8 +246,8 @@ impl EventSender {
         self.send(event, None, waiting).await
     }
 
-    /// Delivers a direct message through the node's fast path if possible, and otherwise as an event. `share`
-    /// is the message's permit from the byte budget.
+    /// Delivers a peer's direct message to the node: through the callback of `take_directly` if possible, and
+    /// otherwise through the event queue. `share` is the memory reservation for the message.
     pub(super) async fn deliver_message(
         &self,
         from: PeerName,
@@ -335,8 +339,8 @@ mod tests {
         assert!(offer());
     }
 
-    /// Creates an event channel whose fast path takes the messages numbered up to 9. Also returns the list
-    /// that records those messages.
+    /// Creates an event channel with a callback that intercepts each message whose first byte is below 10.
+    /// Also returns the list in which the callback records those bytes.
     fn with_shortcut() -> (EventSender, NetworkEvents, Arc<std::sync::Mutex<Vec<u8>>>) {
         let (to_node, events) = EventSender::new(8, 1000);
         let taken = Arc::<std::sync::Mutex<Vec<u8>>>::default();

@@ -20,8 +20,8 @@ pub(super) const WIRE_VERSION: u16 = 1;
 /// The maximum size of a hello message, in bytes.
 const HELLO_LIMIT: usize = 128;
 const MAGIC: [u8; 4] = *b"SYND";
-/// The number of bytes written under one timeout, and the most that is allocated for a frame before its data
-/// arrives.
+/// The chunk size for frame I/O, in bytes. The write timeout applies to each chunk separately, and a reader
+/// allocates at most one chunk before a frame's data arrives.
 const CHUNK: usize = PIECE;
 
 /// Why a frame could not be read or written.

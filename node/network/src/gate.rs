@@ -45,7 +45,7 @@ const BANS: usize = 4096;
 const PACE: (u32, u32) = (32, 2);
 /// The maximum number of subnets with their own rate limiter. Further subnets share a single limiter.
 const PACED: usize = 4096;
-/// The minimum interval between two warnings about the same limit.
+/// The minimum interval between two log warnings about peers that were rejected for the same reason.
 const WARNING_PAUSE: Duration = Duration::from_secs(60);
 
 /// The reason why a connection is rejected.

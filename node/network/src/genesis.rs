@@ -20,7 +20,8 @@ use crate::{
 
 /// The number of bytes of the genesis file in each response except the last.
 const CHUNK: usize = 256 * 1024;
-/// How long to keep trying to fetch the genesis. It is slightly longer than the timeout of one dial.
+/// How long a joining node keeps trying to download the genesis file from its peers. It is slightly longer
+/// than the timeout of one dial.
 const TIMEOUT: Duration = Duration::from_secs(12);
 const RETRY: Duration = Duration::from_millis(100);
 
@@ -33,7 +34,8 @@ pub enum PeerProblem {
     /// The peer admits only committee members and allowlisted nodes.
     #[error("its network is closed")]
     Closed,
-    /// The peer has a different genesis, or sent a file that does not match.
+    /// The peer has a different genesis, or sent a genesis file that does not match the hash in the
+    /// invitation.
     #[error("its genesis is not that of the invitation")]
     OtherGenesis,
     /// The peer is connected, but the request failed.

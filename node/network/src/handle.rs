@@ -105,8 +105,8 @@ impl Network {
         !self.is_sync_only(peer) && self.send_to_any(peer, class, data)
     }
 
-    /// Like [`Network::send`], but also sends to sync-only (not admitted) peers. Use it only to announce this
-    /// node's chain progress.
+    /// Queues a direct message like [`Network::send`], but even to a peer that is not on the allowlist and is
+    /// connected only so that this node can sync from it. Use it only to announce this node's chain progress.
     pub fn send_to_any(&self, peer: PeerName, class: Class, data: Bytes) -> bool {
         let metrics = &self.0.metrics;
         if data.is_empty() || data.len() > MESSAGE_LIMIT {
@@ -141,10 +141,11 @@ impl Network {
         self.request_about(peer, Subject::Sync, query).await
     }
 
-    /// Like [`Network::request`], but uses the request protocol of `subject`.
+    /// Sends a request of the kind `subject` to a connected peer, and waits for the response.
     ///
     /// # Errors
-    /// Fails with a [`RequestError`], which is `Unsupported` if the peer's release does not know the subject.
+    /// Fails with a [`RequestError`], which is `Unsupported` if the peer's release does not know this kind of
+    /// request.
     pub async fn request_about(
         &self,
         peer: PeerName,
@@ -250,8 +251,11 @@ impl Network {
         self.0.policy.send_modify(|policy| policy.pass = proof);
     }
 
-    /// Returns true if the peer is not on this node's allowlist, and is connected only because it claims a
-    /// later epoch. This node may sync from such a peer, but must accept only data that it can verify.
+    /// Returns true if the peer is not on this node's allowlist, but stays connected so that this node can
+    /// sync from it.
+    ///
+    /// Such a peer claims to have reached a later epoch of the chain, in which the allowlist may have
+    /// changed. The claim is unproven, so the node must accept only data that it can verify.
     pub fn is_sync_only(&self, peer: PeerName) -> bool {
         self.0.links.find(&peer).is_some_and(|link| link.is_sync_only())
     }

@@ -38,7 +38,8 @@ struct Credentials {
 enum Verdict {
     /// The sender admits the peer, according to the allowlist of the given epoch.
     Admitted(Epoch),
-    /// The peer is not on the sender's allowlist. `SyncOnly` or `Refused` may follow.
+    /// The receiver of this message is not on the sender's allowlist. The sender may follow up with its final
+    /// decision, `SyncOnly` or `Refused`.
     Unknown,
     /// The sender keeps the connection, but only to sync from the peer.
     SyncOnly,
@@ -46,8 +47,9 @@ enum Verdict {
     Refused,
 }
 
-/// Exchanges key proofs and admission decisions with a peer. Older releases support neither, so a closed
-/// network admits them only by peer id.
+/// Performs the admission handshake: each side proves which validator keys it holds, and says whether it
+/// admits the other. Older releases lack this handshake, so a permissioned network admits them only if their
+/// peer id is on the allowlist.
 pub(super) async fn exchange(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     policy: &watch::Receiver<AdmissionPolicy>,

@@ -18,10 +18,11 @@ const ANSWERS: usize = 32;
 const LATEST: usize = 16;
 /// The number of latest round-trip samples whose median is used to calculate timeouts.
 const RECENT: usize = 3;
-/// The minimum number of separate bursts of late responses that indicates packet loss. Fewer bursts mean that
-/// the link's latency has changed instead.
+/// Late responses from a peer count as packet loss only if they occur in at least this many separate bursts.
+/// Fewer bursts suggest that the link's latency has changed instead.
 const RUNS: usize = 3;
-/// The number of corrupted connections, and of replaced connections, that are remembered per peer.
+/// The maximum number of events of each kind that are remembered per peer. The kinds are connections broken
+/// by corrupt data, and connections displaced by a new one from the same peer.
 const EVENTS: usize = 64;
 /// How long round-trip samples and connection failures count towards a link's statistics.
 const MEMORY: Duration = Duration::from_secs(30);

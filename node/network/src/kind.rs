@@ -59,7 +59,8 @@ pub enum Subject {
     /// Requests for the validator keys that a node could vote with, and for statements that members have
     /// signed.
     Membership,
-    /// Requests for the incarnations (rejoin counters) with which a node's validator keys could vote.
+    /// Requests that ask a node which incarnation each of its validator keys can vote with. The incarnation
+    /// counts how often a member has rejoined the committee with a new vote journal.
     Seats,
     /// Peer exchange requests ([`Network::discover`](super::Network::discover)).
     Peers,

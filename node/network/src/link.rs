@@ -35,8 +35,8 @@ pub struct PeerInfo {
     pub agent: String,
     /// The time since the peer completed the handshake.
     pub connected_for: Duration,
-    /// The peer's score from the faults that the node has reported. The best score is 0, and the peer is
-    /// banned at −80.
+    /// The peer's reputation score, which each fault that the node reports lowers. The best score is 0, and
+    /// the peer is banned at −80.
     pub standing: f64,
     /// The peer's gossipsub score, which includes the score from reported faults.
     pub score: f64,
@@ -161,8 +161,9 @@ impl Link {
         lock(&self.live).iter_mut().for_each(|live| live.answered_at = now);
     }
 
-    /// Returns true if the connected peer must be dropped, because `policy` would give it a different role or
-    /// because it is an idle sync-only peer.
+    /// Returns true if the peer must be disconnected because `policy` changes its access rights. Also returns
+    /// true if the peer is connected only so that this node can sync from it, and has not responded for too
+    /// long.
     pub(super) fn has_lost_role(&self, policy: &AdmissionPolicy, now: Instant) -> bool {
         lock(&self.live).as_ref().is_some_and(|live| {
             let is_idle = now.saturating_duration_since(live.answered_at) > SYNC_ONLY_TIMEOUT;

@@ -17,7 +17,8 @@ use tokio::time::timeout;
 
 /// The maximum number of socket addresses dialled for one peer.
 const SOCKETS: usize = 8;
-/// The maximum number of socket addresses dialled for a configured peer, which gains some with every newer invitation.
+/// The maximum number of socket addresses dialled for a configured peer. The limit is high because joining
+/// again with a newer invitation code adds addresses for the same peer.
 const CONFIGURED_SOCKETS: usize = 64;
 
 /// The future result of a DNS lookup.
@@ -38,8 +39,9 @@ pub(super) enum Source {
 }
 
 impl Source {
-    /// Restricts a remote member's addresses to public ones. Used by followers that have only public peers,
-    /// so that those peers cannot make the node dial a private address.
+    /// Returns a stricter address source for a committee member on another machine, under which only its
+    /// public addresses are dialled. A non-voting node uses it if all its peers are public, so that they
+    /// cannot make it dial into its private network.
     pub(super) fn through_public_peers(self) -> Self {
         if self == (Self::Member { is_near: false }) { Self::Peer(Scope::Public) } else { self }
     }

@@ -36,8 +36,8 @@ impl MemoryGuard {
     }
 }
 
-/// Returns `share` times the lowest known memory limit. A value of 0, which is reported if `/proc/meminfo` is
-/// unreadable, means no limit.
+/// Returns the fraction `share` of the machine's or the container's memory, whichever is smaller. A size of 0
+/// counts as unlimited, because the machine's memory is reported as 0 if `/proc/meminfo` is unreadable.
 fn allowed_bytes(share: f64, machine_bytes: u64, container_bytes: Option<u64>) -> usize {
     let known = container_bytes.into_iter().chain([machine_bytes]).filter(|bytes| *bytes > 0);
     known.min().map_or(usize::MAX, |bytes| (bytes as f64 * share) as usize)

@@ -17,8 +17,8 @@ use super::config::{KIB, MIB};
 /// How many streams a peer may hold open on one connection. Honest peers need one for direct messages, one
 /// each way for gossip, and some for requests.
 pub(super) const STREAMS: usize = 32;
-/// The total amount by which a connection's streams may grow their receive windows beyond 256 KiB each. It
-/// lets a full block payload cross an intercontinental link in one round trip.
+/// The total number of bytes by which a connection's streams may grow their receive windows beyond 256 KiB
+/// each. It lets the transactions of a full block cross an intercontinental link in one round trip.
 const GROWTH: usize = 4 * MIB;
 /// The total receive window of one connection: the bytes that may be in flight or buffered for all of its
 /// streams.
@@ -183,8 +183,9 @@ mod tests {
         peer
     }
 
-    /// The peer is far away and sends as fast as its window allows. yamux enlarges the window of a stream
-    /// when it is used up within two round trips. Without a limit that goes up to 1 GiB.
+    /// Simulates a high-latency peer that sends as fast as its receive window allows, and checks that the
+    /// window stays bounded. yamux enlarges a stream's window whenever it is used up within two round trips,
+    /// by default up to 1 GiB.
     #[tokio::test]
     async fn p2p_7_the_window_of_a_fast_peer_from_far_away_grows_to_its_bound_and_no_further() {
         let mut peer = eager_reader().await;

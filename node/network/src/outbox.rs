@@ -27,9 +27,9 @@ pub(super) struct Outbox {
     has_left: AtomicBool,
 }
 
-/// The number of bytes that can always be queued for an untrusted peer, even if the shared quota is
-/// exhausted. Peers that request data and never read it therefore cannot keep ordinary blocks from other
-/// peers.
+/// The number of outgoing bytes that can always be queued for an untrusted peer, even if the quota shared by
+/// all such peers is exhausted. Peers that exhaust the quota by never reading therefore cannot stop ordinary
+/// blocks from reaching other peers.
 const FLOOR: usize = 256 * KIB;
 
 /// Limits the total bytes queued for all untrusted peers, so that many peers that never read cannot each fill
@@ -71,7 +71,8 @@ impl Drop for Share {
     }
 }
 
-/// An outgoing message, which holds its part of the shared quota until it has been written.
+/// A message queued for a peer. If the peer is untrusted, the message's bytes count against the send quota of
+/// all untrusted peers until it has been written.
 #[derive(Debug)]
 pub(super) struct Outgoing {
     pub(super) data: Bytes,
@@ -85,8 +86,8 @@ struct State {
     up: bool,
 }
 
-/// The result of queueing a message: whether it was queued, and the classes of all messages that were
-/// dropped.
+/// The result of queueing a message for a peer: whether it was queued, and the priority class of each message
+/// that was dropped.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Pushed {
     pub(super) queued: bool,
@@ -154,7 +155,8 @@ impl Outbox {
         Some(message)
     }
 
-    /// Marks the link as up, so that messages of every class are accepted.
+    /// Marks the peer as connected, so that the send queue accepts all messages. While the peer is
+    /// disconnected, it accepts only votes.
     pub(super) fn open(&self) {
         self.lock().up = true;
     }
@@ -185,8 +187,9 @@ impl Outbox {
 }
 
 impl State {
-    /// Returns the index of the message to evict for a new message of `class`: the oldest message of the
-    /// lowest class below `class`. A new vote may also evict the oldest vote.
+    /// Returns the index of the message to evict from a full queue for a new message with the priority
+    /// `class`. It picks the oldest message of the lowest priority, provided that priority is below `class`.
+    /// A new vote may also evict the oldest vote.
     fn victim(&self, class: Class) -> Option<usize> {
         let (position, lowest) = self
             .queue

@@ -35,13 +35,16 @@ pub(super) struct Connection {
     pub(super) since: Instant,
 }
 
-/// How long a redundant connection to a peer stays open, without a session, before it is closed.
+/// How long a duplicate connection to a peer stays open, unused, before it is closed. The delay gives the
+/// peer time to establish the connection that both sides keep.
 const LINGERING: Duration = Duration::from_secs(1);
-/// The initial and the maximum back-off for redialling a peer after either side denied admission. A newly
-/// allowlisted node may wait up to the maximum.
+/// The initial and the maximum back-off for redialling a peer after one side rejected the other as not
+/// allowlisted. A node that has just been added to the allowlist may therefore wait up to the maximum to
+/// connect.
 const REFUSED_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
 
-/// The maximum number of addresses remembered per peer at which a different node responded.
+/// The maximum number of wrong addresses that are remembered per peer. An address is wrong if dialling it
+/// reached a node with a different peer id.
 const MAX_WRONG_SOCKETS: usize = 16;
 
 /// A handle to a peer's running session task.
@@ -56,7 +59,7 @@ pub(super) struct Running {
     pub(super) over: oneshot::Receiver<()>,
 }
 
-/// A peer's endpoints and their origin.
+/// The addresses at which to dial a peer, and who supplied them, such as the operator or the peer itself.
 type Place = (Vec<Endpoint>, Source);
 
 /// The redial state of a peer that this node keeps a connection to.
@@ -69,7 +72,8 @@ pub(super) struct Dialling {
     wrong_sockets: Vec<SocketAddr>,
     /// The number of dial attempts since the last successful handshake.
     failures: u32,
-    /// The current back-off after denied admission. A successful handshake resets it.
+    /// The current redial back-off after one side rejected the other as not allowlisted. A successful
+    /// handshake resets it.
     refused_pause: Duration,
     /// When to dial. `None` while a dial is in flight or a connection is open.
     due: Option<Instant>,
@@ -291,8 +295,8 @@ impl Peers {
         leaving.map(|(id, _)| id).collect()
     }
 
-    /// Records the address at which a different node responded to a dial. `None`, for any other failure,
-    /// makes all addresses eligible again.
+    /// Records that dialling the peer at `socket` reached a different node, so that the next dial skips that
+    /// address. Pass `None` after any other dial failure, to make all of the peer's addresses eligible again.
     pub(super) fn note_wrong_socket(&mut self, name: &PeerName, socket: Option<SocketAddr>) {
         let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) else { return };
         match socket {
@@ -303,8 +307,11 @@ impl Peers {
         }
     }
 
-    /// Removes the addresses at which a different node responded, unless none would remain. libp2p ends a
-    /// dial at the first handshake, so a nearby wrong node would otherwise always win.
+    /// Returns `sockets` without the addresses at which an earlier dial reached a different node, unless none
+    /// would remain.
+    ///
+    /// libp2p dials all addresses at once and stops at the first completed handshake. A wrong node that
+    /// responds faster than the peer would otherwise make every dial fail.
     pub(super) fn without_wrong_sockets(&self, name: &PeerName, sockets: &[SocketAddr]) -> Vec<SocketAddr> {
         let mut remaining = sockets.to_vec();
         if let Some(dialling) = self.rows.get(name).and_then(|peer| peer.dialling.as_ref()) {
@@ -318,8 +325,8 @@ impl Peers {
         self.settle(name);
     }
 
-    /// Schedules a dial for a peer without a connection. If nobody configured the peer and its session has
-    /// ended, its row is removed.
+    /// Updates the table for a peer that has no connection. A configured peer or committee member is
+    /// scheduled for redialling. Any other peer is removed once its session has ended.
     pub(super) fn settle(&mut self, name: &PeerName) {
         let Some(peer) = self.rows.get_mut(name) else { return };
         if peer.connection.is_some() {
@@ -396,8 +403,8 @@ impl Peer {
         self.leaving.iter().any(|(leaving, _)| *leaving == id)
     }
 
-    /// Cancels the peer's session, unless it is already draining. The `over` signal is kept, so that the next
-    /// session can wait for it.
+    /// Cancels the peer's session task, unless the task is only reading the last data of a closed connection.
+    /// The task's completion signal is kept, so that the peer's next session can wait for it.
     pub(super) fn end_session(&mut self) {
         if let Some(running) = self.running.as_mut().filter(|running| !running.draining) {
             running.cancel = None;
@@ -474,7 +481,8 @@ mod tests {
         Peers::new(SMALL, configured, &[], Arc::default(), &limits, Timeouts::of(true))
     }
 
-    /// Both sides keep the same of two simultaneous connections, whichever they hear of first.
+    /// When two nodes dial each other simultaneously, both keep the same connection, whichever of the two
+    /// they see first.
     #[test]
     fn simultaneous_dials_leave_the_one_of_the_smaller_name_on_both_sides() {
         let now = Instant::now();

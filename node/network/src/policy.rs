@@ -8,12 +8,12 @@ use synod_types::{Epoch, PublicKey};
 use super::key_proof::KeyProof;
 use super::name::PeerName;
 
-/// How long a sync-only peer (one that is not admitted, but serves blocks) may go without responding to a
-/// request before it is dropped.
+/// How long a sync-only peer may go without responding before it is disconnected. Such a peer is not on the
+/// allowlist, and is connected only so that this node can fetch blocks from it.
 pub(super) const SYNC_ONLY_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The peers that a node admits, and the proof with which it requests admission. The default admits all peers
-/// and has an empty proof.
+/// The allowlist of peers that may connect to this node, and the proof of validator keys that this node
+/// presents to its peers. The default admits all peers and proves no keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AdmissionPolicy {
     /// The epoch that the allowlist belongs to.
@@ -38,7 +38,8 @@ pub struct Allowlist {
 pub(super) struct Outcome {
     /// The validator keys that the peer has proven to hold.
     pub(super) keys: Vec<PublicKey>,
-    /// The later epoch that the peer claims, if the peer is not admitted and is kept only to sync from.
+    /// Set if the peer is not on the allowlist, but stays connected so that this node can sync from it. The
+    /// value is the epoch that the peer claims to have reached, which is later than this node's.
     pub(super) sync_only_epoch: Option<Epoch>,
 }
 
@@ -49,7 +50,8 @@ impl AdmissionPolicy {
         self.guests.as_ref().is_none_or(lists)
     }
 
-    /// Returns true if a connected peer would keep its role (admitted or sync-only) under this policy.
+    /// Returns true if this policy would leave a connected peer's access unchanged. A peer is either fully
+    /// admitted, or connected only so that this node can sync from it.
     pub(super) fn keeps_role(&self, peer: PeerName, outcome: &Outcome) -> bool {
         let is_admitted = self.admits(peer, &outcome.keys);
         outcome.sync_only_epoch.map_or(is_admitted, |theirs| !is_admitted && theirs > self.epoch)

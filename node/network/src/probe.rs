@@ -15,7 +15,8 @@ use super::name::PeerName;
 /// The padding of a bandwidth probe. TCP sends this much without waiting for an acknowledgement, so latency
 /// does not affect the result.
 static LONG: [u8; 5_000] = [0; 5_000];
-/// The extra time for a padded probe at which a link counts as low-bandwidth. It corresponds to 1 Mbit/s.
+/// A link counts as low-bandwidth if a padded probe request takes this much longer than an empty one. The
+/// threshold corresponds to 1 Mbit/s.
 const NARROW: Duration = Duration::from_millis(40);
 /// The number of consecutive slow probes needed to report low bandwidth, because load or packet loss can
 /// delay a single response.

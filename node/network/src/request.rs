@@ -88,8 +88,8 @@ pub(super) struct Serving {
 }
 
 impl Serving {
-    /// Reads a request, obtains the node's response, and writes it. One timeout covers all steps, so a peer
-    /// cannot hold a slot by reading slowly.
+    /// Reads a peer's request, obtains the node's response, and writes it. One timeout covers all steps, so a
+    /// slow peer cannot tie up the node's limited capacity for concurrent requests.
     pub(super) async fn run(self, stream: impl AsyncRead + AsyncWrite + Unpin) -> Result<(), FrameError> {
         let served = timeout(self.time_limit, self.serve(stream)).await;
         served.unwrap_or(Err(FrameError::Stalled(self.time_limit)))

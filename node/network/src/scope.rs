@@ -43,7 +43,8 @@ impl Scope {
         Self::of(ip).unwrap_or(Self::Public)
     }
 
-    /// Returns true if `address` may be accepted from, or sent to, a peer in this scope.
+    /// Returns true if `address` may be accepted from, or sent to, a peer in this network scope. The address
+    /// must be at least as widely reachable as the peer, so a public peer exchanges only public addresses.
     pub fn may_share(self, address: SocketAddr) -> bool {
         address.port() != 0 && Self::of(address.ip()).is_some_and(|scope| scope >= self)
     }

@@ -96,8 +96,9 @@ impl Session {
         }
     }
 
-    /// Performs the handshake and waits for the peer's gossip subscriptions, so that gossip reaches the peer
-    /// once `Connected` is reported. Does not wait for a sync-only peer.
+    /// Performs the handshake, and waits until the peer has subscribed to the gossip topics. Gossip therefore
+    /// reaches the peer as soon as it is reported as connected. The wait is skipped for a peer that is kept
+    /// only to sync from, because it gets no gossip.
     async fn greet(&self, stream: &mut Stream) -> Result<(Hello, Outcome), End> {
         let theirs = self.hello.exchange(stream, self.clocks.hello).await?;
         let genesis = self.hello.genesis;
@@ -222,10 +223,12 @@ impl Session {
         }
     }
 
-    /// Fills the write buffer with queued messages, or with a keep-alive frame if the queue stays empty.
+    /// Fills the write buffer with queued messages, or with a keep-alive frame if the queue stays empty. A
+    /// long message ends the batch: only its length prefix is buffered, and the caller writes its body
+    /// directly.
     ///
-    /// Returns whether the node is shutting down, and the batched messages, which hold their quota until they
-    /// are written. A long message ends the batch, and only its length prefix is put in the buffer.
+    /// Returns whether the node is shutting down, and the batched messages. The caller keeps the messages
+    /// until they are written, so that they still count against the send quota.
     async fn gather(
         &self,
         buffer: &mut Vec<u8>,
@@ -272,7 +275,8 @@ impl Ending {
         }
     }
 
-    /// Like `now`, but on shutdown it first gives the writer time to flush the queue.
+    /// Resolves when the session is cancelled or the node shuts down. On shutdown, it first gives the session
+    /// time to send its queued messages.
     async fn after_drain(&mut self) -> End {
         let end = self.now().await;
         if matches!(end, End::Shutdown) {

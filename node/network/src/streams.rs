@@ -75,7 +75,7 @@ impl Names {
 /// An event that the stream behaviour reports to the network driver.
 #[derive(Debug)]
 pub(super) enum StreamEvent {
-    /// The connection's direct stream is open.
+    /// The connection's long-lived stream for direct (non-gossip) messages is open.
     Direct { peer: PeerId, connection: ConnectionId, stream: Stream, is_old: bool },
     /// The direct stream could not be opened. `has_refused` is true if protocol negotiation failed, which
     /// means that the peer has another genesis or does not run Synod.
@@ -175,7 +175,7 @@ pub(super) enum Purpose {
 /// Handles the streams of one connection.
 pub(super) struct Handler {
     names: Names,
-    /// Whether the direct stream is open or being opened.
+    /// Whether the connection's single stream for direct (non-gossip) messages is open or being opened.
     direct_taken: bool,
     /// How many streams are being opened.
     opening: usize,

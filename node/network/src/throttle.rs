@@ -50,14 +50,18 @@ pub(super) struct Share {
     per_second: u32,
 }
 
-/// The gossip rate limit for one untrusted peer. A node under full load publishes 200 batches per second,
-/// each in its own frame, and announces as many messages from other nodes.
+/// The gossip rate limit for one untrusted peer. It leaves room for an honest node under full load, which
+/// sends 200 transaction batches per second in separate frames, and announces another 200 messages per second
+/// from other nodes.
 const STRANGER: Share = Share { burst: 2_048, per_second: 640 };
 /// The gossip rate limit for all untrusted peers together. At this rate, gossipsub's message caches stay
 /// within 40 MiB.
 const STRANGERS: Share = Share { burst: 4_096, per_second: 1_024 };
-/// A gossip rate above any honest load; relaying the batches of six fully loaded nodes uses half of it. It is
-/// the limit for a trusted peer, and the excess that an untrusted peer may send before it is penalised.
+/// A gossip rate that no honest peer reaches: relaying the transactions of six fully loaded nodes uses half
+/// of it.
+///
+/// Trusted peers are limited to this rate. An untrusted peer has a lower limit, and is penalised only if it
+/// exceeds that limit by more than this rate.
 const HONEST: Share = Share { burst: 16_384, per_second: 4_096 };
 
 impl Share {
@@ -100,8 +104,8 @@ impl DataTransform for TopicFilter {
 /// A raw event from a gossipsub connection handler.
 type Heard = THandlerOutEvent<Gossip>;
 
-/// The tokens that a gossip event costs: `own` from the sender's limit, and `messages` from the limit that
-/// untrusted peers share.
+/// The rate-limit tokens that received gossip costs. `own` is charged to the sending peer's token bucket, and
+/// `messages` to the bucket that all untrusted peers share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Cost {
     own: u32,
@@ -192,9 +196,11 @@ impl Throttle {
     }
 }
 
-/// Returns the rate limit cost of an event, or `None` if the event carries no gossip. The sender pays one
-/// token for the event and one per message. The limit that untrusted peers share pays one token per message.
-/// Every [`BYTES_PER_TOKEN`] bytes count as one more message.
+/// Returns the rate-limit tokens that a gossipsub event costs, or `None` if the event carries no gossip.
+///
+/// The sending peer's bucket is charged one token for the event, plus one per message in it. The bucket that
+/// all untrusted peers share is charged only one per message. Every [`BYTES_PER_TOKEN`] bytes count as one
+/// more message.
 fn cost(event: &Heard) -> Option<Cost> {
     let Heard::Message { rpc, invalid_messages } = event else { return None };
     let invalid = invalid_messages.iter().map(|(message, _)| message);
@@ -347,8 +353,8 @@ mod tests {
         assert!(throttle.take_excess().0.is_empty());
     }
 
-    /// Two minutes of a node that makes 200 batches a second, sends each one alone, and announces as many
-    /// others.
+    /// Checks that an honest peer under full load is never throttled. For two minutes, the peer sends 200
+    /// transaction batches per second in separate frames, and as many announcements of other nodes' messages.
     #[test]
     fn p2p_3_an_honest_stranger_under_full_load_is_heard() {
         let mut throttle = throttle(&[]);

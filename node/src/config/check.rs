@@ -158,7 +158,8 @@ impl Config {
     }
 }
 
-/// The default port of Prometheus' node_exporter, and of this server.
+/// The default port of the node's web server. Prometheus' node_exporter has the same default, so the two
+/// often conflict.
 const NODE_EXPORTER: u16 = 9100;
 
 /// Returns the hint for a web port that is already in use.

@@ -14,13 +14,14 @@ const SHORTEST_HEARTBEAT: Span = Span::from_ms(100);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct CommitteeConfig {
-    /// The minimum time that a member waits for the leader. The actual timeout grows on slow links and disks.
+    /// The minimum time that a committee member waits for progress before it asks to replace the leader. The
+    /// actual timeout grows on slow links and disks.
     #[serde(skip_serializing_if = "is_usual_timeout")]
     pub timeout: Span,
     /// The idle time after which the leader proposes an empty block. 0 disables empty blocks.
     #[serde(skip_serializing_if = "is_zero")]
     pub heartbeat: Span,
-    /// The minimum time between two proposals.
+    /// The minimum time between two block proposals of this committee member.
     #[serde(skip_serializing_if = "is_zero")]
     pub block_interval: Span,
 }
@@ -41,7 +42,8 @@ impl CommitteeConfig {
         *self == Self::default()
     }
 
-    /// Returns the reason why `heartbeat` is not a valid heartbeat interval, or `None` if it is valid.
+    /// Returns the reason why `heartbeat` is not a valid interval between empty blocks on an idle chain, or
+    /// `None` if it is valid.
     pub fn heartbeat_problem(heartbeat: Span) -> Option<String> {
         let is_short = !is_zero(&heartbeat) && heartbeat < SHORTEST_HEARTBEAT;
         is_short.then(|| format!("must be at least {SHORTEST_HEARTBEAT}, or 0 for none"))

@@ -61,13 +61,15 @@ impl Config {
         Ok(config)
     }
 
-    /// Like `load`, but without validation, for callers that first apply [`super::Settings`].
+    /// Reads the configuration file and applies the environment variables, without validating the result. It
+    /// is for callers that still have to apply command-line flags ([`super::Settings`]).
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
         // A value that is not UTF-8 is refused as a wrong value instead of being ignored.
         Self::read_with(path, |name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()))
     }
 
-    /// Like `read`, but looks up environment variables through `variable`.
+    /// Reads the configuration file without validating it, and applies the environment variables that the
+    /// function `variable` returns.
     #[doc(hidden)]
     pub fn read_with(path: &Path, variable: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
         let text = files::read_text(path, FILE_LIMIT)?;

@@ -113,7 +113,8 @@ pub struct RpcConfig {
     /// The rate limit per remote machine, or per caller if access tokens are required.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub calls_per_second: Option<u32>,
-    /// True if the Ethereum RPC methods present native transactions as type 2 instead of type 0x53.
+    /// True if the Ethereum RPC methods present Synod's native (ed25519-signed) transactions as EIP-1559
+    /// transactions (type 2) instead of type 0x53.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub native_as_type_2: bool,
     /// True if the node signs with a test network's well-known accounts even when the RPC is reachable beyond
@@ -161,7 +162,7 @@ pub struct MiningConfig {
 pub struct SyncConfig {
     /// The number of blocks between two snapshots of the state; 0 turns snapshots off.
     pub snapshot_every: u64,
-    /// The minimum number of blocks that a peer's snapshot must save for a new node to start from it.
+    /// A new node starts from a peer's state snapshot only if that lets it skip at least this many blocks.
     pub snapshot_beyond: u64,
     /// True to download and keep the whole chain instead of starting from a snapshot.
     pub full_history: bool,

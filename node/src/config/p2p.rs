@@ -23,8 +23,8 @@ pub struct P2pConfig {
     /// listen addresses. Peers store these addresses.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub announce: Vec<String>,
-    /// Whether this node learns the addresses of other nodes, and sends them its own. Networks whose links go through
-    /// proxies set `false`.
+    /// Whether this node learns the addresses of other nodes, and sends them its own. Set it to `false` if
+    /// peers must connect through proxies, because learnt addresses would bypass the proxies.
     #[serde(skip_serializing_if = "is_true")]
     pub learn: bool,
     /// The maximum number of untrusted peers that may connect from one public /24 (IPv4) or /48 (IPv6)

@@ -10,8 +10,8 @@ use synod_ledger::Options;
 use super::{Config, ConfigError, Span};
 
 const DAY_MS: u64 = 86_400_000;
-/// The smallest retention value without a unit that is accepted without a warning. A user who writes a
-/// smaller number may mean days rather than blocks.
+/// A `storage.keep` or `storage.keep_state` value without a unit means blocks. Below this number the node
+/// warns about the missing unit, because the user may have meant days.
 const SURELY_BLOCKS: u64 = 1_000;
 
 /// The `[storage]` section of `node.toml`, which configures disk syncs, caching and pruning.
@@ -26,7 +26,8 @@ pub struct StorageConfig {
     /// How much history (blocks, receipts and old state) to keep.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep: Option<Keep>,
-    /// How much historical state to keep, if less than `keep`.
+    /// How much historical state (old balances and contract storage) to keep. Set it to keep state for less
+    /// time than `storage.keep` keeps blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_state: Option<Keep>,
 }
@@ -90,7 +91,8 @@ pub enum Keep {
     Blocks(u64),
     /// Keep at least the blocks that are younger than this duration.
     Time(Span),
-    /// Like [`Keep::Blocks`], but written as a small number without a unit, which triggers a warning.
+    /// Keep at least this many of the newest blocks. The setting was a small number without a unit, so the
+    /// node warns that it means blocks and not days.
     Bare(u64),
 }
 

@@ -11,9 +11,10 @@ use super::units::Unit;
 /// A miner's request.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Call {
-    /// `getwork` without parameters.
+    /// A request for a block header to mine: `getwork` without parameters.
     Work,
-    /// `getwork` with a solution. `None` if it is not a valid header.
+    /// A `getwork` call that submits a solved block header. Holds `None` if the submitted data is not a valid
+    /// header.
     Solution(Option<Box<[u8; HEADER_LENGTH]>>),
     /// Any other method.
     Unknown,

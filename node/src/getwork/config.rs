@@ -23,12 +23,13 @@ pub struct GetworkConfig {
     pub enabled: bool,
     /// The address on which the getwork server listens.
     pub listen: SocketAddr,
-    /// The user name whose rewards go to `reward_to`. A miner that logs in with an address as its user name
-    /// is paid at that address.
+    /// The login name of miners whose rewards go to the account in `getwork.reward_to`. A miner may instead
+    /// log in with an account address as its name, and is then paid at that address.
     pub user: String,
     /// The password that all miners share.
     pub password: Password,
-    /// The address for the rewards of `user`. The default is `mining.reward_to`.
+    /// The account that receives the rewards of miners that log in as `getwork.user`. The default is
+    /// `mining.reward_to`.
     #[serde(with = "address_text", skip_serializing_if = "Option::is_none")]
     pub reward_to: Option<Address>,
 }

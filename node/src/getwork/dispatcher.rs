@@ -21,16 +21,19 @@ use crate::rpc::{Backend, TemplateBase};
 
 /// The maximum number of reward accounts with a cached block template.
 const ACCOUNTS: usize = 64;
-/// The maximum number of miners whose most recent work is remembered.
+/// The maximum number of miners for which the server remembers the last job that it issued.
 const MINERS: usize = 4096;
-/// The maximum age of a block template. It is limited because a mined block has its template's timestamp.
+/// The age at which a cached block template is rebuilt. A mined block carries its template's timestamp, so an
+/// old template would produce a backdated block.
 const OLDEST: Duration = Duration::from_secs(15);
 /// The minimum time that a miner keeps its work before new transactions cause that work to be replaced.
 const TRANSACTIONS_PAUSE: Duration = Duration::from_secs(2);
-/// The timeout of a long poll while the node cannot provide work.
+/// How long a miner's long poll waits while the node cannot build a block template, before it fails.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// The timeout of an ordinary request while the node cannot provide work. minerd gives up after 30 seconds,
-/// and pauses just as long after an error.
+/// How long a `getwork` request other than a long poll waits for a block template before it fails.
+///
+/// The value is just below the 30-second timeout of the mining program minerd. Failing sooner would waste
+/// time, because minerd pauses for 30 seconds after an error.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(25);
 /// The interval between attempts to build a template while the node cannot provide work.
 const LOOK: Duration = Duration::from_secs(1);
@@ -40,8 +43,10 @@ const TEMPLATE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Identifies a miner by its IP address and its reward account.
 pub(super) type Miner = (IpAddr, Address);
 
-/// The outcome of a submitted solution. cpuminer-opt counts every rejection whose reason contains `job` as
-/// stale.
+/// The outcome of a proof-of-work solution that a miner submitted.
+///
+/// The wording of the rejection reasons matters: the mining program cpuminer-opt counts a solution as stale
+/// if the reason contains the word `job`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Verdict {
     /// The solution produced a block.
@@ -109,7 +114,8 @@ impl Verdict {
 }
 
 impl<B: Backend> Dispatcher<B> {
-    /// Creates a dispatcher whose extra nonces start at `first`.
+    /// Creates the dispatcher that issues jobs to miners. Each job gets its own extra nonce, counting up from
+    /// `first`.
     pub(super) fn new(backend: Arc<B>, first: u64) -> Self {
         Self {
             base: backend.template_base(),
@@ -260,13 +266,13 @@ impl Given {
         Self { parent: stock.parent, contents: stock.contents, at: Instant::now() }
     }
 
-    /// Returns the time before which new transactions alone do not make this work outdated.
+    /// Returns the earliest time at which the miner's job may be replaced just to include new transactions.
     fn undisturbed_until(self) -> Instant {
         self.at + TRANSACTIONS_PAUSE
     }
 
-    /// Returns the time until which this work stays valid given the current template, or `None` if the chain
-    /// tip has changed.
+    /// Returns the time at which the miner's job should be replaced by one from `stock`, the current block
+    /// template. Returns `None` if the job is already stale because the chain tip has changed.
     fn good_until(&self, stock: &WorkTemplate) -> Option<Instant> {
         if self.parent != stock.parent {
             return None;

@@ -51,8 +51,8 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(300);
 const LAST_ANSWER_TIMEOUT: Duration = Duration::from_secs(75);
 /// The rate limit for failed logins from one remote IP address.
 const WRONG_PASSWORDS: Rate = Rate { per_second: 1, burst: 20 };
-/// The rate limit for failed logins from loopback. It is higher, so that another local user's mistake does
-/// not lock out the operator for long.
+/// The rate limit for failed logins from loopback. It is higher than for remote addresses because all local
+/// users share it, and one user's wrong password should not lock out the others for long.
 const WRONG_PASSWORDS_HERE: Rate = Rate { per_second: 10, burst: 100 };
 /// The rate limit for requests from one remote IP address.
 const REQUESTS: Rate = Rate { per_second: 200, burst: 400 };
@@ -347,11 +347,12 @@ fn refused(id: &Value, refusal: &Refusal) -> Response<Full<Bytes>> {
     json_answer(StatusCode::SERVICE_UNAVAILABLE, body)
 }
 
-/// Builds the "Method not found" response, which makes miners fall back to `getwork`.
+/// Builds the "Method not found" response, which makes miners fall back from `getblocktemplate` to `getwork`.
 ///
-/// cpuminer-opt mistakes an integer error code for a failed connection, and then retries `getblocktemplate`
-/// forever. It ignores a code that is written as a float, which other miners read as the same number. Miners
-/// of that family are recognised by the header in which they announce their extensions.
+/// If `takes_codes` is false, the error code is written as a float. The mining program cpuminer-opt mistakes
+/// an integer code for a failed connection and retries forever, but ignores a float, which other miners read
+/// as the same number. The caller recognises cpuminer-opt and its relatives by their `X-Mining-Extensions`
+/// header.
 fn not_found(id: &Value, takes_codes: bool) -> Response<Full<Bytes>> {
     let (code, message) = call::METHOD_NOT_FOUND;
     let code = if takes_codes { json!(code) } else { json!(f64::from(code)) };

@@ -14,26 +14,29 @@ use synod_types::{B256, BlockHash, U256};
 
 use crate::rpc::types::TemplateView;
 
-/// The number of issued work units that are remembered. This covers hours at a few requests per second, and
-/// half a minute at the highest rate allowed for one address.
+/// The number of issued mining jobs that are remembered, so that solutions can be matched to them. This
+/// covers hours at a few requests per second, and half a minute at the highest request rate allowed for one
+/// IP address.
 const REMEMBERED: usize = 65_536;
-/// The number of solutions remembered per work unit. At very low difficulty, a miner finds several before it
-/// learns that its first solution produced a block.
+/// The number of solutions remembered per mining job, to detect duplicates. At very low difficulty, a miner
+/// finds several before it learns that its first solution produced a block.
 const SOLUTIONS: usize = 16;
 
-/// A template from which units of work are made.
+/// A block template from which mining jobs are derived, each with a different extra nonce.
 #[derive(Debug)]
 pub(super) struct WorkTemplate {
     /// The id under which the node's backend knows the template.
     pub(super) template_id: String,
     /// The hash of the parent block.
     pub(super) parent: BlockHash,
-    /// The number of transactions and the total payout, which show whether two templates differ for a miner.
+    /// The block's number of transactions, and its reward plus tips. Comparing these values shows whether a
+    /// new template is worth sending to a miner.
     pub(super) contents: (u32, U256),
-    /// The largest digest that is a solution.
+    /// The proof-of-work target: the largest header hash that counts as a solution.
     pub(super) target: U256,
     header: [u8; HEADER_LENGTH],
-    /// The encoded block commitment without its last field, the extra nonce.
+    /// The encoded block fields whose hash goes into the header. The last field, the extra nonce, is left
+    /// off, because each mining job appends its own.
     commitment: Vec<u8>,
 }
 
@@ -42,11 +45,12 @@ pub(super) struct WorkTemplate {
 pub(super) struct Unit {
     /// The header with nonce 0.
     pub(super) header: [u8; HEADER_LENGTH],
-    /// The largest digest that is a solution.
+    /// The proof-of-work target: the largest header hash that counts as a solution.
     pub(super) target: U256,
 }
 
-/// A solved header, reduced to the template id and the fields that the miner's work determined.
+/// A miner's proof-of-work solution: the id of the block template, and the extra nonce, time and nonce that
+/// complete the block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Solution {
     pub(super) template_id: String,
@@ -58,7 +62,7 @@ pub(super) struct Solution {
 /// The reason why a submitted header is rejected before its proof of work is checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unfit {
-    /// The header's commitment matches no work unit. It was never issued, or the unit has expired.
+    /// The submitted header matches no known mining job. The job was never issued, or has expired.
     Unknown,
     /// The solution was already submitted.
     Duplicate,
@@ -82,7 +86,8 @@ struct Issued {
 }
 
 impl WorkTemplate {
-    /// Reads a template. `None` if it is malformed, which would be a bug of this node.
+    /// Converts the node's block template into the form from which mining jobs are issued. Returns `None` if
+    /// the template is malformed, which would be a bug in this node.
     pub(super) fn new(view: &TemplateView) -> Option<Self> {
         let (commitment, _extra_nonce) = view.commitment.split_last_chunk::<8>()?;
         Some(Self {
@@ -104,7 +109,7 @@ impl WorkTemplate {
 }
 
 impl Units {
-    /// Creates an empty table whose extra nonces start at `first`.
+    /// Creates an empty table of mining jobs. Each job gets its own extra nonce, counting up from `first`.
     pub(super) fn new(first: u64) -> Self {
         Self { issued: HashMap::new(), order: VecDeque::new(), next_extra_nonce: first }
     }

@@ -10,7 +10,7 @@ use super::{LoggingError, moved};
 
 /// The default level.
 const USUAL: &str = "info";
-/// The level of modules that a filter does not name.
+/// The log level of modules that the user's log filter does not name.
 const OF_OTHERS: &str = "warn";
 /// Alternative spellings of log levels that other programs use, each with the level that it means.
 const OTHER_NAMES: [(&str, &str); 3] = [("warning", "warn"), ("err", "error"), ("none", "off")];

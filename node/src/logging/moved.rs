@@ -2,7 +2,8 @@
 //!
 //! A line's target is the path of the module that writes it. When a module that logs moves, add it to [`MOVED`].
 
-/// The modules that have moved, as pairs of the old path and the current path.
+/// The old and current paths of modules that have moved. The table keeps log filters working that name an old
+/// path.
 const MOVED: &[(&str, &str)] = &[
     ("synod_node::miner", "synod_miner"),
     ("synod_node::network", "synod_network"),
@@ -10,7 +11,8 @@ const MOVED: &[(&str, &str)] = &[
     ("synod_node::serving::places", "synod_node::serving::slots"),
 ];
 
-/// The old and current paths of moved modules, relative to `synod_node::driver`.
+/// The old and current paths of moved modules, relative to `synod_node::driver`. The table keeps log filters
+/// working that name an old path.
 const MOVED_IN_DRIVER: &[(&str, &str)] = &[
     ("backend", "answers::backend"),
     ("batches", "intake::batches"),

@@ -19,19 +19,22 @@ use super::route::Route;
 use crate::network::Scope;
 use crate::rpc::types::NatView;
 
-/// The requested lifetime of a port mapping, and therefore the longest that it outlives a crashed node.
+/// The lifetime requested for a port mapping on the router, in seconds. If the node crashes, its mapping
+/// expires within this time.
 const LEASE_SECONDS: u32 = 600;
 /// The lease duration that UPnP treats as unlimited.
 const PERMANENT: u32 = 0;
 const SSDP_PORT: u16 = 1900;
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(4);
-/// The deadline for all requests of one protocol.
+/// The time allowed for one attempt to map the port with one protocol (NAT-PMP, UPnP or PCP), including all
+/// of its requests.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(8);
 const RETRANSMISSION: TimeoutConfig =
     TimeoutConfig { initial_timeout: Duration::from_millis(250), max_retries: 2, max_retry_timeout: None };
-/// The name of the mapping in the router's list.
+/// The label under which the router lists this node's port mapping.
 const DESCRIPTION: &str = "synod";
-/// The maximum length of a stored error message, in characters. The message may quote the router's response.
+/// The maximum length of a stored port mapping error, in characters. The limit is needed because the error
+/// may quote the router's response.
 const REASON_LIMIT: usize = 120;
 
 /// The local port to map, and the gateway that maps it.

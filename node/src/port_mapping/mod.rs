@@ -21,7 +21,8 @@ use self::route::Route;
 use crate::network::{Network, Scope};
 use crate::rpc::types::NatView;
 
-/// How often the mapping is renewed. This also detects a restarted router, a new public address and a new gateway.
+/// How often the router's port mapping is renewed. Each renewal also detects a restarted router, a new public
+/// address and a new gateway.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How long a stopping node waits for the removal of its mapping.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(3);
@@ -125,7 +126,8 @@ impl Mapper {
         })
     }
 
-    /// Renews the lease, or else acquires a new one. An old lease is kept after a failure, so that its port is tried again.
+    /// Renews the router's port mapping, or requests a new mapping if renewal fails. If both fail, the old
+    /// mapping is remembered, so that the next attempt asks for the same public port.
     async fn map(&mut self, target: Target) -> Result<NatView, MappingError> {
         self.lease.take_if(|lease| lease.target != target);
         if let Some(lease) = &mut self.lease

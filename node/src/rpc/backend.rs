@@ -38,22 +38,25 @@ use super::types::{
     TransactionStatusView,
 };
 
-/// The newest block and the newest settled block, which subscriptions follow.
+/// The newest block, and the newest settled (final or deeply confirmed) block. Subscriptions watch these two
+/// blocks for changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tips {
     /// The newest block of the best chain.
     pub head: Cursor,
-    /// The highest block that is certified by a committee or, under proof of work, has the settlement depth.
-    /// It is the genesis block until another block qualifies.
+    /// The highest settled block: one that the committee has finalised or, under proof of work, one with the
+    /// number of confirmations that the genesis requires. It is the genesis block until another block
+    /// qualifies.
     pub settled: Cursor,
 }
 
-/// Selects whether a subscription follows the newest block or the newest settled block.
+/// Selects whether a subscription follows the newest block or the newest settled (final or deeply confirmed)
+/// block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Boundary {
     /// Follow the newest block ([`Tips::head`]).
     Head,
-    /// Follow the newest settled block ([`Tips::settled`]).
+    /// Follow the newest block that is final or deeply confirmed ([`Tips::settled`]).
     Settled,
 }
 
@@ -75,7 +78,7 @@ pub struct TemplateBase {
 pub struct ChangesQuery {
     /// Whether to advance to the newest block or only to the newest settled block.
     pub boundary: Boundary,
-    /// The cursor to start from.
+    /// The last block that the subscriber has seen.
     pub after: Cursor,
     /// The maximum number of events to return.
     pub limit: usize,
@@ -98,7 +101,8 @@ pub struct Trial {
     pub overrides: Option<Overrides>,
     /// The call's authorizations (EIP-7702).
     pub authorizations: Vec<Authorization>,
-    /// True if a call in the pending block also runs after that block's transactions from other senders.
+    /// True if a call simulated in the pending block runs after the pending transactions of other senders
+    /// too, and not only after its own sender's.
     pub is_behind_others: bool,
 }
 
@@ -124,7 +128,8 @@ impl Trial {
     }
 }
 
-/// The state of an account after the pending block.
+/// The state that an account would have after the pending block: the next block, as this node would build it
+/// from its mempool now.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PendingAccount {
     /// The account's next nonce, counting all of its pending transactions up to the first nonce gap.
@@ -158,8 +163,8 @@ pub struct Pending {
     pub listed: Vec<(VerifiedTransaction, bool)>,
 }
 
-/// Returns the height of the lowest block that a node stores, given the height `base` up to which it has
-/// pruned or skipped blocks (0 for none).
+/// Returns the height of the lowest block that a node stores. `base` is the height of the last block that the
+/// node has pruned or never downloaded, or 0 if it has all blocks.
 pub(crate) fn lowest_above(base: Height) -> Height {
     if base == Height(0) { base } else { Height(base.0.saturating_add(1)) }
 }
@@ -229,14 +234,16 @@ pub trait Backend: Send + Sync + 'static {
         false
     }
 
-    /// Returns true if the Ethereum RPC methods present native transactions as type 2.
+    /// Returns true if the Ethereum RPC methods present Synod's native (ed25519-signed) transactions as
+    /// EIP-1559 transactions (type 2).
     fn shows_native_as_type_2(&self) -> bool {
         false
     }
 
     // Blocking methods, which run on reader threads and may read the disk.
 
-    /// Returns the lowest certificate at or above a block, or the newest certificate if no block is given.
+    /// Returns the first finality certificate at or above a block's height, which proves that block final.
+    /// Returns the newest certificate if no block is given.
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work, or with `not_found` if the block is not certified yet.
@@ -300,7 +307,8 @@ pub trait Backend: Send + Sync + 'static {
     /// Fails with `malformed` if the cursor is invalid.
     fn history(&self, address: Address, cursor: Option<&str>, limit: u32) -> Result<HistoryPage, Refusal>;
 
-    /// Like [`Backend::history`], but lists the given kinds of item.
+    /// Returns a page of an account's history like [`Backend::history`]. `kinds` selects what is listed, such
+    /// as transactions, balance changes or token transfers.
     ///
     /// # Errors
     /// Fails with `malformed` if the cursor is invalid, or with `unavailable` if the backend can list only
@@ -324,8 +332,8 @@ pub trait Backend: Send + Sync + 'static {
     /// Fails only if the node cannot read its data.
     fn proof(&self, address: Address) -> Result<ProofView, Refusal>;
 
-    /// Returns an account proof without the end-of-epoch proofs, for a client that already knows the
-    /// committees.
+    /// Returns a Merkle proof of an account without the proofs of past committee changes. It is for a client
+    /// that already knows the committee of each epoch.
     ///
     /// # Errors
     /// Fails in the same cases as [`Backend::proof`].
@@ -333,8 +341,8 @@ pub trait Backend: Send + Sync + 'static {
         Ok(ProofView { epochs: Vec::new(), ..self.proof(address)? })
     }
 
-    /// Returns the end-of-epoch proofs of the given epochs that have ended. The result is empty if the node
-    /// lacks any of those proofs.
+    /// Returns, for each finished epoch in the range, the encoded proof of which committee took over after
+    /// it. The result is empty if the node lacks any of those proofs.
     ///
     /// # Errors
     /// Fails with `unavailable` under proof of work.

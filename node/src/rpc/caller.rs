@@ -17,7 +17,8 @@ use super::stream::Outbox;
 use super::tokens::Pass;
 use super::types::{ErrorCode, Refusal};
 
-/// The number of calls per WebSocket and kind of work that may be running or queued for a thread.
+/// The maximum number of RPC calls from one WebSocket that may be running or waiting for a worker thread. It
+/// applies separately to each kind of work, such as reads or contract execution.
 const TURNS: usize = 2;
 /// The interval at which a blocked call or subscription rechecks whether there is memory for its response.
 pub(super) const PAUSE: Duration = Duration::from_millis(10);
@@ -30,7 +31,8 @@ pub(super) struct Caller {
     /// The state of the caller's WebSocket connection, or `None` over HTTP.
     pub(super) socket: Option<Arc<Socket>>,
     pub(super) is_in_batch: bool,
-    /// True if the call must wait until there is memory for a large response before it runs.
+    /// True if the call's response is expected to be large. The call then runs only when the caller's memory
+    /// budget has capacity for such a response.
     pub(super) expects_large: bool,
 }
 
@@ -57,8 +59,8 @@ pub(super) struct Socket {
     /// Limits the connection's concurrent calls that have very many parameter values.
     pub(super) complex: Semaphore,
     turns: [Semaphore; 4],
-    /// How long a call waits for memory for its response. A client that reads nothing is disconnected within
-    /// this time.
+    /// How long an RPC call waits for the client to read earlier responses, which frees memory for the new
+    /// response. A client that reads nothing is disconnected within this time.
     time_limit: Duration,
 }
 
@@ -79,8 +81,8 @@ impl Socket {
 }
 
 impl Caller {
-    /// Waits for one of the WebSocket's permits for this kind of work. Returns `None` over HTTP, where no
-    /// permit is needed.
+    /// Waits until this WebSocket is below its limit of concurrent calls for the kind of work `lane`, and
+    /// returns a permit. Returns `None` over HTTP, where a connection has only one call at a time.
     pub(super) async fn turn(&self, lane: Lane) -> Option<SemaphorePermit<'_>> {
         self.socket.as_ref()?.turns[lane as usize].acquire().await.ok()
     }
@@ -93,10 +95,11 @@ impl Caller {
         if self.is_in_batch { self.outbox.has_room_for_batch() } else { self.outbox.has_room() }
     }
 
-    /// Ensures that the caller's memory budget has capacity for another response.
+    /// Ensures that the caller's memory budget for unread responses has capacity for another response.
     ///
-    /// A single call on a WebSocket waits, because the client may be reading earlier responses. A call in a
-    /// batch fails immediately, because the batch's own responses may be using the budget.
+    /// If the budget is full, a single call on a WebSocket waits for the client to read earlier responses. A
+    /// call in a batch fails immediately, because the budget may be held by the batch's own responses, which
+    /// are not sent until the batch ends.
     pub(super) async fn room(&self) -> Result<(), Refusal> {
         let time_limit = self.socket.as_ref().filter(|_| !self.is_in_batch).map(|socket| socket.time_limit);
         let begun = Instant::now();

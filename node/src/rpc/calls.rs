@@ -33,19 +33,21 @@ use super::types::{ErrorCode, Refusal};
 const TOGETHER: usize = 1_024;
 /// The bytes that a batch response reserves for each remaining call, which is enough for an error.
 const REFUSAL_BYTES: usize = 256;
-/// The methods that change state and may have a large response. Such a call cannot be dropped and retried, so
-/// these methods must fit their response to the caller's memory budget themselves.
+/// The RPC methods that have side effects and may return a large response.
+///
+/// If a response exceeds the caller's memory budget, the server normally discards it and runs the call again
+/// later. These methods must not run twice, so they have to fit their response to the budget themselves.
 const UNREPEATABLE: [&str; 2] = ["eth_getFilterChanges", "eth_sendRawTransactionSync"];
 
-/// The methods that a kind of connection may call, and its limits.
+/// The RPC methods and limits for one kind of connection, such as HTTP or WebSocket.
 #[derive(Debug, Clone)]
 pub(super) struct Calls {
     pub(super) methods: Methods,
     /// The names of the methods that may be called; `None` for all.
     pub(super) only: Option<Vec<&'static str>>,
     pub(super) rates: Arc<Rates>,
-    /// Limits the concurrent calls that have very many parameter values. A permit is held from parsing until
-    /// the response.
+    /// Limits the number of concurrent RPC calls whose parameters contain many JSON values, because the
+    /// parsed values take much memory. A call holds its permit from parsing until its response is ready.
     pub(super) complex: Shares,
     pub(super) limits: RpcLimits,
     pub(super) response_bytes: usize,
@@ -149,8 +151,8 @@ impl Calls {
         called.await.unwrap_or_else(|refusal| Some(message::error(id, refusal)))
     }
 
-    /// Runs one call and returns its response. Returns `None` for a subscription that has sent its own
-    /// response, ahead of its first event.
+    /// Runs one RPC call and returns its response. Returns `None` for a subscription request whose handler
+    /// has already sent the response, so that it arrives before the first event.
     async fn call(&self, request: Request<'_>, caller: &Arc<Caller>) -> Result<Option<String>, Refusal> {
         let Request { id, method, params } = request;
         let is_offered = self.only.as_ref().is_none_or(|names| names.contains(&method.as_str()));
@@ -267,8 +269,9 @@ impl Batch {
     }
 }
 
-/// Returns true if a response is within `SMALL_RESPONSE_BYTES`. The request's id is not counted, because an
-/// error would repeat it too.
+/// Returns true if a response is at most `SMALL_RESPONSE_BYTES` long, not counting the request id that it
+/// echoes. Rejecting a response because of a long id would save nothing, since the error would contain the id
+/// too.
 fn is_small(response: &str, id: &Id<'static>) -> bool {
     let excess = response.len().saturating_sub(SMALL_RESPONSE_BYTES);
     excess == 0 || excess <= message::error(id.clone(), cut_short("")).len()
@@ -297,7 +300,8 @@ fn is_submission(entry: &Entry<'_>) -> bool {
     matches!(entry, Entry::Call(call) if ["synod_submit", "eth_sendRawTransaction"].contains(&call.method.as_str()))
 }
 
-/// A call in a group that runs concurrently, which is either still pending or already finished.
+/// The state of one of a batch's concurrently running RPC calls: still pending, or finished with its
+/// response.
 enum Started<'a> {
     Waiting(Pin<Box<dyn Future<Output = Option<String>> + Send + 'a>>),
     Answered(Option<String>),

@@ -26,10 +26,11 @@ pub struct Step {
     pub cursor: Cursor,
 }
 
-/// Returns up to `limit` steps that lead from the cursor `after` to the best chain's block at height `end`.
+/// Returns up to `limit` block reversions and additions that move a subscriber from the block `after` to the
+/// best chain's block at height `end`.
 ///
-/// A cursor above `end` steps down even if it is on the best chain, because the settled height can decrease
-/// when a shorter branch with more work wins.
+/// Blocks above `end` are reverted even if they are on the best chain. That happens to subscribers of deeply
+/// confirmed blocks, whose target height falls when a shorter branch with more work wins.
 ///
 /// # Errors
 /// Fails with `cursor_too_old` if the cursor's block, or a block on the way to the fork point, is not stored.
@@ -70,7 +71,8 @@ mod tests {
     use std::collections::BTreeMap;
     use synod_types::B256;
 
-    /// Blocks by hash with their parents; the best chain is that of `tip`.
+    /// A block tree for tests, which maps each block's hash to its height and parent. The best chain ends at
+    /// `tip`.
     #[derive(Default)]
     struct Tree {
         parents: BTreeMap<BlockHash, (Height, BlockHash)>,
@@ -128,7 +130,8 @@ mod tests {
     }
 
     proptest! {
-        /// A subscriber that applies the steps, however they are cut into pages, holds the best chain.
+        /// A subscriber that applies all reported block reversions and additions ends up with the best chain,
+        /// whatever the page size.
         #[test]
         fn applying_the_steps_gives_the_best_chain(
             choices in prop::collection::vec(any::<u16>(), 1..40), from in any::<u16>(), tip in any::<u16>(),

@@ -157,8 +157,8 @@ impl<'a, B: Backend> Call<'a, B> {
         &self.context.limits
     }
 
-    /// Checks that no parameters remain, and returns the shared state. Used by methods that need no worker
-    /// thread.
+    /// Fails if the call has surplus parameters, and otherwise returns the RPC server's shared state. Used by
+    /// RPC methods that need no worker thread.
     pub(super) fn context(self) -> Result<&'a Context<B>, Refusal> {
         self.arguments.end().map(|()| self.context)
     }
@@ -197,8 +197,8 @@ impl<'a, B: Backend> Call<'a, B> {
         steps.on(lane, move |backend| read(backend, most)).await
     }
 
-    /// Checks that no parameters remain, and returns a handle for methods that read from the backend more
-    /// than once.
+    /// Fails if the call has surplus parameters, and otherwise returns a handle with which an RPC method can
+    /// run several backend reads on the worker threads.
     pub(super) fn steps(self) -> Result<Steps<'a, B>, Refusal> {
         let Self { arguments, context, caller } = self;
         arguments.end().map(|()| Steps { context, caller })
@@ -226,8 +226,10 @@ impl<B: Backend> Steps<'_, B> {
         move || if outbox.is_below_share() { most } else { most.min(SMALL_RESPONSE_BYTES) }
     }
 
-    /// Runs `read` on the thread pool for `lane`. The caller's memory budget is checked again once a thread
-    /// is free, because many calls may have been admitted when only one large response would fit.
+    /// Runs the backend query `read` on the thread pool that `lane` selects.
+    ///
+    /// The caller's memory budget for responses is checked before waiting for a thread, and again afterwards.
+    /// Other calls of the same caller may have filled the budget during the wait.
     pub(super) async fn on<T, F>(&self, lane: Lane, read: F) -> Result<T, Refusal>
     where
         T: Send + 'static,

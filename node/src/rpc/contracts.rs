@@ -28,7 +28,8 @@ pub(super) async fn trace<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.execute(move |backend| backend.trace(id)).await
 }
 
-/// Recovering hundreds of signers is as costly as running code, so this method shares the threads of calls.
+/// Handles `synod_authorizations`, which lists a transaction's EIP-7702 authorisations. It runs on the thread
+/// pool for contract execution, because recovering hundreds of signers is as costly as running code.
 pub(super) async fn authorizations<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id = call.arguments.transaction_id()?;
     call.execute(move |backend| {

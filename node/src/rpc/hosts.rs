@@ -14,9 +14,12 @@ impl RpcConfig {
         is_ours(host, &self.hosts)
     }
 
-    /// Returns true if browser pages from `origin` may call the RPC. Allowed are the configured origins, a
-    /// configured host's own origin (a proxy may serve a page and the RPC under one name), and browser
-    /// extensions if the server listens on loopback.
+    /// Returns true if browser pages from `origin` may call the RPC. An origin is allowed in three cases:
+    ///
+    /// - It is listed in `rpc.cors`.
+    /// - It matches the request's `host`, which is listed in `rpc.hosts`. This happens when a proxy serves
+    ///   both a page and the RPC.
+    /// - It is a browser extension, and the server listens on loopback.
     pub(super) fn is_allowed_origin(&self, origin: &[u8], host: &str) -> bool {
         let is_named = |allowed: &String| allowed == "*" || allowed.as_bytes().eq_ignore_ascii_case(origin);
         self.cors.iter().any(is_named)

@@ -12,21 +12,23 @@ pub const THREAD_WAIT: Duration = Duration::from_secs(30);
 /// The maximum memory that one call uses under the default block limits. A test checks this bound for every
 /// method.
 pub const CALL_MEMORY: usize = 160 * MIB as usize;
-/// The size up to which a response is always sent to a client that keeps reading, however much other clients
-/// leave unread.
+/// The size up to which an RPC response is exempt from the shared memory limit for unread responses. A client
+/// that keeps reading always gets such responses, even if other clients have exhausted that limit.
 pub const SMALL_RESPONSE_BYTES: usize = 64 * 1024;
-/// The number of extra threads in each pool, reserved for callers that have no call running in that pool.
+/// The number of extra threads in each RPC thread pool. They are reserved for callers that have no call
+/// running in the pool, so that one busy caller cannot block the others.
 pub const SPARE_THREADS: usize = 4;
 /// The maximum number of JSON objects and arrays in a call's parameters. `VALUES` limits the number of
 /// values.
 pub(super) const CONTAINERS: usize = 25_000;
 pub(super) const VALUES: usize = 200_000;
-/// The number of JSON objects and arrays above which a call counts as complex, because its parsed parameters
-/// may exceed 256 KiB. `FEW_VALUES` is the threshold for values.
+/// The number of JSON objects and arrays in a call's parameters above which the parsed parameters may exceed
+/// 256 KiB. Only a few such calls may run at once. `FEW_VALUES` is the corresponding threshold for the number
+/// of JSON values.
 pub(super) const FEW_CONTAINERS: usize = 256;
 pub(super) const FEW_VALUES: usize = 2_048;
-/// The maximum number of concurrent calls with very large parameters, not counting the spare slots for
-/// callers that have none.
+/// The maximum number of concurrent RPC calls with very large parameters. A few more are allowed for callers
+/// that have no such call running.
 pub(super) const COMPLEX_CALLS: usize = 4;
 
 /// The RPC server's listen address, access control and limits.
@@ -66,7 +68,8 @@ pub struct Rate {
 pub struct RpcLimits {
     /// The maximum size of an HTTP request body, in bytes.
     pub body_bytes: u32,
-    /// The maximum size of an incoming WebSocket message, in bytes. The largest transaction fits in hex.
+    /// The maximum size of an incoming WebSocket message, in bytes. The default is enough for the largest
+    /// transaction in hex encoding.
     pub message_bytes: u32,
     /// The maximum size of an HTTP response body, in bytes.
     pub response_bytes: u32,

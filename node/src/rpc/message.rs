@@ -23,8 +23,8 @@ pub(super) enum Message<'a> {
 /// A single JSON-RPC request, either on its own or within a batch.
 pub(super) enum Entry<'a> {
     Call(Request<'a>),
-    /// A call without an id. It gets no response and is not executed, because every method's caller needs the
-    /// response.
+    /// A JSON-RPC notification: a call without an id, which gets no response. The server does not execute it,
+    /// because none of its methods is useful without the response.
     Notification,
     /// A value that is not a valid JSON-RPC request, with the id and the error code to respond with.
     Invalid(Id<'static>, ErrorCode),

@@ -17,26 +17,28 @@ use super::arguments::{Arguments, Parameter};
 use super::context::{Answer, json};
 use super::types::{ErrorCode, Refusal};
 
-/// The operations that the RPC server needs from a benchmark member that orders opaque payloads.
+/// The operations that the RPC server needs from a node in a consensus benchmark. Such a node agrees on the
+/// order of opaque byte strings (payloads) instead of executing transactions.
 pub(crate) trait Orders: Send + Sync + 'static {
-    /// Returns the size of one payload, in bytes.
+    /// Returns the fixed size of the opaque messages that the benchmark submits to consensus, in bytes.
     fn payload_bytes(&self) -> usize;
-    /// Orders payloads, and returns the height at which they are final.
+    /// Submits opaque benchmark messages to consensus, and returns the block height at which they became
+    /// final.
     fn order(&self, bytes: Bytes) -> impl Future<Output = Result<Height, Refusal>> + Send;
     /// Returns the member's benchmark statistics.
     fn figures(&self) -> OrderedView;
 }
 
-/// The result of `synod_ordered`: a benchmark member's status and statistics.
+/// The result of `synod_ordered`: the status and statistics of a committee member in a consensus benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderedView {
-    /// True if this member is the leader, and therefore accepts payloads.
+    /// True if this committee member is the leader, and therefore accepts the benchmark's submissions.
     pub leads: bool,
     /// The number of connected and authenticated members, including this member.
     pub members: usize,
-    /// The height up to which all payloads are final.
+    /// The block height up to which the benchmark's data is final.
     pub height: Height,
-    /// The median time from this member's proposals to their decisions, in microseconds.
+    /// The median time from when this member proposes a batch until consensus decides it, in microseconds.
     pub decided_after_p50: u64,
     /// The 99th percentile of the time from proposal to decision, in microseconds.
     pub decided_after_p99: u64,
@@ -48,10 +50,11 @@ pub struct OrderedView {
     pub syncs: u64,
 }
 
-/// The result of `synod_order`, returned once the submitted payloads are final.
+/// The result of the benchmark method `synod_order`, returned once consensus has finalised the submitted
+/// data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderView {
-    /// The height at which the payloads became final.
+    /// The block height at which the submitted benchmark data became final.
     pub height: Height,
 }
 

@@ -6,19 +6,20 @@ use synod_ledger::logs::{PAGE_BLOCKS, PAGE_LOGS};
 
 use super::methods::HISTORY_LIMIT;
 
-/// The memory limit for all frames of one simulated call, in bytes.
+/// The limit on the total EVM memory of one simulated call, including its subcalls, in bytes.
 pub(crate) const MEMORY_BYTES: usize = 64 * 1024 * 1024;
 /// The time limit for one simulated call.
 pub(crate) const TIME: Duration = Duration::from_secs(5);
 /// The maximum number of logs per block that a subscriber receives. `EVENT_BYTES` limits the size of their
 /// data.
 pub(crate) const EVENT_LOGS: usize = 1_000;
-/// The maximum size of the data of one block's events for a subscriber.
+/// The maximum total size of the event data that a subscriber receives for one block, in bytes.
 pub(crate) const EVENT_BYTES: usize = 512 * 1024;
 /// The maximum number of transactions in one `synod_pool` response.
 pub(crate) const POOL_PAGE: usize = 1_000;
-/// A history page ends early after reading this many transactions and logs. The limit bounds the cost of a
-/// request, because blocks and receipts are read in full.
+/// The number of transactions and logs that a `synod_history` request may read before it returns a shorter
+/// page. Limiting only the results would not bound the cost, because each block and its receipts are read in
+/// full.
 pub(crate) const PAGE_READS: usize = 500_000;
 
 /// Describes the limits on RPC calls and result pages, as rows of a table in the manual.

@@ -17,8 +17,9 @@ use crate::serving::client::Client;
 
 /// The maximum number of clients that have their own token bucket.
 const ADDRESSES: usize = 4096;
-/// The longest time that a call is delayed by rate limiting. Each connection waits for one token at a time,
-/// so only a very low rate approaches this limit.
+/// The longest time that rate limiting may delay an RPC call; a call that would wait longer is rejected. Each
+/// connection has only one call waiting at a time, so such a delay occurs only if the configured rate is very
+/// low.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 /// The rate limiters of all clients.
@@ -79,7 +80,8 @@ impl Rates {
     }
 }
 
-/// Returns the key of the shared bucket that a client uses when the table is full.
+/// Returns the key of the token bucket that a new client shares with others when the table of per-client
+/// buckets is full. There is one such bucket for local clients, and one for remote clients.
 fn shared(client: &Client) -> Client {
     Client::Address(IpAddr::V6(if client.is_local() { Ipv6Addr::LOCALHOST } else { Ipv6Addr::UNSPECIFIED }))
 }

@@ -33,8 +33,9 @@ impl Readers {
         }
     }
 
-    /// Waits for a free thread. A call that holds a per-WebSocket permit (`has_turn`) bypasses the queue
-    /// limit, because those permits are already bounded.
+    /// Waits for a free reader thread, or fails with `busy` if too many calls are already waiting. `has_turn`
+    /// marks a call that already counts against its WebSocket's own concurrency limit. Such a call is exempt
+    /// from the limit on waiting calls.
     pub(super) async fn seat(&self, client: &Client, has_turn: bool) -> Result<Seat<'_>, Refusal> {
         let place = (!has_turn).then(|| self.queue.try_acquire()).transpose().map_err(|_| busy())?;
         Ok(Seat { runtime: &self.runtime, seat: self.seats.acquire(client).await?, _place: place })

@@ -25,8 +25,8 @@ use crate::serving::budget::{Budget, Claim};
 use crate::serving::client::Client;
 use crate::serving::slots::Slot;
 
-/// The number of bytes per request body that are exempt from the shared limit, so that large batches cannot
-/// lock out small calls.
+/// The number of bytes of each request body that do not count against the server-wide memory limit for
+/// bodies. Small calls are therefore accepted even when large batches have exhausted that limit.
 const UNCOUNTED: usize = 16 * 1024;
 
 /// The configuration and the limits for validating HTTP requests, shared by all connections.
@@ -42,8 +42,8 @@ pub(super) struct RequestChecks {
 
 /// The outcome of validating an HTTP request.
 pub(super) enum Checked {
-    /// An accepted body that contains a call or a batch. The `Claim` counts its bytes against the shared
-    /// budget.
+    /// An accepted request body that contains a JSON-RPC call or batch. The `Pass` identifies the caller, and
+    /// the `Claim` counts the body against the server's memory limit for requests.
     Calls(Pass, Bytes, Claim),
     /// An accepted request to upgrade to a WebSocket.
     Upgrade(Pass, Box<HttpRequest>),
@@ -231,7 +231,8 @@ fn told_length(headers: &HeaderMap) -> Option<u64> {
     headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
-/// Returns the error for a caller that is too far above its rate limit to be delayed.
+/// Returns the error for a caller that has exceeded its rate limit so far that its call would have to wait
+/// too long.
 pub(super) fn too_fast() -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, "too many requests from this caller").hint("slow down")
 }

@@ -80,7 +80,8 @@ impl RpcServer {
         Self::serve(config, |limits, stop| methods::register(backend, limits, stop)).await
     }
 
-    /// Starts the RPC server of a benchmark member that orders opaque bytes.
+    /// Starts the RPC server for a consensus benchmark, in which the node agrees on opaque bytes instead of
+    /// transactions.
     ///
     /// # Errors
     /// Fails in the same cases as [`Self::start`].

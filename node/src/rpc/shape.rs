@@ -5,8 +5,8 @@
 
 use super::large::LARGE_BYTES;
 
-/// Estimates the memory that a message's parameters need once parsed. The estimate is capped at 256 KiB,
-/// because larger parameters are limited separately.
+/// Estimates the memory that a JSON-RPC message's parameters need once parsed. The estimate is capped at 256
+/// KiB, because a separate limit allows only a few calls with larger parameters at once.
 pub(super) fn parsed_bytes(message: &[u8]) -> usize {
     const MOST: usize = 256 * 1024;
     let shape = (message.len() < LARGE_BYTES).then(|| Shape::of(message));

@@ -20,11 +20,12 @@ pub(super) struct Shares(Arc<Mutex<State>>);
 
 #[derive(Debug)]
 struct State {
-    /// The number of permits available to all clients, excluding the spare permits for clients that hold
-    /// none.
+    /// The number of permits that any client may use. The semaphore also has a few spare permits, which go
+    /// only to clients that currently hold none.
     common: usize,
     held: usize,
-    /// A counter that provides the ids of waiting calls and the logical times of grants.
+    /// A counter that increases whenever a call joins the queue or receives a permit. Its values serve as
+    /// call ids, and as timestamps for finding the client that has waited longest.
     counter: u64,
     /// The clients that hold or await a permit.
     clients: BTreeMap<Client, Share>,

@@ -41,25 +41,27 @@ impl Outbox {
         self.claim().transfer(client);
     }
 
-    /// Returns true if the unread bytes of both the connection and its caller leave capacity for a response
-    /// of any size.
+    /// Returns true if a response of any size may be queued. That requires the unread response bytes of both
+    /// this connection and its caller to be below their limits.
     pub(super) fn has_room(&self) -> bool {
         self.own.load(Ordering::Relaxed) < self.own_limit && self.is_below_share()
     }
 
-    /// Returns true if the unread bytes on all of the caller's connections are below its fair share of the
-    /// total limit.
+    /// Returns true if the unread responses on all of the caller's connections take less than the caller's
+    /// fair share of the server's response memory.
     pub(super) fn is_below_share(&self) -> bool {
         self.claim().is_below_share(self.all_limit)
     }
 
-    /// Returns true if there is capacity for another response in a batch, which limits its own size. Batches
-    /// leave a quarter of the total capacity to single calls.
+    /// Returns true if the caller has enough response memory left to run another call of a batch. Batches may
+    /// use only three quarters of the server's response memory, which leaves the rest for single calls. The
+    /// per-connection limit does not apply, because a batch has its own size limit.
     pub(super) fn has_room_for_batch(&self) -> bool {
         self.claim().is_below_share(self.all_limit - self.all_limit / 4)
     }
 
-    /// Returns true if there is capacity for a small response. Other connections cannot use up that capacity.
+    /// Returns true if this connection has few enough unread bytes to queue a small response. The result does
+    /// not depend on other connections, so they cannot block small responses.
     pub(super) fn has_room_for_small(&self) -> bool {
         self.own.load(Ordering::Relaxed) < SMALL_RESPONSE_BYTES.min(self.own_limit)
     }
@@ -74,8 +76,9 @@ impl Outbox {
         self.update(|unread| unread + bytes);
     }
 
-    /// Subtracts bytes that were written to the socket. They include HTTP headers and WebSocket framing, so
-    /// they may exceed the bytes queued.
+    /// Subtracts the bytes that were written to the socket from the count of unread response bytes. The count
+    /// stops at zero, because the written bytes include HTTP headers and WebSocket framing that were never
+    /// added.
     pub(super) fn written(&self, bytes: usize) {
         self.update(|unread| unread.saturating_sub(bytes));
     }

@@ -30,7 +30,8 @@ pub(super) struct Subscriber<B> {
     _filter_bytes: OwnedSemaphorePermit,
 }
 
-/// The new cursor and the notifications for the next blocks, or `None` if the subscriber is up to date.
+/// The result of advancing a subscription: the subscriber's new position in the chain and the notifications
+/// to send, or `None` if the subscriber is up to date.
 pub(super) type Steps<T> = Result<Option<(Cursor, Vec<T>)>, Refusal>;
 
 impl<B: Backend> Subscriber<B> {
@@ -96,8 +97,8 @@ impl<B: Backend> Subscriber<B> {
         Ok(())
     }
 
-    /// Runs `read` on a reader thread and sends the notifications that it returns. Returns the other value
-    /// from `read`, such as the new cursor.
+    /// Runs the query `read` on a reader thread. The query yields notifications, which are sent to the
+    /// subscriber, and a value such as the subscriber's new cursor, which is returned.
     pub(super) async fn pass_on<V: Send + 'static, T: Serialize + Send + Sync + 'static>(
         &self,
         read: impl FnOnce(&B) -> Result<Option<(V, Vec<T>)>, Refusal> + Send + 'static,

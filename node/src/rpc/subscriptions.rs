@@ -20,8 +20,8 @@ use super::types::{Cursor, Event, EventKind, LogsFilter, Refusal, SubscribeOptio
 
 /// The number of block events that a subscription reads from the backend per query.
 const STEPS: usize = 64;
-/// The number of block events read per query if each event carries its block's logs or up to 10,000
-/// transactions.
+/// The number of blocks that a subscription to transactions or logs reads per backend query. It is low
+/// because one block can have up to 10,000 transactions.
 const STEPS_WITH_TRANSACTIONS: usize = 1;
 
 pub(super) fn register<B: Backend>(module: &mut RpcModule<Context<B>>) -> Result<(), RegisterMethodError> {
@@ -56,7 +56,8 @@ struct Subscription {
 }
 
 impl Subscription {
-    /// Reads the parameters and checks that the cursor can be followed.
+    /// Parses the parameters of `synod_subscribe`, and checks that the node still has the block from which
+    /// the client wants to resume.
     async fn open<B: Backend>(
         params: Params<'static>,
         context: &Context<B>,

@@ -40,7 +40,7 @@ impl Budget {
         self.limit
     }
 
-    /// Creates a claim of size zero for `client`.
+    /// Creates an empty reservation of the shared resource for `client`, which can grow later.
     pub(crate) fn claim(&self, client: &Client) -> Claim {
         Claim { budget: self.clone(), client: client.clone(), amount: 0 }
     }
@@ -61,8 +61,9 @@ impl Claim {
         self.amount
     }
 
-    /// Grows the claim by `more`, and returns false if the limit or the caller's fair share does not allow
-    /// that. The loopback caller represents all local programs, so it may use the whole limit.
+    /// Reserves `more` additional units of the shared resource. Returns false if the total limit or the
+    /// caller's fair share does not allow that. All local programs count as one loopback caller, so that
+    /// caller may use the whole limit.
     pub(crate) fn try_grow(&mut self, more: usize) -> bool {
         if more == 0 {
             return true;
@@ -78,12 +79,14 @@ impl Claim {
         true
     }
 
-    /// Returns true if the caller holds less than the part of `limit` that is still free.
+    /// Returns true if the caller is below its fair share of the resource: it holds less than the part of
+    /// `limit` that no caller is using.
     pub(crate) fn is_below_share(&self, limit: usize) -> bool {
         self.budget.usage().is_below_share(&self.client, limit)
     }
 
-    /// Sets the claim's size without checking the limit, for memory that is already in use.
+    /// Sets the reserved amount without checking the limit. It is used to account for memory that is already
+    /// allocated.
     pub(crate) fn resize(&mut self, amount: usize) {
         if amount != self.amount {
             self.budget.usage().replace(&self.client, self.amount, amount);
@@ -91,7 +94,7 @@ impl Claim {
         }
     }
 
-    /// Moves the claim to another caller.
+    /// Counts this reservation against the share of `client` instead of its current caller's.
     pub(crate) fn transfer(&mut self, client: &Client) {
         let amount = self.amount;
         self.resize(0);

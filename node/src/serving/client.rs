@@ -22,8 +22,8 @@ impl Client {
 }
 
 impl From<IpAddr> for Client {
-    /// Identifies a client by its IP address. An IPv6 /64 counts as one client, because each customer has a
-    /// whole /64.
+    /// Identifies a client by its IP address. All addresses in an IPv6 /64 count as one client, because
+    /// internet providers give each customer a whole /64.
     fn from(address: IpAddr) -> Self {
         Self::Address(match address.to_canonical() {
             IpAddr::V6(v6) if !v6.is_loopback() => {

@@ -7,8 +7,8 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use super::slots::LEAVING;
 use crate::network::NetworkLimits;
 
-/// The soft limit on open files that the node requests. It cannot use more, and a higher limit would only
-/// slow down programs that close all descriptors.
+/// The soft limit on open files that the node requests at startup. The node never needs more, and a higher
+/// limit would slow down programs that close every possible file descriptor.
 const ENOUGH: u64 = 4096;
 /// The file descriptors reserved for the block log, the vote journal, the index, snapshots, the log file and
 /// briefly opened files.
@@ -29,7 +29,8 @@ pub(crate) fn raise() {
     }
 }
 
-/// How many connections each listener may have.
+/// The connection limit of each of the node's servers, chosen so that together they stay within the process's
+/// limit on open files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Shares {
     /// The maximum number of JSON-RPC connections.

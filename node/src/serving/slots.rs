@@ -20,8 +20,8 @@ use tokio::time::Instant;
 
 use super::client::Client;
 
-/// The number of evicted connections that may still be closing beyond the limit. If there are more, new
-/// connections wait.
+/// How many connections may be open beyond the server's limit while evicted connections are still closing. At
+/// that number, new connections wait.
 pub(crate) const LEAVING: usize = 4;
 /// The longest time that a new connection waits for evicted connections to close, which is normally
 /// immediate.
@@ -70,7 +70,7 @@ struct Unlogged {
     refused: u64,
 }
 
-/// A connection's place in its listener's connection limit. Dropping the slot frees the place.
+/// A guard that counts one connection against its server's connection limit until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Slot {
     slots: Arc<Slots>,
@@ -89,8 +89,8 @@ impl Slots {
         Arc::new(Self { listener, most, most_of_one, connections: Mutex::default(), gone: Notify::new() })
     }
 
-    /// Acquires a slot for a new connection, evicting an idle connection if necessary. Returns `None` if no
-    /// slot can be freed.
+    /// Admits a new connection under the server's connection limits, closing an idle connection if necessary.
+    /// Returns `None` if a limit is reached and no connection can be closed.
     pub(crate) async fn enter(self: &Arc<Self>, address: IpAddr) -> Option<Slot> {
         let closing = async {
             while self.taken() >= self.most + LEAVING {
@@ -226,8 +226,8 @@ impl Slot {
         self.change(|connection| connection.trusted = true);
     }
 
-    /// Attributes the connection to the client that its request identified. Returns false if that client is
-    /// at its connection limit and has no idle connection.
+    /// Counts the connection against `client`, such as the holder of the access token in its request. Returns
+    /// false if that client is at its connection limit and has no idle connection to close.
     pub(crate) fn claim(&self, client: &Client) -> bool {
         let mut connections = self.slots.connections();
         if connections.open.get(&self.number).is_some_and(|connection| connection.client == *client) {
@@ -263,7 +263,8 @@ impl Slot {
         self.change(|connection| connection.requests += 1);
     }
 
-    /// Ends one `keep`, after a request has finished or a WebSocket has closed.
+    /// Records that a request has finished or a WebSocket has closed, which undoes one call of `keep`. With
+    /// nothing else in progress, the connection becomes idle and may be evicted.
     pub(crate) fn release(&self) {
         self.change(|connection| {
             connection.requests -= 1;

@@ -198,8 +198,9 @@ impl Page {
             .with_state(self)
     }
 
-    /// Returns true if this browser may send transactions from the explorer. The check uses the `Host` header
-    /// rather than the source address, because a proxy's visitors also connect from loopback.
+    /// Returns true if the requesting browser may send transactions from the explorer, which requires a test
+    /// network and a browser on the node's machine. The check uses the `Host` header rather than the source
+    /// address, because remote visitors behind a proxy also connect from loopback.
     fn may_send(&self, headers: &HeaderMap) -> bool {
         self.sends && hosts::is_loopback(host(headers))
     }
@@ -263,8 +264,8 @@ async fn settings(State(page): State<Page>, headers: HeaderMap) -> impl IntoResp
     ([(header::CONTENT_TYPE, "application/json")], text)
 }
 
-/// Serves the local wallet's account names to a browser that may send transactions. A malformed file yields
-/// no names.
+/// Serves the names of the local wallet's accounts to the explorer, but only on a test network and to a
+/// browser on the node's machine. If the file with the names is malformed, the response lists none.
 async fn names(State(page): State<Page>, headers: HeaderMap) -> Response {
     if !page.may_send(&headers) {
         return StatusCode::NOT_FOUND.into_response();

@@ -109,8 +109,8 @@ fn is_whole(answer: &[u8]) -> Result<bool, HttpError> {
     Ok(promised_length(&answer[..body])?.is_some_and(|length| answer.len() - body >= length))
 }
 
-/// Like `is_whole`, but fails without a Content-Length, because such a body would never end on a persistent
-/// connection.
+/// Returns true if the response body has reached its Content-Length. Fails if that header is missing, because
+/// a persistent connection does not close to mark the end of the body.
 fn is_whole_and_kept(answer: &[u8]) -> Result<bool, HttpError> {
     let Some(body) = body_start(answer) else { return Ok(false) };
     let length = promised_length(&answer[..body])?;

@@ -12,8 +12,9 @@ const KEPT: usize = 16;
 pub struct Pool(Arc<Mutex<Vec<Connection>>>);
 
 impl Pool {
-    /// Sends a request, and retries once if the node has closed the connection. The retry is safe because
-    /// nonces prevent a transaction from executing twice.
+    /// Sends an HTTP request, and retries once if the node has closed the connection. The retry is safe even
+    /// if the request submits a transaction, because the transaction's nonce prevents it from executing
+    /// twice.
     pub fn post(&self, url: &Url, body: &[u8], time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
         let idle = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let kept = idle().pop();

@@ -9,7 +9,7 @@ const MESSAGE_LIMIT: usize = 4 << 20;
 /// The maximum size of the handshake response.
 const HEAD_LIMIT: usize = 16 * 1024;
 
-/// The opcode of a text frame. The opcodes of ping and pong frames follow.
+/// The opcode of a WebSocket text frame.
 const TEXT: u8 = 1;
 const PING: u8 = 9;
 const PONG: u8 = 10;

@@ -5,7 +5,7 @@
 
 use crate::types::Concern;
 
-/// The code of the concern that [`of_isolation`] returns.
+/// The machine-readable code of the health warning that [`of_isolation`] returns for a node without peers.
 pub const ISOLATED: &str = "isolated";
 
 /// The facts about a node's peers that determine whether the node is isolated.
@@ -23,7 +23,8 @@ pub struct PeerFacts {
     pub is_mined: bool,
 }
 
-/// Returns a concern if the node is isolated.
+/// Returns a health warning if the node has no connected peer, although it has had peers or has peers
+/// configured. A node with `p2p.solo` gets no warning.
 pub fn of_isolation(facts: &PeerFacts) -> Option<Concern> {
     let expects_peers = facts.has_had_peers || facts.configured > 0;
     if facts.connected > 0 || facts.is_solo || !expects_peers {

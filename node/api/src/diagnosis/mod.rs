@@ -18,8 +18,9 @@ use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
 const STALL_SECONDS: u64 = 10;
 /// How far the local clock may lag behind the timestamps of peers' blocks before it is reported.
 const CLOCK_BEHIND_SECONDS: i64 = 30;
-/// How far the local clock may run ahead of the timestamps of peers' blocks before it is reported. The limit
-/// is high because a block can take a long time to arrive.
+/// How many seconds the local clock may run ahead of the timestamps of peers' blocks before the node warns
+/// about its clock. The limit is high because a block that arrives late also makes the clock appear to be
+/// ahead.
 const CLOCK_AHEAD_SECONDS: i64 = 600;
 
 /// The inputs for diagnosing a committee, as observed by one node.
@@ -62,8 +63,10 @@ pub fn voters(view: &CommitteeView) -> Option<Vec<u8>> {
     members.is_sure().then(|| indexes.filter(|index| !is_missing(index)).collect())
 }
 
-/// Returns the number of consecutive failed attempts to establish a leader, from the protocol facts in a
-/// member's status. Returns 0 while the member has a leader, or while the other members keep their leader.
+/// Returns the number of consecutive failed attempts to establish a leader. `facts` is the consensus
+/// protocol's state from a committee member's status, as key-value pairs.
+///
+/// Returns 0 if the member has a leader, or if it is the only member that has given up on the leader.
 pub fn failed_leaders(facts: &BTreeMap<String, String>) -> u64 {
     let is = |name: &str, value: &str| facts.get(name).is_some_and(|fact| fact == value);
     let is_over = ["alone", "view_active", "ballot_active"].iter().any(|name| is(name, "true"))
@@ -75,7 +78,8 @@ pub fn failed_leaders(facts: &BTreeMap<String, String>) -> u64 {
     if is_over { 0 } else { failed.filter_map(|name| facts.get(*name)?.parse::<u64>().ok()).sum() }
 }
 
-/// Returns a concern if the member `name` has moved on to a later view than the other members.
+/// Returns a health warning if the committee member `name` has moved on to a later consensus view (leader
+/// term) than the other members.
 pub fn of_view(name: &str, facts: &BTreeMap<String, String>) -> Option<Concern> {
     facts.get("alone").filter(|alone| *alone == "true")?;
     let sentence = format!(
@@ -86,9 +90,11 @@ pub fn of_view(name: &str, facts: &BTreeMap<String, String>) -> Option<Concern> 
     Some(Concern::new("alone_in_view", false, sentence, hint))
 }
 
-/// Returns a concern if the clock of a proof-of-work node is wrong. `ahead_seconds` is how far the clock is
-/// ahead of the blocks that peers send, and is negative if the clock is behind. The node accepts blocks up to
-/// `future_limit_seconds` ahead of its clock.
+/// Returns a health warning if the clock of a proof-of-work node is wrong.
+///
+/// `ahead_seconds` is how far the clock is ahead of the timestamps of peers' blocks, and is negative if the
+/// clock is behind. The node accepts blocks whose timestamps are up to `future_limit_seconds` ahead of its
+/// clock.
 pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern> {
     if ahead_seconds < -CLOCK_BEHIND_SECONDS.max(i64::from(future_limit_seconds)) {
         let off = duration(ahead_seconds.unsigned_abs());
@@ -108,8 +114,9 @@ pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern
     })
 }
 
-/// Returns a concern if a proof-of-work node must wait before it can mine: its clock reads `now`, and no
-/// block is valid before `due`. Both are Unix times in seconds.
+/// Returns a health warning if a proof-of-work node cannot mine yet because its clock is behind the chain's
+/// time. `now` is the node's clock, and `due` is the earliest time at which the next block is valid. Both are
+/// Unix times in seconds.
 pub fn of_early_clock(now: u64, due: u64, testnet: bool) -> Option<Concern> {
     let wait = due.checked_sub(now).filter(|wait| *wait > 0)?;
     let hour = due / 3_600 % 24;
@@ -133,7 +140,7 @@ const SET_CLOCK: &str = "set the clock: `timedatectl set-ntp true` makes the sys
 /// The free space, in bytes, below which a disk is reported as nearly full.
 const LOW_DISK: u64 = 256 * 1024 * 1024;
 
-/// Returns a concern if the disk of the node `name` is nearly full.
+/// Returns a health warning if the disk of the node `name` is nearly full.
 pub fn of_disk(name: &str, free_bytes: u64) -> Option<Concern> {
     (free_bytes < LOW_DISK).then(|| {
         let sentence = format!(
@@ -144,8 +151,8 @@ pub fn of_disk(name: &str, free_bytes: u64) -> Option<Concern> {
     })
 }
 
-/// Returns the concern for a node that has paused because its disk is full. `reason` describes the write that
-/// failed.
+/// Returns the health warning for a node that has paused because its disk is full. `reason` describes the
+/// write that failed.
 pub fn of_full_disk(name: &str, reason: &str) -> Concern {
     // Drop the advice after the semicolon, which applies only to a node that has exited.
     let reason = reason.split("; ").next().unwrap_or(reason);
@@ -156,8 +163,8 @@ pub fn of_full_disk(name: &str, reason: &str) -> Concern {
 const FREE_SPACE: &str = "free some space (or inodes: `df -i`), and the node continues by itself (on a test network: `synod testnet \
                           fault heal disk`)";
 
-/// Returns the concern for a node that receives duplicated or reordered messages through a test network's
-/// fault injection.
+/// Returns the health warning for a node that receives duplicated or reordered messages because a test
+/// network injects those faults.
 pub fn of_disorder(name: &str, messages: u64) -> Concern {
     let sentence = format!(
         "{name} gets messages twice or out of order, {messages} since it started: a fault of this test network"
@@ -194,8 +201,11 @@ impl<'a> Members<'a> {
         Self { view, voting: voting.len(), lost, silent }
     }
 
-    /// Returns true if this node can tell which members are missing. A follower may be connected to only one
-    /// member, and members that run an older release do not report their connections.
+    /// Returns true if this node can tell which committee members are offline.
+    ///
+    /// A member can always tell, from its own connections. A follower (non-voting node) may be connected to
+    /// only one member, so it needs the members to report their connections. Older releases do not send those
+    /// reports.
     fn is_sure(&self) -> bool {
         let mut heard = self.view.members.iter().filter(|member| member.connected);
         is_member(self.view) || heard.all(|member| member.connected_to.is_some())
@@ -205,8 +215,9 @@ impl<'a> Members<'a> {
         self.view.quorum as usize
     }
 
-    /// Returns a concern if the quorum is lost permanently. Rejoining needs the votes of a quorum, so no
-    /// member can rejoin once too many have lost their vote journals.
+    /// Returns a health warning if so many members have lost their vote journals that the committee can never
+    /// reach a quorum again. The loss is permanent, because a quorum must approve before such a member may
+    /// vote again.
     fn no_quorum_ever(&self) -> Option<Concern> {
         let members = self.view.members.len();
         let quorum = self.quorum();
@@ -253,8 +264,8 @@ impl<'a> Members<'a> {
         })
     }
 
-    /// Returns a concern if some members are missing, so that the committee still has a quorum but tolerates
-    /// fewer failures.
+    /// Returns a health warning if some members are disconnected or cannot vote, so that the committee
+    /// tolerates fewer further failures.
     fn missing(&self) -> Option<Concern> {
         let members = self.view.members.len();
         let spare = self.voting.saturating_sub(self.quorum());
@@ -281,8 +292,8 @@ impl<'a> Members<'a> {
         })
     }
 
-    /// Returns a concern about members that run but do not vote. If this node is such a member, only this
-    /// node is reported.
+    /// Returns a health warning about committee members that are running but do not vote. If this node is
+    /// such a member, the warning names only this node.
     fn without_vote(&self) -> Option<Concern> {
         let own = self.lost.iter().find(|member| member.this_node);
         let member = own.or(self.lost.first())?;
@@ -319,15 +330,16 @@ fn is_member(view: &CommitteeView) -> bool {
     view.members.iter().any(|member| member.this_node)
 }
 
-/// Returns true if this node is a follower and a connected member reports a connection to the member at
-/// `index`. Members count only their own connections, because votes must reach them directly and reports may
-/// be several seconds old.
+/// Returns true if a connected committee member reports that it has a connection to the member at `index`.
+///
+/// Always returns false if this node is itself a member. A member ignores such reports, because votes must
+/// reach it directly and the reports may be several seconds old.
 fn is_heard_of(view: &CommitteeView, index: u8) -> bool {
     let tells = |member: &MemberView| member.connected_to.as_ref().is_some_and(|told| told.contains(&index));
     !is_member(view) && view.members.iter().any(|member| member.connected && tells(member))
 }
 
-/// Returns a concern if the committee has a quorum and pending transactions, but produces no blocks.
+/// Returns a health warning if the committee has a quorum and pending transactions, but produces no blocks.
 fn undecided(facts: &CommitteeFacts<'_>) -> Option<Concern> {
     let waited = facts.oldest_wait_seconds.filter(|waited| *waited >= STALL_SECONDS)?;
     (facts.head_age_seconds >= STALL_SECONDS).then(|| {

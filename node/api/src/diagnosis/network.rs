@@ -16,17 +16,19 @@ use crate::types::{Concern, LinkView, StatusView};
 const CLOCKS_APART_SECONDS: u64 = 30;
 /// The typical round-trip time at which a link is reported as slow. Intercontinental links take up to 300 ms.
 const SLOW_ANSWER_MS: u32 = 350;
-/// The number of connections broken by corrupt data at which a link is reported. A single failure may be an
-/// accident.
+/// A link between two nodes is reported as faulty once corrupt data has broken this many of its connections.
+/// A single broken connection may be an accident.
 const DAMAGED: u32 = 2;
-/// The number of replaced connections that indicates two machines with the same node key. A restart replaces
-/// a connection only once.
+/// How often a peer's new connection must displace its existing one before the diagnosis reports two machines
+/// with the same node key. A peer that merely restarts displaces its connection only once.
 const REPLACED: u32 = 4;
-/// How far the newest block's timestamp may be ahead of all clocks before it is reported.
+/// How many seconds the newest block's timestamp may be ahead of every node's clock before the diagnosis
+/// warns about it.
 const CHAIN_AHEAD_SECONDS: u64 = 60;
-/// The maximum number of node pairs that a message lists.
+/// The maximum number of node pairs that a warning about faulty links names.
 const PAIRS: usize = 3;
-/// The codes of concerns that are local to one node. They are copied unchanged from that node's status.
+/// The codes of the health warnings that affect only one node, such as a full disk. The network diagnosis
+/// copies these warnings unchanged from each node's status.
 const OF_A_MACHINE: [&str; 5] = ["disk_full", "disk_low", "job_failing", "disorder", "alone_in_view"];
 
 /// A node that was queried for its status, and the result of the query.
@@ -80,7 +82,7 @@ pub fn of_network(witnesses: &[Witness], names: &BTreeMap<String, String>, now: 
     found
 }
 
-/// Returns the concern for a committee whose members have different blocks at the same height. `sides`
+/// Returns the health warning for a fork: committee members have different blocks at the same height. `sides`
 /// describes which members have which block.
 pub fn of_fork(height: u64, sides: &str) -> Concern {
     let sentence = format!("the chain has forked at block {height} or before: {sides}");
@@ -90,7 +92,7 @@ Payments on its branch must be sent again. See \"After a fork\" in docs/recovery
     Concern::new("fork", true, sentence, hint)
 }
 
-/// Returns a concern if two nodes of a committee network have different tips at the same height.
+/// Returns a health warning if two nodes of a committee network have different chain tips at the same height.
 fn forked(answers: &[&StatusView]) -> Option<Concern> {
     let nodes = || answers.iter().filter(|node| has_committee(node));
     nodes().find_map(|one| {
@@ -113,7 +115,8 @@ fn called<'a>(peer: &'a str, answers: &[&'a StatusView], names: &'a BTreeMap<Str
     asked.or_else(|| names.get(peer)).map_or(peer, String::as_str)
 }
 
-/// Returns the names of the peers for which any node reports a link that satisfies `has`.
+/// Returns the names of the peers whose connection statistics, as reported by any queried node, satisfy the
+/// predicate `has`.
 fn peers_with<'a>(
     answers: &[&'a StatusView],
     names: &'a BTreeMap<String, String>,
@@ -123,8 +126,9 @@ fn peers_with<'a>(
     links.map(|link| called(&link.peer_id, answers, names)).collect()
 }
 
-/// Returns a concern about nodes with a different genesis. It lists the queried nodes in `asked`, or if that
-/// is empty, the peers that other nodes report.
+/// Returns a health warning that names the nodes with a different genesis. `asked` holds the queried nodes
+/// that have a different genesis. If it is empty, the warning names the peers for which the queried nodes
+/// report a different genesis.
 fn foreign(asked: &[&str], answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Concern> {
     let met: Vec<&str> = peers_with(answers, names, |link| link.other_genesis).into_iter().collect();
     let foreign = if asked.is_empty() { &met } else { asked };
@@ -138,7 +142,7 @@ fn foreign(asked: &[&str], answers: &[&StatusView], names: &BTreeMap<String, Str
     })
 }
 
-/// Returns a concern if a closed (permissioned) network rejects this node's connections.
+/// Returns a health warning if a closed (permissioned) network rejects this node's connections.
 fn not_listed(status: &StatusView) -> Option<Concern> {
     status.links.iter().any(|link| link.refuses).then(|| {
         let sentence = format!("the network is closed, and {} is neither a member nor listed", status.name);
@@ -147,7 +151,7 @@ fn not_listed(status: &StatusView) -> Option<Concern> {
     })
 }
 
-/// Returns a concern if copies of one data directory run as two nodes with the same key.
+/// Returns a health warning if copies of one data directory run as two nodes with the same key.
 fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Concern> {
     let mut twins = peers_with(answers, names, |link| link.replaced >= REPLACED);
     let has_twin = |one: &&&StatusView| {
@@ -172,8 +176,9 @@ fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Co
     Some(Concern::new("two_machines", false, sentence, hint))
 }
 
-/// Returns a concern if the newest block of a committee is timestamped ahead of every clock. The problem
-/// persists because a block's time is never earlier than its parent's.
+/// Returns a health warning if the newest block of a committee network has a timestamp ahead of every node's
+/// clock. Later blocks cannot correct the timestamp, because a block's time is never earlier than its
+/// parent's.
 fn chain_ahead(answers: &[&StatusView], now: u64) -> Option<Concern> {
     let clock = answers.iter().map(|node| node.clock.seconds()).max()?.max(now);
     let chain =
@@ -217,7 +222,8 @@ fn frozen(names: &[&str]) -> Option<Concern> {
     })
 }
 
-/// Returns a concern if a node's clock differs from the local clock. `now` is the local Unix time in seconds.
+/// Returns a health warning if a node's clock differs from the local clock. `now` is the local Unix time in
+/// seconds.
 pub fn of_wall_clock(status: &StatusView, now: u64) -> Option<Concern> {
     let node = status.clock.seconds();
     let now = now.saturating_add(status.ahead_ms() / 1_000);
@@ -236,8 +242,8 @@ fn link<'a>(node: &'a StatusView, peer: &StatusView) -> Option<&'a LinkView> {
     node.links.iter().find(|link| link.peer_id == peer.peer_id)
 }
 
-/// Returns a concern about running nodes that should be connected but are not. Nodes that report no links are
-/// skipped, because they are still starting or run an older release.
+/// Returns a health warning about running nodes that should be connected to each other but are not. Nodes
+/// whose status lists no peer links are skipped, because they are still starting or run an older release.
 fn parted(answers: &[&StatusView]) -> Option<Concern> {
     let nodes: Vec<&StatusView> = answers.iter().copied().filter(|node| !node.links.is_empty()).collect();
     let pairs =
@@ -305,7 +311,7 @@ fn parts(nodes: usize, joined: &BTreeSet<(usize, usize)>) -> Vec<BTreeSet<usize>
     parts
 }
 
-/// Returns concerns about links that lose, delay or corrupt data, or have low bandwidth.
+/// Returns health warnings about links between nodes that lose, delay or corrupt data, or have low bandwidth.
 fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern> {
     let name = |peer: &str| {
         let asked = nodes.iter().find(|node| node.peer_id == peer).map(|node| &node.name);

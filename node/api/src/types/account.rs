@@ -72,7 +72,8 @@ pub enum HistoryKind {
     Tips,
     /// The account's balance in the genesis.
     Genesis,
-    /// The opening balance at the node's first block, if the node does not have the earlier blocks.
+    /// The account's balance at the oldest block that the node stores. It stands in for the earlier history
+    /// if the node does not have the earlier blocks.
     Opening,
     /// An ERC-20 transfer: `value` is in the token's smallest unit.
     Token,
@@ -157,8 +158,9 @@ pub struct HistoryPage {
 /// The result of `synod_proof`: an account with a Merkle proof that can be verified without trusting the
 /// node.
 ///
-/// `synod chain verify` checks the proof offline: the header's work, the commitment against the header, the
-/// state root in the commitment, and the account against the state root.
+/// `synod chain verify` checks the proof offline. It checks the header's proof of work, then that the header
+/// contains the hash of the block's commitment (the record that holds the state root), and then the account
+/// against that state root.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProofView {
     /// The account's address.
@@ -177,13 +179,15 @@ pub struct ProofView {
     pub height: Height,
     /// The block's 80-byte header.
     pub header: Bytes,
-    /// The canonical encoding of the block's commitment, whose SHA-256 hash is in the header.
+    /// The canonical encoding of the block's commitment: the record that holds the state root. The block
+    /// header contains its SHA-256 hash.
     pub commitment: Bytes,
     /// The canonical encoding of the block's finality certificate. Absent under proof of work.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<Bytes>,
-    /// The canonically encoded end-of-epoch proof of each earlier epoch, oldest first. These proofs link the
-    /// certifying committee to the genesis committee.
+    /// The encoded proof of each earlier epoch change, oldest first. The committee can change between epochs,
+    /// so a verifier follows these proofs from the genesis committee to the committee that certified this
+    /// block.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub epochs: Vec<Bytes>,
 }

@@ -6,10 +6,11 @@ use synod_types::{Address, Height, Transaction, U256};
 use super::text;
 use super::transaction::TransactionStatusView;
 
-/// How many authorisations of one transaction are compared with the state.
+/// The maximum number of EIP-7702 authorisations per transaction for which the node reads the signer's
+/// account to see whether the delegation took effect.
 const MAX_STATE_READS: usize = 64;
 
-/// One item of `synod_authorizations`.
+/// An EIP-7702 authorisation of a transaction, as returned by `synod_authorizations`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuthorizationView {
     /// The account that signed the authorisation; `null` if the signature is invalid.
@@ -21,11 +22,12 @@ pub struct AuthorizationView {
     /// The chain on which the authorisation is valid; 0 means any chain.
     #[serde(with = "text")]
     pub chain_id: U256,
-    /// The nonce that the account must have.
+    /// The nonce that the signing account must have for the authorisation to apply.
     #[serde(with = "text::exact")]
     pub nonce: u64,
-    /// Whether the account has this delegate after the transaction's block. It is `null` for a pending transaction,
-    /// for pruned state, and after the first 64 authorisations.
+    /// Whether the signing account delegates to `delegate` after the block that contains the transaction. The
+    /// value is `null` if the transaction is pending, if that block's state is pruned, or if this
+    /// authorisation is not among the transaction's first 64.
     pub in_effect: Option<bool>,
 }
 

@@ -16,7 +16,8 @@ use super::transaction::TransactionView;
 pub enum BlockReference {
     /// The block at the chain tip.
     Latest,
-    /// The block at depth 6.
+    /// The newest block that is unlikely to be reverted: the block with 6 confirmations under proof of work,
+    /// or the newest final block under a committee.
     Safe,
     /// The highest settled block: final under a committee, or deeply confirmed under proof of work.
     Settled,
@@ -138,12 +139,13 @@ pub struct HeaderView {
     pub raw: String,
 }
 
-/// The fields that the header commits to.
+/// The block fields that do not fit in the 80-byte header, such as the Merkle roots and the gas figures. The
+/// header contains their hash.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitmentView {
     /// The version of the block format.
     pub format: u32,
-    /// The block's position in the sequence that the consensus protocol decided.
+    /// The consensus sequence number at which the block's transactions were decided.
     pub position: Position,
     /// The millisecond part of the block's timestamp. The header holds the whole seconds.
     pub millis: u16,
@@ -168,7 +170,8 @@ pub struct CommitmentView {
     /// The account that received the block's tips and reward.
     #[serde(with = "text::checksummed")]
     pub fee_recipient: Address,
-    /// Hash of the next committee's record; zero unless this block ends the epoch.
+    /// The hash of the next epoch's committee (validator set). It is zero unless this block is the last of
+    /// its epoch.
     pub next_committee: B256,
     /// A second proof-of-work nonce, which extends the search space of the header's nonce.
     #[serde(with = "text")]
@@ -198,7 +201,7 @@ pub struct BlockView {
     pub time: UnixMillis,
     /// The 80-byte header, from which the block's hash is computed.
     pub header: HeaderView,
-    /// The fields that the header commits to.
+    /// The block fields that the header includes only by hash, such as the Merkle roots and the gas figures.
     pub commitment: CommitmentView,
     /// The transactions, in order.
     pub transactions: BlockTransactions,

@@ -3,12 +3,13 @@
 use super::contract::{TraceView, TracedCall};
 
 impl TraceView {
-    /// Returns the index in `calls` of the innermost call that explains the failure, or `None` if the transaction
-    /// succeeded.
+    /// Returns the index in `calls` of the innermost call that explains why the transaction failed, or `None`
+    /// if it succeeded.
     ///
-    /// The search follows the last inner call of each call for as long as that inner call failed. Earlier failures
-    /// are ignored, because the caller caught them and continued. The result is the deepest call on this path that
-    /// has a reason or revert data. If no call has either, the result is the deepest call.
+    /// The search starts at the top-level call, and descends into each call's last subcall for as long as
+    /// that subcall failed. Earlier failed subcalls are ignored, because the caller caught them and
+    /// continued. The result is the deepest visited call that has a failure reason or revert data. If no
+    /// visited call has either, the result is the deepest one.
     pub fn find_cause(&self) -> Option<usize> {
         let mut caller = self.calls.first().filter(|call| !call.succeeded)?;
         let mut last_children = vec![None; self.calls.len()];
@@ -95,7 +96,8 @@ mod tests {
         }
     }
 
-    /// Builds a trace from the end of the outermost call, and the parent and end of each inner call.
+    /// Builds a call trace for a test. `outermost` is the outcome of the top-level call, and `inner` gives
+    /// the parent index and the outcome of each subcall.
     fn trace(outermost: End, inner: &[(u32, End)]) -> TraceView {
         let mut calls = vec![call(None, outermost)];
         calls.extend(inner.iter().map(|(parent, end)| call(Some(*parent), *end)));

@@ -14,7 +14,7 @@ pub struct CertificateView {
     /// The hash of the certified block.
     #[serde(with = "text")]
     pub block_hash: BlockHash,
-    /// The block's position in the sequence that the consensus protocol decided.
+    /// The consensus sequence number at which the certified block's transactions were decided.
     pub position: Position,
     /// The indexes of the committee members that signed the certificate.
     pub signers: Vec<u8>,
@@ -24,14 +24,17 @@ pub struct CertificateView {
     pub certificate: Bytes,
     /// The height of the node's chain tip at the time of the request.
     pub tip_height: Height,
-    /// The first epoch, up to the certificate's epoch, whose protocol assumes that no member is Byzantine.
-    /// The proof relies on that assumption even if the network now uses PBFT. `None` if every epoch tolerates
-    /// Byzantine members.
+    /// The first epoch, up to the certificate's own, whose consensus protocol tolerates only crashes, or
+    /// `None` if all of them tolerate Byzantine members.
+    ///
+    /// Each epoch's committee certifies the next committee. The certificate therefore relies on the honesty
+    /// of that epoch's members, even if the network now uses PBFT.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weakest: Option<WeakestView>,
 }
 
-/// The first epoch in a chain of proofs whose consensus protocol assumes that no member is Byzantine.
+/// The first epoch of the chain whose consensus protocol assumes that no member is Byzantine. Finality proofs
+/// of later blocks rely on the same assumption.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WeakestView {
     /// The epoch number.
@@ -57,8 +60,8 @@ pub struct ReadinessView {
     /// The validator keys with which this node and its peers could vote in the next epoch.
     #[serde(default)]
     pub candidates: Vec<CandidateView>,
-    /// The validator keys that this node and its peers hold but cannot vote with until they rejoin the
-    /// committee.
+    /// The validator keys that this node or its peers hold, but that have no usable vote journal. Such a key
+    /// can vote only after `synod validator rejoin`.
     #[serde(default)]
     pub without_votes: Vec<PublicKey>,
 }
@@ -70,8 +73,8 @@ pub struct CandidateView {
     pub key: PublicKey,
     /// The chain height of the node that holds the key.
     pub height: Height,
-    /// The only incarnation (rejoin counter) with which the key can vote. `None` if the node's release does
-    /// not report it.
+    /// The incarnation (count of rejoins) that the committee must record for this key; with any other value
+    /// the node cannot vote. `None` if the node's release does not report it.
     #[serde(default)]
     pub incarnation: Option<u32>,
     /// The node's current key, if `key` is meant to replace it. The node keeps voting with its current key
@@ -250,12 +253,13 @@ pub struct ContradictionView {
     pub evidence: Bytes,
 }
 
-/// A conflict between this node's block and the committee's block at the same position.
+/// A record that this node built a different block than the committee did for the same consensus sequence
+/// number.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DivergenceView {
-    /// The consensus position of both blocks.
+    /// The consensus sequence number for which this node and the committee built different blocks.
     pub position: Position,
-    /// The height of both blocks.
+    /// The height at which this node's block differs from the committee's block.
     pub height: Height,
     /// A description of this node's block, such as its hash.
     pub ours: String,

@@ -34,8 +34,8 @@ pub struct CallRequest {
     /// The maximum priority fee (tip) per unit of gas, in wei.
     #[serde(with = "text", skip_serializing_if = "is_zero")]
     pub max_tip: u128,
-    /// The nonce that the transaction will have. The sender's pending transactions with lower nonces run first. Without
-    /// a nonce, all of them do.
+    /// The nonce of the simulated transaction. The node applies the sender's pending transactions with lower
+    /// nonces before the call. If no nonce is given, it applies all of the sender's pending transactions.
     #[serde(with = "text::exact::option", skip_serializing_if = "Option::is_none")]
     pub nonce: Option<u64>,
     /// The call's access list (EIP-2930).

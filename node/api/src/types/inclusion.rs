@@ -10,7 +10,8 @@ use synod_types::{B256, Block, Bytes, Receipt, codec};
 pub struct InclusionView {
     /// The block's 80-byte header.
     pub header: Bytes,
-    /// The block's commitment, which contains the transactions root and the receipts root.
+    /// The block's encoded commitment: the record that holds the transactions root and the receipts root, and
+    /// whose hash is in the header.
     pub commitment: Bytes,
     /// How many transactions the block has.
     pub count: u32,

@@ -22,11 +22,12 @@ pub struct TemplateView {
     /// The hash of the parent block.
     #[serde(with = "text")]
     pub parent: BlockHash,
-    /// The target in compact form.
+    /// The proof-of-work target in Bitcoin's compact form.
     pub bits: u32,
     /// The proof-of-work target as a 256-bit number, in `0x`-prefixed hex.
     pub target: B256,
-    /// The canonical encoding of the block's commitment. Its last eight bytes are the extra nonce.
+    /// The encoded block fields whose hash goes into the header (the commitment). The last eight bytes are an
+    /// extra nonce that the miner may vary.
     pub commitment: Bytes,
     /// The 80-byte header, with both the nonce and the extra nonce set to 0.
     pub header: Bytes,

@@ -17,14 +17,16 @@ pub enum NoVote {
     Lied,
     /// The vote journal (`votes/`) is missing or damaged, or does not record the key that it belongs to.
     Missing,
-    /// The vote journal is outdated: a peer has shown a signature by this member that the data directory does
-    /// not account for.
+    /// The vote journal is outdated, as after restoring a backup: a peer has shown a message that this member
+    /// signed, but of which the member has no record.
     Outdated,
     /// The vote journal (`votes/`) was created for another validator key.
     OtherKey,
-    /// The vote journal (`votes/`) was created for another incarnation (rejoin counter) of the member.
+    /// The vote journal (`votes/`) records a different incarnation (count of rejoins) than the committee
+    /// lists for this member.
     OtherIncarnation,
-    /// The vote journal (`votes/`) is from a later epoch than the node's blocks have reached.
+    /// The vote journal (`votes/`) belongs to a later epoch than the node's newest block, so the node must
+    /// catch up before it votes.
     Behind,
     /// The vote journal (`votes/`) was used in a network with another genesis.
     OtherNetwork,

@@ -123,7 +123,8 @@ pub struct TestTimeView {
 }
 
 impl StatusView {
-    /// The key in `facts` that [`StatusView::serves_chain`] reads.
+    /// The key of the entry in the status's `facts` map that says whether the node can currently serve chain
+    /// data. See [`StatusView::serves_chain`].
     #[doc(hidden)]
     pub const SERVES_CHAIN: &str = "serves_chain";
 
@@ -149,8 +150,9 @@ impl StatusView {
         })
     }
 
-    /// Returns true if a proof-of-work node's settled blocks may be on a branch that only this node has. That is the
-    /// case while the node is isolated, and after a reconnection until it has caught up with at least one peer.
+    /// Returns true if a proof-of-work node may be on a fork that no other node has, so that even its deeply
+    /// confirmed blocks may be reverted. The risk exists while the node has no peers, and after it reconnects
+    /// until it has caught up with at least one peer.
     pub fn may_be_on_own_branch(&self) -> bool {
         let has_caught_up = self.facts.get("caught_up_with_peers").is_none_or(|count| count != "0");
         self.ordering == Ordering::Pow.name()
@@ -182,7 +184,8 @@ pub struct Concern {
 }
 
 impl Concern {
-    /// Creates a concern from its stable code, its severity, its description and its hint.
+    /// Creates a health warning from its machine-readable code, its description and advice for the operator.
+    /// `stops` is true if the problem prevents transactions from becoming final.
     pub fn new(code: &str, stops: bool, sentence: String, hint: impl Into<String>) -> Self {
         Self { code: code.to_owned(), stops, sentence, hint: hint.into() }
     }

@@ -63,8 +63,8 @@ pub struct ReachView {
     /// The addresses that the node announces: the address that its router has mapped, and those in
     /// `p2p.announce`.
     pub announce: Vec<String>,
-    /// The widest network scope from which a peer has connected since the node started, or `null` if no peer
-    /// has.
+    /// The most distant kind of address (loopback, private or public) from which a peer has connected since
+    /// the node started, or `null` if no peer has connected.
     pub reached_from: Option<ReachedFrom>,
     /// The number of peers in the address book that were reachable at the last attempt. `null` if peer
     /// exchange is off.
@@ -96,8 +96,8 @@ pub enum NatView {
     },
     /// The connection has no public IPv4 address, as behind carrier-grade NAT, so a mapping cannot help.
     NoPublicAddress {
-        /// The outermost known IP address. Some routers do not reveal their external address if it is
-        /// private.
+        /// The IP address closest to the internet that the node knows on its path through the routers. Some
+        /// routers do not reveal their external address if it is private.
         outer: Option<IpAddr>,
     },
     /// The router granted no port mapping.
@@ -105,7 +105,7 @@ pub enum NatView {
         /// The reason why each port mapping protocol failed.
         reason: String,
     },
-    /// A state that only a later release knows.
+    /// A NAT state that this release does not recognise, reported by a node with a later release.
     #[serde(other)]
     Unknown,
 }

@@ -15,7 +15,8 @@ pub struct RecentView {
     pub lost: Vec<LostBlock>,
 }
 
-/// The start of a view, ballot or Zab epoch, as observed by this node.
+/// A change of the consensus leader, as observed by this node: the start of a PBFT view, a Paxos ballot or a
+/// Zab epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaderChange {
     /// The time of the leader change, by the node's clock.
@@ -34,8 +35,7 @@ pub struct LeaderChange {
     pub before: Option<String>,
     /// The reason why the previous leader was replaced.
     pub reason: LeaderReason,
-    /// The number of views or ballots between the previous leader's and this one that never started at this
-    /// node.
+    /// The number of views or ballots that this node skipped between the previous leader and the new leader.
     pub skipped: u64,
 }
 

@@ -43,7 +43,7 @@ fn parse<T: FromStr<Err: Display>, E: Error>(text: &str) -> Result<T, E> {
 pub mod option {
     use super::*;
 
-    /// Writes `null` or the value's `Display`.
+    /// Serialises `None` as `null`, and `Some` as the value's `Display` string.
     pub fn serialize<T: Display, S: Serializer>(value: &Option<T>, serializer: S) -> Result<S::Ok, S::Error> {
         match value {
             Some(value) => serializer.collect_str(value),
@@ -51,7 +51,7 @@ pub mod option {
         }
     }
 
-    /// Reads what [`serialize`] writes.
+    /// Deserialises `null` as `None`, and parses a string with `FromStr`.
     pub fn deserialize<'de, T, D>(deserializer: D) -> Result<Option<T>, D::Error>
     where
         T: FromStr<Err: Display>,
@@ -65,12 +65,12 @@ pub mod option {
 pub mod list {
     use super::*;
 
-    /// Writes each value's `Display`.
+    /// Serialises the values as an array of their `Display` strings.
     pub fn serialize<T: Display, S: Serializer>(values: &[T], serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(values.iter().map(ToString::to_string))
     }
 
-    /// Reads what [`serialize`] writes.
+    /// Deserialises an array of strings, and parses each with `FromStr`.
     pub fn deserialize<'de, T, D>(deserializer: D) -> Result<Vec<T>, D::Error>
     where
         T: FromStr<Err: Display>,
@@ -108,7 +108,7 @@ pub mod checksummed {
             }
         }
 
-        /// Reads what [`serialize`] writes.
+        /// Deserialises `null` or an address. A mixed-case address must have a valid EIP-55 checksum.
         pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Address>, D::Error> {
             let text = Option::<Cow<'de, str>>::deserialize(deserializer)?;
             text.map(|text| parse_address(&text).map_err(D::Error::custom)).transpose()
@@ -124,7 +124,7 @@ pub mod checksummed {
             serializer.collect_seq(addresses.iter().map(format_address))
         }
 
-        /// Reads what [`serialize`] writes.
+        /// Deserialises an array of addresses. A mixed-case address must have a valid EIP-55 checksum.
         pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Address>, D::Error> {
             let texts = Vec::<Cow<'de, str>>::deserialize(deserializer)?;
             texts.iter().map(|text| parse_address(text).map_err(D::Error::custom)).collect()
@@ -168,7 +168,8 @@ pub mod exact {
     pub mod option {
         use super::*;
 
-        /// Writes `null`, a number, or a decimal string.
+        /// Serialises an optional integer as `null`, as a JSON number, or as a decimal string if it exceeds
+        /// 2^53 − 1.
         pub fn serialize<S: Serializer>(value: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
             match value {
                 Some(value) => super::serialize(value, serializer),
@@ -176,7 +177,7 @@ pub mod exact {
             }
         }
 
-        /// Reads what [`serialize`] writes.
+        /// Deserialises an optional integer from `null`, a JSON number or a decimal string.
         pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
             match Option::<Either<'de>>::deserialize(deserializer)? {
                 None => Ok(None),

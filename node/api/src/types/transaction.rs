@@ -154,7 +154,8 @@ pub enum TransactionStatus {
     Pending,
     /// The transaction is in a block of the best chain. The block is not necessarily final.
     Included,
-    /// This node has never seen the transaction, has dropped it, or has no index entries that old.
+    /// This node has never seen the transaction, has dropped it from the mempool, or no longer indexes the
+    /// block that contains it.
     Unknown,
 }
 

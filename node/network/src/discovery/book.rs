@@ -21,11 +21,13 @@ use synod_types::hash::sha256;
 use super::is_mutant;
 use crate::{PeerAddress, PeerName, Scope};
 
-/// The number of anchors: outbound peers that are remembered and dialled first after a restart.
+/// The number of outbound peers that are remembered and dialled first after a restart. These peers are called
+/// anchors.
 const ANCHORS: usize = 2;
-/// The maximum number of buckets. Each bucket holds the addresses advertised by peers of one address group.
+/// The maximum number of buckets in the address book. Each bucket holds the addresses that were advertised by
+/// peers in one IP range, such as an IPv4 /16.
 pub(super) const BUCKETS: usize = 64;
-/// The maximum number of addresses in one bucket, and in one peer exchange response.
+/// The maximum number of peer addresses in one bucket of the address book, and in one peer exchange response.
 pub(super) const BUCKET: usize = 32;
 /// When a bucket is full, addresses with this many failures in a row are evicted first.
 const FAILING: u32 = 3;
@@ -165,8 +167,10 @@ impl AddressBook {
         }
     }
 
-    /// Adds an address that the peer `teller` advertised. Returns false if the address is outside the scope
-    /// that the peer may share, or if the peer's bucket is full of reachable addresses.
+    /// Adds an address that the peer `teller` advertised to the address book.
+    ///
+    /// Returns false if `teller` may not advertise such an address, as when a public peer advertises a
+    /// private one. Also returns false if the bucket for `teller`'s IP range is full of reachable addresses.
     pub(super) fn add(&mut self, address: Address, teller: Address) -> bool {
         if !teller.scope().may_share(address.socket) {
             return false;
@@ -189,7 +193,8 @@ impl AddressBook {
         true
     }
 
-    /// Evicts a random bucket, preferring buckets that hold neither an anchor nor a reachable address.
+    /// Removes a random bucket of addresses from the address book. Prefers a bucket that holds neither a
+    /// reachable address nor an anchor (a peer to dial first after a restart).
     fn evict_bucket(&mut self) {
         let rank = self.shuffle::<Group>();
         let value = |entry: &Entry| (self.anchors.contains(&entry.address), entry.state);
@@ -207,8 +212,10 @@ impl AddressBook {
         }
     }
 
-    /// Records a failed dial or a closed connection. A failure while this node is offline says nothing about
-    /// the address, so it resets the [`EXPIRY`] timer.
+    /// Records that a dial to `address` failed, or that its connection closed.
+    ///
+    /// An address that keeps failing for [`EXPIRY`] is forgotten. If this node is offline, the failure says
+    /// nothing about the address, so that period starts again.
     pub(super) fn failed(&mut self, address: Address, now: Duration, is_online: bool) {
         let longest = if is_mutant("peers-long-backoff") { LONGEST_REFUSAL_BACKOFF } else { LONGEST_BACKOFF };
         let mut has_expired = false;
@@ -245,8 +252,11 @@ impl AddressBook {
         }
     }
 
-    /// Makes the first `regular` peers the anchors, which are dialled first after a restart. Earlier anchors
-    /// fill any remaining places, unless they are now in `provisional`.
+    /// Chooses the anchors: the outbound peers to dial first after a restart.
+    ///
+    /// The anchors are taken from the start of `regular`, the peers within the limits on connections per IP
+    /// range. If those are too few, earlier anchors are kept, unless they are in `provisional`, the peers
+    /// that exceed the limits.
     pub(super) fn set_anchors(&mut self, mut regular: Vec<Address>, provisional: &[Address]) {
         self.anchors.retain(|anchor| !regular.contains(anchor) && !provisional.contains(anchor));
         regular.append(&mut self.anchors);
@@ -258,8 +268,9 @@ impl AddressBook {
         self.anchors.contains(address)
     }
 
-    /// Returns a random sample of verified addresses that may be shared with a peer in `scope`, and whose
-    /// peers satisfy `is_wanted`.
+    /// Returns a random sample of the addresses that this node has reached, for sending to a peer. An address
+    /// is included only if its owner satisfies `is_wanted`, and if it may be shared with a recipient in
+    /// `scope` (loopback, private or public).
     pub(super) fn sample(&mut self, scope: Scope, is_wanted: impl Fn(&PeerName) -> bool) -> Vec<Address> {
         let mut all: Vec<_> = self.verified().into_iter().collect();
         all.retain(|address| scope.may_share(address.socket) && is_wanted(&address.name));
@@ -268,7 +279,7 @@ impl AddressBook {
         all
     }
 
-    /// Returns the address groups of the peers that advertised this address.
+    /// Returns the IP ranges, such as IPv4 /16s, of the peers that advertised `address`.
     pub(super) fn sources_of(&self, address: Address) -> impl Iterator<Item = Group> {
         let telling = self
             .buckets
@@ -277,7 +288,8 @@ impl AddressBook {
         telling.map(|(source, _)| *source)
     }
 
-    /// Returns the addresses whose back-off has ended. An address appears once for each bucket that holds it.
+    /// Returns the addresses that may be dialled now because their back-off has ended. An address that peers
+    /// in several IP ranges advertised appears once for each range.
     pub(super) fn candidates(&self, now: Duration) -> impl Iterator<Item = Candidate> {
         self.buckets.iter().flat_map(move |(source, bucket)| {
             bucket.iter().filter(move |entry| entry.retry_at <= now).map(|entry| Candidate {

@@ -42,13 +42,14 @@ const ANSWER_LIMIT: usize = 8 * 1024;
 /// The wire format of a peer exchange response. The request has no content.
 #[derive(Serialize, Deserialize)]
 struct Answer {
-    /// The addresses on which the sender listens. An unspecified IP address stands for the source address of
-    /// the sender's connection.
+    /// The addresses on which the responding peer listens. The receiver replaces an unspecified IP address,
+    /// such as `0.0.0.0`, with the IP address from which that peer is connected.
     own: Vec<String>,
     others: Vec<Address>,
 }
 
-/// Connects the [`Selector`] to the network.
+/// Runs peer discovery: passes network events to the peer [`Selector`], and performs the dials and requests
+/// that it decides on.
 struct Discovery {
     network: Network,
     selector: Selector,
@@ -200,9 +201,12 @@ impl Discovery {
         query.reply.send(codec::encode(&Answer { own, others: self.selector.addresses_for(scope) }).into());
     }
 
-    /// Returns this node's addresses that a peer cannot infer from its connection. The address mapped by the
-    /// router comes first, followed by the announced addresses. If none are announced, one public address of
-    /// each IP family is used, so that a peer connected over IPv4 also learns the IPv6 address.
+    /// Returns the additional addresses of this node to advertise to a peer, which the peer cannot infer from
+    /// its connection.
+    ///
+    /// The public address that the router forwards comes first, followed by those in `p2p.announce`. If that
+    /// setting is empty, one public address of each IP family is used instead, so that a peer connected over
+    /// IPv4 also learns the IPv6 address.
     fn advertised(&self, scope: Scope) -> Vec<Endpoint> {
         let mapped = *self.network.0.mapped_address.borrow();
         let mut addresses: Vec<_> = mapped.map(Endpoint::from).into_iter().collect();
@@ -253,8 +257,8 @@ async fn request_addresses(network: &Network, peer: Address) -> Result<Addresses
     Ok(Addresses { own: resolve(&own, peer.socket, &Lookup::system(), time_limit).await, others })
 }
 
-/// Resolves the addresses that the peer at `from` advertises for itself, dropping those outside the scope
-/// that it may share.
+/// Resolves the listen addresses that the peer connected from `from` advertises for itself. Drops addresses
+/// that the peer may not advertise, such as a private address from a public peer.
 async fn resolve(own: &[String], from: SocketAddr, lookup: &Lookup, time_limit: Duration) -> Vec<SocketAddr> {
     let complete = |endpoint: Endpoint| match endpoint.socket() {
         Some(socket) if socket.ip().is_unspecified() => SocketAddr::new(from.ip(), socket.port()).into(),

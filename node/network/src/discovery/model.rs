@@ -9,17 +9,20 @@ use super::book::{Address, AddressBook, BUCKET, BUCKETS, EXPIRY};
 use super::selector::{Action, Connection, Event, OUTBOUND, Selector, TICK};
 use crate::{PeerName, Scope};
 
-/// The number of the first address group that the attacker controls. Lower groups are honest.
+/// The index of the first IP range (/16) that the simulated attacker controls. The ranges with lower indexes
+/// hold honest peers.
 const HOSTILE: u32 = 20;
 
-/// A peer in one of 16,384 public address groups.
+/// Returns the address of test peer `number` in the public /16 range with index `group`, of which there are
+/// 16,384.
 fn peer(group: u32, number: u32) -> Address {
     let name = B256::left_padding_from(&[group.to_be_bytes(), number.to_be_bytes()].concat());
     let ip = (20 << 24) + (group << 16) + number % (1 << 16);
     Address { name: PeerName::from_bytes(name.0), socket: (ip.to_be_bytes(), 30300).into() }
 }
 
-/// Returns an address book in which four honest peers have each advertised a peer in every honest group.
+/// Returns an address book without attacker addresses. Four honest peers have each advertised one address in
+/// every honest IP range.
 fn honest_book() -> AddressBook {
     let mut book = AddressBook::default();
     for teller in 0..4 {
@@ -32,7 +35,8 @@ fn selector(book: AddressBook) -> Selector {
     Selector::new(PeerName::from_bytes([0xff; 32]), &[], book)
 }
 
-/// Runs the selector for 30 seconds from `start`. Every dial succeeds.
+/// Runs the peer selector for 30 simulated seconds from `start`, and records its connections in `outbound`.
+/// Every dial succeeds.
 fn fill(selector: &mut Selector, outbound: &mut Vec<Address>, start: Duration) {
     for tick in 0.. {
         if tick >= 60 && outbound.len() <= OUTBOUND {
@@ -52,8 +56,8 @@ fn fill(selector: &mut Selector, outbound: &mut Vec<Address>, start: Duration) {
     }
 }
 
-/// Returns the largest number of outbound slots that the attacker captures if its connections persist while
-/// honest connections keep closing.
+/// Simulates an eclipse attack, and returns the largest number of the node's outbound connections that lead
+/// to the attacker. The attacker's connections stay open, while honest connections keep closing.
 fn most_captured(book: &AddressBook) -> usize {
     let is_honest = |address: &mut Address| address.socket < peer(HOSTILE, 0).socket;
     let run = |seed: u64| {

@@ -27,23 +27,24 @@ pub(super) const TICK: Duration = Duration::from_millis(500);
 pub(super) const OUTBOUND: usize = 8;
 /// The maximum number of addresses that a peer may advertise for itself.
 pub(super) const OWN_ADDRESSES: usize = 4;
-/// The quota of outbound slots for addresses advertised by one address group. Slots beyond the quota are
-/// evicted first.
+/// The preferred maximum of outbound connections to addresses that were learnt from peers in one IP range.
+/// Connections beyond this quota are closed first.
 const OUTBOUND_PER_SOURCE: usize = OUTBOUND / 4;
-/// The number of oldest outbound connections within the diversity quotas that are never evicted for a new
-/// peer.
+/// How many of the oldest outbound connections are never closed to make room for a new peer. Only connections
+/// within the quotas per IP range get this protection.
 const PROTECTED_SLOTS: usize = OUTBOUND / 2;
 /// The maximum number of concurrent dials.
 const MAX_DIALS: usize = 24;
 /// The maximum number of concurrent feeler connections, which verify advertised addresses.
 const MAX_PROBES: usize = 16;
-/// The time after which a pending dial stops reserving an outbound slot, because it will probably time out.
+/// The time after which a pending dial no longer counts towards the target number of outbound peers, because
+/// it will probably time out.
 const SLOW_DIAL: Duration = Duration::from_secs(2);
 /// How long a connection beyond the outbound limit is kept, so that both sides can exchange addresses and
 /// chain tips.
 const VISIT: Duration = Duration::from_secs(5);
-/// How often a node with full outbound slots briefly connects to an arbitrary peer. It is also the back-off
-/// for an evicted peer.
+/// How often a node that already has enough outbound peers briefly connects to one more, to detect a network
+/// partition. It is also the time before an evicted peer may be dialled again.
 const VISIT_PAUSE: Duration = Duration::from_secs(30);
 /// The maximum interval between address requests to one peer. The interval starts at one second and doubles.
 const LONGEST_REQUEST_PAUSE: Duration = Duration::from_secs(15);
@@ -67,8 +68,8 @@ pub(super) struct Addresses {
 /// An input of the [`Selector`].
 #[derive(Debug)]
 pub(super) enum Event {
-    /// A periodic tick with the current connections. `reserved` lists the committee members and configured
-    /// peers, which the driver dials itself.
+    /// A periodic timer tick, with the node's current connections. `reserved` lists the committee members and
+    /// configured peers, which the node dials independently of peer discovery.
     Tick { connections: Vec<Connection>, reserved: BTreeSet<PeerName> },
     /// A peer has responded to [`Action::RequestAddresses`].
     Responded(Connection, Addresses),
@@ -78,7 +79,7 @@ pub(super) enum Event {
     RequestFailed(PeerName),
     /// An [`Action::Dial`] has failed, or its connection has ended.
     Closed(Address),
-    /// An [`Action::Probe`] has ended.
+    /// The connection attempt that [`Action::Probe`] started to verify an address has ended.
     Probed { address: Address, is_reached: bool },
 }
 
@@ -125,7 +126,7 @@ struct Peer {
     neighbours: Option<Vec<PeerName>>,
 }
 
-/// A dial or an outbound connection to a learnt address.
+/// A pending or established outbound connection to an address learnt through peer exchange.
 #[derive(Clone, Copy)]
 struct Slot {
     address: Address,
@@ -134,8 +135,8 @@ struct Slot {
     is_provisional: bool,
 }
 
-/// Tracks the diversity quotas: the address groups that have an outbound slot, and the number of slots per
-/// advertising source.
+/// Counters that spread the outbound connections over many IP ranges. They record which ranges already have a
+/// connection, and how many of the connected addresses were learnt from each range.
 #[derive(Default)]
 struct Quotas {
     groups: BTreeSet<Group>,
@@ -291,7 +292,8 @@ impl Selector {
         self.book.failed(address, now, is_online);
     }
 
-    /// Returns the outbound connections that the driver has opened to committee members and configured peers.
+    /// Returns the outbound connections to committee members and configured peers, which are opened
+    /// independently of peer discovery.
     fn reserved_outbound(&self) -> impl Iterator<Item = Address> {
         let connections = self.reserved.iter().filter_map(|name| Some(self.peers.get(name)?.connection));
         let outbound =
@@ -299,14 +301,16 @@ impl Selector {
         outbound.filter(|address| self.slots.iter().all(|slot| slot.address != *address))
     }
 
-    /// Returns the number of outbound slots that reserved peers leave for discovered addresses. At least one
-    /// remains, so that a partitioned network can merge.
+    /// Returns how many outbound connections peer discovery may keep: the target number minus those to
+    /// committee members and configured peers. The result is at least 1, so that a partitioned network can
+    /// merge.
     fn capacity(&self) -> usize {
         OUTBOUND.saturating_sub(self.reserved_outbound().count()).max(1)
     }
 
-    /// Marks each outbound slot that exceeds the diversity quotas as provisional, giving priority to older
-    /// slots. Returns the quotas that the remaining slots use.
+    /// Checks the outbound connections, oldest first, against the quotas per IP range. A connection that
+    /// exceeds a quota is marked as provisional, so it is closed first. Returns the quota usage of the other
+    /// connections.
     fn classify_slots(&mut self) -> Quotas {
         let mut quotas = Quotas::default();
         quotas.groups.extend(self.reserved_outbound().map(|address| address.group()));
@@ -341,8 +345,8 @@ impl Selector {
         self.peers.values().filter_map(|peer| peer.neighbours.as_ref()).flatten().copied().collect()
     }
 
-    /// Dials one address for each free outbound slot. If no slot is free, dials at most one address for a
-    /// temporary extra connection.
+    /// Dials as many addresses as are needed to reach the target number of outbound peers. If the target is
+    /// already met, dials at most one address for a temporary extra connection.
     fn dial(&mut self, mut quotas: Quotas, now: Duration, actions: &mut Vec<Action>) {
         let Some(mut free) = self.capacity().checked_sub(self.slots.len()) else { return };
         for dial in self.dials.iter().filter(|dial| now < dial.since + SLOW_DIAL) {
@@ -383,8 +387,9 @@ impl Selector {
         !is_left_to_driver && !self.dials.iter().chain(&self.slots).any(blocks)
     }
 
-    /// Keeps only the candidates that could replace a connection that exceeds the diversity quotas, or that
-    /// may be in another network partition.
+    /// Filters the dial candidates of a node that already has enough outbound peers. A candidate is kept if
+    /// it may be in another network partition, or if it could replace a connection that exceeds the quotas
+    /// per IP range.
     fn keep_worth_visiting(&mut self, candidates: &mut Vec<Candidate>, quotas: &Quotas, now: Duration) {
         if is_mutant("peers-no-visits") {
             return candidates.clear();
@@ -402,8 +407,11 @@ impl Selector {
         });
     }
 
-    /// Picks the next address to dial. Anchors come first, then addresses within the diversity quotas, then
-    /// all others. Ties go to a random source, and then to the address that has waited longest.
+    /// Picks the next address to dial. Peers remembered from before a restart (anchors) come first, then
+    /// addresses within the quotas per IP range, then all others.
+    ///
+    /// To break a tie, one of the IP ranges that advertised the addresses is chosen at random, and its
+    /// longest-waiting address wins.
     fn best_of(&mut self, candidates: &[Candidate], quotas: &Quotas) -> Option<Candidate> {
         let source_rank = self.book.shuffle::<Group>();
         let address_rank = self.book.shuffle::<Address>();
@@ -426,9 +434,11 @@ impl Selector {
         candidates.iter().copied().filter(|candidate| !is_strict || is_regular(candidate)).max_by_key(rank)
     }
 
-    /// Closes the least valuable outbound connection once an extra connection has lasted for `VISIT`. It
-    /// prefers a connection that exceeds the diversity quotas, then a peer that stays indirectly connected,
-    /// then the newest connection.
+    /// Closes one outbound connection once the node has had more than its target number for the duration
+    /// `VISIT`.
+    ///
+    /// The first choice is a connection that exceeds the quotas per IP range. The next is a peer that stays
+    /// reachable through another peer, and the last is the newest connection.
     fn evict_surplus(&mut self, now: Duration, actions: &mut Vec<Action>) {
         let capacity = self.capacity();
         if self.slots.get(capacity).is_none_or(|visit| now < visit.since + VISIT) {
@@ -456,7 +466,8 @@ impl Quotas {
         supplied < OUTBOUND_PER_SOURCE && !self.groups.contains(&address.group())
     }
 
-    /// Counts an outbound slot against the quotas. Returns false and counts nothing if a quota is exhausted.
+    /// Counts an outbound connection against the quotas of its own IP range and of `source`, the range that
+    /// advertised it. Returns false and counts nothing if either quota is exhausted.
     fn take(&mut self, address: Address, source: Group) -> bool {
         if !self.allow(address, source) {
             return false;

@@ -50,8 +50,8 @@ pub(super) enum Transactions {
 }
 
 impl BlockAnswer {
-    /// Converts a block, with either its full transactions or their hashes. `hash` is `None` for the pending
-    /// block.
+    /// Converts a block to the Ethereum RPC format, with either its full transactions or their hashes. `hash`
+    /// is `None` for the pending block.
     pub(super) fn new(block: &Block, hash: Option<BlockHash>, full: bool, style: Style) -> Self {
         let transactions = if full {
             Transactions::Whole(
@@ -69,8 +69,9 @@ impl BlockAnswer {
         }
     }
 
-    /// Converts a block from `eth_simulateV1`. Its roots are not computed, so they are zero, except for the
-    /// transactions and receipts roots of an empty block.
+    /// Converts a block that `eth_simulateV1` produced to the Ethereum RPC format. The simulation computes no
+    /// Merkle roots, so they are zero. An empty block gets Ethereum's empty-trie root for its transactions
+    /// and receipts.
     pub(super) fn simulated(simulated: &SimulatedBlock, transactions: Transactions) -> Self {
         let SimulatedBlock { block, hash, parent, calls } = simulated;
         let root = if calls.is_empty() { EMPTY_ROOT } else { B256::ZERO };
@@ -98,7 +99,8 @@ impl BlockAnswer {
         }
     }
 
-    /// Converts a block without its transactions, as sent to `newHeads` subscribers.
+    /// Converts a block to the Ethereum RPC format without its transactions, as sent to `newHeads`
+    /// subscribers.
     pub(super) fn head(block: &Block) -> Self {
         let bound = &block.commitment;
         let root = |root| if block.transactions.is_empty() { EMPTY_ROOT } else { root };

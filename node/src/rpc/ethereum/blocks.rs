@@ -78,8 +78,9 @@ fn of_hash(hash: B256) -> Reference {
     Reference::Block(BlockReference::Hash(BlockHash(hash)))
 }
 
-/// Responds with the result of applying `tell` to a block, or with `null` if the block does not exist. The
-/// pending block is executed on demand, and has no hash.
+/// Looks up the block `at`, and responds with the value that the callback `tell` derives from it, or with
+/// `null` if the block does not exist. The pending block is built on demand, and is passed to `tell` without
+/// a hash.
 async fn about<B: Backend, T: Serialize>(
     call: Call<'_, B>,
     at: Reference,

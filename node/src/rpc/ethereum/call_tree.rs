@@ -11,8 +11,8 @@ use synod_vm::{Execution, Status};
 use super::calls::error_of;
 use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
 
-/// The maximum number of calls in a trace. Together with `BYTES`, the limit on their data, it keeps the JSON
-/// within one response.
+/// The maximum number of calls in a call trace. This limit and `BYTES`, the limit on the calls' input and
+/// output data, keep the trace within the maximum RPC response size.
 pub(super) const CALLS: usize = 10_000;
 pub(super) const BYTES: usize = 4 * 1024 * 1024;
 
@@ -287,7 +287,8 @@ mod tests {
         assert_eq!(tree(&wide, &[], CallTreeOptions::default()).unwrap_err().code, ErrorCode::LimitExceeded);
     }
 
-    /// An oversized trace must fail, because omitting an output would give a wrong result.
+    /// A trace with too much call data must fail with an error, because silently omitting a call's output
+    /// would give a wrong trace.
     #[test]
     fn too_much_data_is_refused() {
         // Five calls, each of which returns a megabyte.

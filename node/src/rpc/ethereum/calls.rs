@@ -14,8 +14,9 @@ use crate::rpc::backend::{Backend, Traced, Trial};
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{AccessView, BlockReference, ErrorCode, Refusal};
 
-/// The maximum number of times that `eth_createAccessList` runs a call. An access list changes the remaining
-/// gas, and may thereby change what the call accesses.
+/// The maximum number of times that `eth_createAccessList` executes a call while waiting for the list to
+/// stabilise. Several executions can be needed, because applying a list changes the gas costs, which may
+/// change what the call accesses.
 const MOST_RUNS: usize = 4;
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {

@@ -18,8 +18,10 @@ struct Creation {
     creator: Address,
 }
 
-/// Reports Otterscan API level 0. Ape accepts any level, while Otterscan itself requires a higher level and
-/// therefore reports immediately that it cannot use this node.
+/// Handles `ots_getApiLevel` of the Otterscan explorer's API, and returns level 0.
+///
+/// The Ape framework accepts any level. Otterscan itself needs methods that this node lacks, and the low
+/// level makes it report that immediately.
 pub(super) async fn api_level<B: Backend>(call: Call<'_, B>) -> Answer {
     call.context().map(|_| json(&0))
 }
@@ -61,7 +63,8 @@ fn find<B: Backend>(backend: &B, contract: Address) -> Result<Option<Creation>, 
 struct Creator {
     contract: Address,
     found: Option<Address>,
-    /// The value of `found` at the start of each active call, which is restored if that call reverts.
+    /// For each call on the call stack, the creator that had been found when the call started. That value is
+    /// restored if the call reverts.
     before_calls: Vec<Option<Address>>,
 }
 

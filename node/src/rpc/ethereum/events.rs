@@ -30,8 +30,10 @@ struct Kept {
 }
 
 impl RecentEvents {
-    /// Returns the matching logs to send when a block joins or leaves the chain, omitting the first `skipped`
-    /// logs. `step` must come from a query with the same filter.
+    /// Returns the event logs to send to a subscriber when a block joins or leaves the chain. Only logs that
+    /// match `filter` are included, and the first `skipped` of them are left out.
+    ///
+    /// `step` is the chain event for the block. It must have been queried with the same filter.
     pub(super) fn told<B: Backend>(
         &self,
         backend: &B,

@@ -25,7 +25,7 @@ use crate::rpc::server::random_id;
 use crate::rpc::types::{Cursor, ErrorCode, Event, EventKind, Refusal};
 use crate::serving::client::Client;
 
-/// How long a filter is kept without a request.
+/// The time after which a filter that its client has not polled is removed.
 pub(super) const KEPT: Duration = Duration::from_secs(300);
 /// The number of blocks that a filter reads from the backend per query.
 const STEPS: usize = 64;
@@ -36,8 +36,8 @@ const HASH_JSON_BYTES: usize = 70;
 #[derive(Debug)]
 pub(super) struct Filters {
     table: Mutex<BTreeMap<String, Filter>>,
-    /// The maximum number of filters; `most_bytes` limits the size of their criteria. A remote client may use
-    /// a quarter of each limit.
+    /// The maximum number of installed filters. One remote client may use a quarter of this limit, and a
+    /// quarter of `most_bytes`, which limits the total size of the filters' addresses and topics.
     most: usize,
     most_bytes: usize,
 }
@@ -142,8 +142,9 @@ pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 impl Followers {
-    /// Collects a filter's changes from `from` up to the chain tip, and advances the filter. If they do not
-    /// fit in `answer_bytes`, the next poll continues where this one stopped, even within a block.
+    /// Collects the new block hashes or logs for a polling filter, from position `from` up to the chain tip,
+    /// and advances the filter. If the results exceed `answer_bytes`, the next poll continues where this one
+    /// stopped, even within a block.
     fn news<B: Backend>(
         &self,
         backend: &B,

@@ -18,7 +18,8 @@ use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{BlockReference, ErrorCode, LogsRequest, Refusal};
 
-/// The maximum number of logs in a response. `MOST_BYTES` roughly limits their size, which doubles in hex.
+/// The maximum number of logs in one `eth_getLogs` response. `MOST_BYTES` roughly limits their total size
+/// before hex encoding doubles it.
 pub(super) const MOST: usize = 10_000;
 pub(super) const MOST_BYTES: usize = 6 * 1024 * 1024;
 /// The time limit of one log query.

@@ -57,7 +57,8 @@ use filters::Filters;
 pub(super) use signing::TestAccounts;
 pub(super) use simulators::no_method;
 
-/// The state that subscriptions and filters share.
+/// The state behind Ethereum subscriptions and polling filters: a cache of recent event logs, and the
+/// installed filters.
 #[derive(Debug)]
 pub(super) struct Followers {
     events: RecentEvents,
@@ -161,7 +162,8 @@ fn as_tools_know_it(refusal: Refusal) -> Refusal {
     beginning_with(words, refusal)
 }
 
-/// Prefixes an error from a state query with geth's wording, including that for an unknown or pruned block.
+/// Prefixes the error of a state query with the text that geth uses for the same problem, so that Ethereum
+/// tools recognise it. For example, an unknown block gives "header not found".
 fn at_block(refusal: Refusal) -> Refusal {
     match refusal.code {
         ErrorCode::NotFound => beginning_with("header not found", refusal),
@@ -170,8 +172,10 @@ fn at_block(refusal: Refusal) -> Refusal {
     }
 }
 
-/// Converts a method's error into a JSON-RPC error. Ethereum methods report a pruned block, but not pruned
-/// state, with geth's code 4444, which tells tools to try another node.
+/// Converts an RPC method's error into a JSON-RPC error.
+///
+/// If an Ethereum method fails because a block was pruned, the error gets geth's code 4444, which tells tools
+/// to try another node. An error about pruned state keeps its usual code.
 pub(super) fn numbered(method: &Method, refusal: Refusal) -> ErrorObjectOwned {
     let is_block = refusal.code == ErrorCode::Pruned
         && refusal.details.as_ref().is_some_and(|details| details.get("first_height").is_some());

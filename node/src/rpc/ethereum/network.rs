@@ -49,8 +49,8 @@ pub(super) async fn client_version<B: Backend>(call: Call<'_, B>) -> Answer {
     Ok(json(&client_name(&call.context()?.backend.status())))
 }
 
-/// Returns the client's name and version. Tools adapt their behaviour to this name, so it never imitates
-/// another client.
+/// Returns this node's software name and version for `web3_clientVersion`. Tools adapt their behaviour to the
+/// name, so Synod never poses as another Ethereum client.
 pub(super) fn client_name(status: &StatusView) -> String {
     format!("synod/{}", status.full_version())
 }

@@ -13,8 +13,8 @@ use crate::rpc::backend::{Backend, Pending};
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// The maximum number of transactions in a response. `MOST_BYTES` limits their total size, which doubles in
-/// hex.
+/// The maximum number of transactions in a `txpool_*` response. `MOST_BYTES` limits their total size before
+/// hex encoding doubles it.
 pub(super) const MOST: usize = 4_000;
 pub(super) const MOST_BYTES: usize = 4 * 1024 * 1024;
 

@@ -34,9 +34,10 @@ struct AccountObject {
     storage: BTreeMap<B256, B256>,
 }
 
-/// The result of diff mode. `pre` has the earlier state of the changed accounts that already existed, and
-/// `post` has the changed fields of the accounts that still exist. Both list only changed, non-zero storage
-/// slots.
+/// The result of geth's `prestateTracer` in diff mode, for the accounts that a transaction changed.
+///
+/// `pre` has their state before the transaction, and omits new accounts. `post` has their changed fields, and
+/// omits deleted accounts. Both list only storage slots that changed and are not zero.
 #[derive(Debug, Default, Serialize)]
 struct Difference {
     pre: BTreeMap<Address, AccountObject>,

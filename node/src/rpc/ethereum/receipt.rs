@@ -75,11 +75,12 @@ impl From<&FoundLog> for LogAnswer {
     }
 }
 
-/// A receipt's logs. Each log is expanded to its RPC form only during serialisation, because there may be too
-/// many for one response.
+/// A receipt's event logs. Each log is expanded to its larger RPC form only during serialisation, so that a
+/// receipt that exceeds the response limit fails before all its logs are expanded.
 #[derive(Debug, PartialEq, Eq)]
 struct Logs {
-    /// A template that holds the block fields, the transaction fields and the index of the first log.
+    /// A template from which each of the receipt's logs is built. It holds the block and transaction fields
+    /// that all the logs share, and the index of the first log.
     first: LogAnswer,
     logs: Vec<Log>,
 }
@@ -128,8 +129,8 @@ impl ReceiptAnswer {
     }
 }
 
-/// Converts all receipts of a block, in order. `hash` is `None` for the pending block, whose receipts get a
-/// zero block hash.
+/// Converts all receipts of a block to the Ethereum RPC format, in order. `hash` is the block's hash, or
+/// `None` for the pending block, whose receipts get a zero block hash.
 pub(super) fn of_block(
     block: &Block,
     hash: Option<BlockHash>,
@@ -139,7 +140,7 @@ pub(super) fn of_block(
     places(receipts).filter_map(|place| answer(block, hash.unwrap_or_default(), place, style)).collect()
 }
 
-/// Converts the receipt of the transaction at `index` in a block.
+/// Returns the receipt of a block's transaction at `index`, in the Ethereum RPC format.
 pub(super) fn of_transaction(
     block: &Block,
     receipts: Vec<Receipt>,

@@ -109,8 +109,10 @@ impl Unsigned {
         theirs.filter(|theirs| *theirs > 0).map_or(Ok(()), |theirs| same_chain(theirs, ours))
     }
 
-    /// Rejects a transaction whose `data` and `input` conflict, or that has neither a recipient nor data and
-    /// would lose its value. The messages begin with geth's wording.
+    /// Rejects a transaction request whose `data` and `input` fields conflict. Also rejects one with neither
+    /// a recipient nor data, because it would send its value to a new contract without code.
+    ///
+    /// The error messages begin with geth's wording.
     fn check_data(&self) -> Result<(), Refusal> {
         let sentence = match [&self.input, &self.data]
             .map(|bytes| bytes.as_ref().filter(|bytes| !bytes.is_empty()))
@@ -226,8 +228,8 @@ fn same_chain(theirs: u64, ours: u64) -> Result<(), Refusal> {
     }
 }
 
-/// Parses an optional hex quantity. Such fields are parsed on demand, so that a simulated call can ignore
-/// invalid values.
+/// Parses an optional request field, such as `chainId`, as a hex number. The field is parsed only when
+/// needed, so that `eth_call` can tolerate an invalid value that `eth_sendTransaction` rejects.
 fn number_in(member: Option<&Value>, name: &str) -> Result<Option<u64>, Refusal> {
     let number = member.map(|value| U64::deserialize(value).map(|number| number.to())).transpose();
     number.map_err(|_| Refusal::new(ErrorCode::Malformed, format!("{name} must be a number in hex")))

@@ -23,7 +23,8 @@ use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, Context, Steps, json};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
-/// How long `eth_sendTransaction` waits for inclusion in a network with a committee.
+/// How long `eth_sendTransaction` waits for the transaction to reach a block before it returns the hash
+/// anyway. Under proof of work, it does not wait.
 pub(super) const WAIT: Duration = Duration::from_secs(4);
 
 /// The first ten keys derived from the recovery phrase "test test test test test test test test test test

@@ -9,9 +9,10 @@ use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// Returns the error for an unknown method. It uses geth's wording, which tools recognise, and puts any
-/// advice in the message because most tools show nothing else. Text that does not look like a method name is
-/// not echoed (rule RPC-6).
+/// Returns the error for an unknown RPC method, in geth's wording so that Ethereum tools recognise it.
+///
+/// Any advice goes into the error message, because most tools display no other field. The requested name is
+/// echoed only if it looks like a method name, since other text might be a secret (rule RPC-6).
 pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
     let is_plain = method.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.".contains(&byte));
     let name = if is_plain && method.len() <= 48 { method } else { "of this name" };

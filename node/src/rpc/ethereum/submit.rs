@@ -86,8 +86,10 @@ pub(super) async fn submit<B: Backend>(
     Ok(submitted.id)
 }
 
-/// Waits until the transaction is in a block that `eth_blockNumber` has reached, and returns its receipt.
-/// Returns `None` on timeout or shutdown. A failed lookup is retried at the next block.
+/// Waits until the transaction is in a block, and returns its receipt, or `None` on timeout or shutdown.
+///
+/// The receipt is returned only once `eth_blockNumber` reports at least the block's height. A failed lookup
+/// is retried at the next block.
 pub(super) async fn receipt_within<B: Backend>(
     steps: &Steps<'_, B>,
     id: TransactionId,

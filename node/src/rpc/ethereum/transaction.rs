@@ -14,7 +14,8 @@ use synod_types::{Block, BlockHash, Height, Transaction, TransactionId};
 
 use crate::rpc::backend::Backend;
 
-/// The type of native transactions. Ethereum does not use this number.
+/// The EIP-2718 type number of Synod's native (ed25519-signed) transactions. Ethereum does not use this
+/// number.
 const NATIVE_TYPE: u8 = 0x53;
 
 /// A transaction's position in its block, and the gas price that it paid.
@@ -52,8 +53,8 @@ impl Style {
     }
 }
 
-/// Returns a transaction's raw bytes. A native transaction is returned in its own encoding, prefixed with its
-/// type byte (EIP-2718).
+/// Returns a transaction's raw bytes for the Ethereum RPC. A native (ed25519-signed) transaction is returned
+/// in Synod's own encoding, prefixed with its EIP-2718 type byte.
 pub(super) fn raw(transaction: &Transaction) -> Bytes {
     match transaction {
         Transaction::Ethereum(signed) => signed.raw().clone(),
@@ -104,8 +105,8 @@ pub(super) struct AccessAnswer {
 }
 
 impl TransactionAnswer {
-    /// Converts the transaction at `index` in a block. `hash` is the block's hash, or `None` for the pending
-    /// block.
+    /// Returns a block's transaction at `index`, in the Ethereum RPC format. `hash` is the block's hash, or
+    /// `None` for the pending block.
     pub(super) fn in_block(block: &Block, hash: Option<BlockHash>, index: u32, style: Style) -> Option<Self> {
         let transaction = block.transactions.get(index as usize)?;
         let price = synod_vm::gas::price_of(&transaction.body(), block.commitment.base_fee);

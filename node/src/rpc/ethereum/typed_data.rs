@@ -15,8 +15,8 @@ use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The maximum size of the typed data's JSON, in bytes.
 pub(super) const MOST_BYTES: usize = 128 * 1024;
-/// The maximum number of type definitions. The work grows quadratically, because each type's hash may include
-/// all other types.
+/// The maximum number of struct types in EIP-712 typed data. Hashing takes time quadratic in this number,
+/// because each type's hash may include all other types.
 pub(super) const MOST_TYPES: usize = 256;
 const DOMAIN: &str = "EIP712Domain";
 /// The standard fields of `EIP712Domain`, used if the request does not define that type.

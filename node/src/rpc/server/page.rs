@@ -46,12 +46,12 @@ const READING: [&str; 22] = [
 /// The additional RPC method that the explorer may call if it is allowed to send transactions.
 const SUBMIT: &str = "synod_submit";
 
-/// A client connection on the web port.
+/// A client's connection to the web server that hosts the block explorer.
 #[derive(Debug)]
 pub(crate) struct Visitor {
-    /// The visitor's address.
+    /// The client's IP address.
     pub(crate) address: IpAddr,
-    /// The connection's slot in the web port's connection limit.
+    /// The guard that counts this connection against the web server's connection limit.
     pub(crate) slot: Arc<Slot>,
     /// Counts the response bytes that the client has not read yet.
     pub(crate) outbox: Arc<Outbox>,

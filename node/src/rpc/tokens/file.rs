@@ -113,7 +113,8 @@ impl TokensFile {
 /// The hint that explains how to create the first access token.
 pub(super) const MAKE_ONE: &str = "`synod node token NAME --config FILE` makes one";
 
-/// Returns true if `text` is a valid caller name. An access token is too long to be mistaken for a name.
+/// Returns true if `text` is a valid name for the holder of an access token. Names have at most 32
+/// characters, so a token that is pasted in place of a name is rejected.
 pub fn is_name(text: &str) -> bool {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     (1..=32).contains(&text.len()) && text.bytes().all(fits)

@@ -35,8 +35,8 @@ pub(super) struct Host {
     pub(super) uplink: Uplink,
     /// True if the host is suspended. It then does not run, and its clock is stopped.
     pub(super) is_asleep: bool,
-    /// True for an attacker, which dials only its configured peer, advertises only other attackers, and is on
-    /// both sides of a partition.
+    /// True if the simulated host is an attacker. An attacker dials only its configured peer, advertises only
+    /// other attackers, and stays reachable from both sides of a network partition.
     pub(super) is_attacker: bool,
     pub(super) selector: Selector,
     clock: Duration,
@@ -64,7 +64,8 @@ pub(super) struct World {
 }
 
 impl Uplink {
-    /// An IPv4 uplink with an open port.
+    /// Creates a simulated IPv4 internet connection that accepts inbound peers. `group` selects its /16
+    /// address range.
     pub(super) fn open(group: u8) -> Self {
         Self {
             group,
@@ -134,8 +135,9 @@ impl World {
         }
     }
 
-    /// Runs for a minute, and then checks that any two hosts that could connect through an already known
-    /// address are in the same connected component.
+    /// Runs the simulation for a minute, and checks that the network has reconnected. If a host knew a
+    /// working address of another host at the start, the two must end up connected, directly or through other
+    /// hosts.
     pub(super) fn reconnects(&mut self) -> Result<(), String> {
         let mut possible = Vec::new();
         for (index, host) in self.hosts.iter().enumerate().filter(|(_, host)| !host.is_attacker) {
@@ -168,7 +170,7 @@ impl World {
         labels
     }
 
-    /// Returns the addresses of the attackers that hold outbound slots of the host `index`.
+    /// Returns the addresses of the attackers to which the host `index` has outbound connections.
     pub(super) fn captured_slots(&self, index: usize) -> Vec<Address> {
         let captured =
             self.links.iter().filter(|((from, to), _)| *from == index && self.hosts[*to].is_attacker);
@@ -278,7 +280,8 @@ impl World {
         }
     }
 
-    /// Returns the event that the action leads to, and its delay.
+    /// Simulates an action of the peer selector on host `index`. Returns the resulting event, if any, and the
+    /// delay after which the selector receives it.
     fn carry_out(&mut self, index: usize, action: Action) -> Option<(Duration, Event)> {
         match action {
             Action::Dial(address) if self.connect(index, address, true) => None,

@@ -10,7 +10,8 @@ use super::flat_trace::FlatTrace;
 use crate::rpc::ethereum::reference::Reference;
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// A search for traces. As in anvil, an unknown field is an error: a misspelt address list would match everything.
+/// The parameter of `trace_filter`. As in anvil, an unknown field is an error, because ignoring a misspelt
+/// `fromAddress` or `toAddress` would match every trace.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct TraceFilter {
@@ -23,7 +24,7 @@ pub(super) struct TraceFilter {
     count: Option<U64>,
 }
 
-/// How the two address lists combine when both are given.
+/// Whether a trace must match either or both of `fromAddress` and `toAddress`, when a filter has both lists.
 #[derive(Clone, Copy, Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Mode {
@@ -33,7 +34,7 @@ enum Mode {
 }
 
 impl TraceFilter {
-    /// Rejects a filter that lists more than `max_addresses`.
+    /// Fails if `fromAddress` and `toAddress` together list more than `max_addresses` addresses.
     pub(super) fn check_size(&self, max_addresses: usize) -> Result<(), Refusal> {
         let addresses: usize = self.from_address.iter().chain(&self.to_address).map(BTreeSet::len).sum();
         if addresses > max_addresses {
@@ -45,14 +46,16 @@ impl TraceFilter {
         Ok(())
     }
 
-    /// Returns the positions of the requested traces among all that match.
+    /// Returns the range of indexes, among all matching traces, that the filter's pagination fields `after`
+    /// and `count` select.
     pub(super) fn page(&self) -> Range<u64> {
         let start = self.after.unwrap_or_default();
         let end = start.saturating_add(self.count.unwrap_or(U64::MAX));
         start.to()..end.to()
     }
 
-    /// Returns whether the address lists select `trace`.
+    /// Returns true if the sender and recipient of `trace` satisfy the filter's `fromAddress` and `toAddress`
+    /// lists.
     pub(super) fn matches(&self, trace: &FlatTrace<'_>) -> bool {
         let from = is_listed(self.from_address.as_ref(), Some(trace.sender()));
         let to = is_listed(self.to_address.as_ref(), trace.recipient());
@@ -67,7 +70,8 @@ impl TraceFilter {
     }
 }
 
-/// Returns `None` for a missing or empty list, which sets no condition.
+/// Returns whether `address` is in the filter's address list. Returns `None` if the list is missing or empty,
+/// because it then sets no condition.
 fn is_listed(list: Option<&BTreeSet<Address>>, address: Option<Address>) -> Option<bool> {
     let list = list.filter(|list| !list.is_empty())?;
     Some(address.is_some_and(|address| list.contains(&address)))

@@ -11,7 +11,7 @@ use synod_vm::{Halt, Status};
 
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// One call, creation or self-destruct.
+/// One entry of a Parity-style trace list: a call, a contract creation or a self-destruct.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct FlatTrace<'a> {
@@ -19,7 +19,8 @@ pub(super) struct FlatTrace<'a> {
     action: Action<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<&'static str>,
-    /// `None` after an exceptional halt, and for a self-destruct. A revert has both an error and a result.
+    /// The call's output and gas usage. It is `None` after an exceptional halt, such as running out of gas,
+    /// and for a self-destruct. A reverted call has both this result and an `error`.
     result: Option<Output<'a>>,
     subtraces: usize,
     trace_address: &'a [usize],
@@ -58,20 +59,23 @@ enum Output<'a> {
     Create { address: Address, code: &'a Bytes, gas_used: U64 },
 }
 
-/// Which calls from contracts to precompiles get a trace. In anvil, this differs between the methods.
+/// Selects which calls to precompiled contracts appear in a trace. The choice depends on the `trace_*`
+/// method, to match the output of the Ethereum test node anvil.
 #[derive(Clone, Copy)]
 pub(super) enum Precompiles {
-    /// Every call gets a trace.
+    /// Every call to a precompiled contract appears in the trace.
     All,
-    /// A call to a precompile of this fork gets a trace only if it has a value.
+    /// A call to a precompiled contract appears in the trace only if it transfers value. The given EVM fork
+    /// determines which addresses are precompiles.
     OnlyWithValue(ForkName),
 }
 
-/// Passes each trace of a transaction to `visit`, and stops at the first error. The traces are not collected, because
-/// each of their addresses can have a thousand entries.
+/// Passes each trace entry of a transaction to `visit`, and stops at the first error. Collecting the entries
+/// would take too much memory, because each `traceAddress` (the path in the call tree) can have a thousand
+/// elements.
 ///
 /// # Errors
-/// The tracer omitted calls or data, or `visit` failed.
+/// Fails if the tracer omitted calls or data, or if `visit` fails.
 pub(super) fn for_each(
     calls: &CallTracer,
     precompiles: Precompiles,
@@ -127,7 +131,8 @@ impl Precompiles {
 }
 
 impl<'a> FlatTrace<'a> {
-    /// Returns the caller, the creator, or the contract that destroyed itself.
+    /// Returns the account that initiated the traced action: the caller, the contract's creator, or the
+    /// contract that self-destructed.
     pub(super) fn sender(&self) -> Address {
         match self.action {
             Action::Call { from, .. } | Action::Create { from, .. } => from,
@@ -135,7 +140,8 @@ impl<'a> FlatTrace<'a> {
         }
     }
 
-    /// Returns the callee, the new contract, or the beneficiary of a self-destruct.
+    /// Returns the target of the traced action: the called account, the new contract, or the beneficiary of a
+    /// self-destruct.
     pub(super) fn recipient(&self) -> Option<Address> {
         match (&self.action, &self.result) {
             (Action::Call { to, .. }, _) => Some(*to),

@@ -7,7 +7,7 @@ use crate::rpc::context::json_within;
 use crate::rpc::ethereum::debug::BLOCK_BYTES;
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// Serialised items of at most [`BLOCK_BYTES`] in total.
+/// A JSON array of already serialised items, whose total size is limited to [`BLOCK_BYTES`].
 #[derive(Default, Serialize)]
 #[serde(transparent)]
 pub(super) struct JsonList {

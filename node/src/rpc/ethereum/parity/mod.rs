@@ -29,10 +29,12 @@ use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// The maximum number of blocks in the range of `trace_filter`.
 pub(super) const FILTER_BLOCKS: u64 = 1_000;
-/// `trace_filter` starts no further block after this time.
+/// The time limit of a `trace_filter` request. It is checked before each block, and the request fails if it
+/// has passed.
 pub(super) const FILTER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The place of a transaction in the chain. Unlike in `eth_*`, the numbers are not in hex.
+/// The block and index of a traced transaction. The numbers are plain JSON numbers, unlike the hex quantities
+/// of the `eth_*` methods.
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Location {
@@ -66,31 +68,32 @@ struct Replay<'a> {
     output: &'a Bytes,
     state_diff: Option<StateDiff>,
     trace: JsonList,
-    /// Always `null`.
+    /// The instruction-level trace. It is always `null`, because the node does not support `vmTrace`.
     vm_trace: (),
     transaction_hash: TransactionId,
 }
 
-/// Handles `trace_transaction`.
+/// Handles `trace_transaction`, which returns the call traces of one transaction.
 pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id = TransactionId(call.arguments.required()?);
     call.execute(move |backend| if_found(trace_transaction(backend, id)).map_err(at_block)).await
 }
 
-/// Handles `trace_block`.
+/// Handles `trace_block`, which returns the call traces of all transactions in a block.
 pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.required()?;
     call.execute(move |backend| if_found(trace_block(backend, at)).map_err(at_block)).await
 }
 
-/// Handles `trace_filter`.
+/// Handles `trace_filter`, which searches a range of blocks for call traces by sender or recipient.
 pub(super) async fn filter<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: TraceFilter = call.arguments.required()?;
     filter.check_size(call.limits().filter_values)?;
     call.execute(move |backend| search(backend, &filter).map_err(at_block)).await
 }
 
-/// Handles `trace_replayBlockTransactions`.
+/// Handles `trace_replayBlockTransactions`, which re-executes a block and returns each transaction's call
+/// traces or state changes.
 pub(super) async fn replay<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.required()?;
     let types: Vec<TraceType> = call.arguments.required()?;

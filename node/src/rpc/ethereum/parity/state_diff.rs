@@ -32,7 +32,7 @@ enum Change<T> {
 }
 
 impl StateDiff {
-    /// Converts the VM's diff.
+    /// Converts the state changes that the VM recorded for a transaction into Parity's `stateDiff` format.
     pub(super) fn new(diff: &synod_vm::StateDiff) -> Self {
         // A contract that was created and destroyed in the same transaction leaves no change behind.
         let changed =
