@@ -10,10 +10,11 @@ use crate::state::{Record, RecordKey};
 
 /// The first topic of `Transfer(address,address,uint256)`, in ERC-20 and ERC-721.
 const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
-/// The transaction index given to a block's tips and reward, so that they sort after all transactions.
+/// The placeholder transaction index of the history entries for a block's tips and mining reward. It sorts
+/// these entries after all of the block's transactions.
 const END_OF_BLOCK: u32 = u32::MAX;
-/// The first `part` number used for a transaction's token transfer events, so that they sort after its
-/// internal payments.
+/// The sort key (`MovementPlace::part`) of the history entry for a transaction's first event. The high value
+/// sorts token transfers after the transaction's internal coin transfers.
 const FIRST_EVENT: u32 = 1 << 31;
 
 /// The position of an account history entry in the chain.
@@ -29,7 +30,7 @@ pub struct MovementPlace {
 }
 
 impl MovementPlace {
-    /// Returns the highest possible position in the block at `height`.
+    /// Returns a position that sorts after every account history entry of the block at `height`.
     pub fn end_of(height: Height) -> Self {
         Self { height, index: u32::MAX, part: u32::MAX }
     }
@@ -47,8 +48,8 @@ impl MovementPlace {
 /// The kind of an account history entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MovementKind {
-    /// A transaction that the account sent or received, or that created the account. The amounts must be read
-    /// from the block.
+    /// A transaction that the account sent or received, or that created the account. The history entry does
+    /// not store the transaction's value or fee; read them from the block.
     Transaction,
     /// An internal transfer made by contract code.
     Contract,
@@ -73,7 +74,8 @@ pub struct Movement {
     pub place: MovementPlace,
     /// The kind of transfer that the entry records.
     pub kind: MovementKind,
-    /// The payer, if any. Internal transfers that release 0.3.0 indexed do not include the counterparty.
+    /// The payer, if any. For a transfer made by contract code, an index written by release 0.3.0 lacks the
+    /// other party, so the recipient's entry has `None` here.
     pub from: Option<Address>,
     /// The recipient, or `None` if a contract destroyed the coins.
     pub to: Option<Address>,

@@ -105,9 +105,9 @@ pub struct RootFigures {
     pub keys: u64,
     /// The number of updates per batch.
     pub updates: u64,
-    /// The median time of a batch, in milliseconds.
+    /// The median time to apply one batch of updates to the state tree, in milliseconds.
     pub median_ms: f64,
-    /// The time of the fastest batch, in milliseconds.
+    /// The shortest time to apply one batch of updates to the state tree, in milliseconds.
     pub fastest_ms: f64,
     /// The time to build the tree, in milliseconds.
     pub build_ms: f64,
@@ -175,7 +175,7 @@ pub struct ApplyFigures {
     pub blocks_per_second: f64,
     /// The median time to execute and append a block, in milliseconds.
     pub append_ms: f64,
-    /// The median time of a commit, in milliseconds.
+    /// The median time to commit a block to the block log, in milliseconds.
     pub commit_ms: f64,
     /// The time to execute and commit the slowest block, in milliseconds.
     pub slowest_ms: f64,

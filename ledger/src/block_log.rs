@@ -32,9 +32,9 @@ pub trait BlockHistory {
     /// Makes all staged changes durable.
     fn commit(&mut self) -> Result<Self::Durable, Self::Error>;
 
-    /// Writes the staged changes, and returns the sync that makes them durable.
+    /// Writes the staged changes, and returns a closure that syncs them to disk.
     ///
-    /// The caller runs the sync and passes its result to [`BlockHistory::finish_commit`]. Only reads are
+    /// The caller runs the closure and passes its result to [`BlockHistory::finish_commit`]. Only reads are
     /// allowed in between. This split lets the caller release its lock on the log during the sync.
     ///
     /// # Errors
@@ -101,7 +101,7 @@ pub struct LoggedHistory<D: Disk> {
     base: Option<Tip>,
     /// The tip of the chain, including uncommitted blocks.
     tip: Tip,
-    /// The height up to which the current chain is committed.
+    /// The height of the last block of the current chain that has been synced to disk.
     committed: Height,
     /// The blocks of the current chain that are not committed yet.
     staged: BTreeMap<Height, Block>,
@@ -144,8 +144,10 @@ impl<D: Disk> LoggedHistory<D> {
         &self.log
     }
 
-    /// Frees the in-memory index of newly sealed segments, and deletes the segments that contain no chain
-    /// block at or above `height`. The caller must have a durable snapshot at or above that height (GEN-13).
+    /// Prunes the log by deleting the segment files that contain no chain block at or above `height`. The
+    /// caller must have a durable snapshot at or above that height (GEN-13).
+    ///
+    /// Also frees the in-memory index of segments that have since been indexed on disk.
     ///
     /// # Errors
     /// Fails if the block log fails.

@@ -39,7 +39,8 @@ pub enum CallError {
     /// The call exceeded its time or memory limit.
     #[error("the call needs more time or memory than this node allows")]
     Stopped,
-    /// The sender's pending transactions, which are executed first, use up the request's gas cap.
+    /// Too little gas is left to simulate the call. The sender's pending transactions are executed first, and
+    /// count against the same gas cap.
     #[error("the sender's pending transactions leave too little gas to simulate this transaction")]
     Crowded,
     /// A simulation request has too many blocks, or its blocks are out of order or too full.

@@ -151,8 +151,8 @@ impl<H: BlockHistory> Reader<H> {
 }
 
 impl Run<'_> {
-    /// Applies the caller's pending transactions to the draft block, stopping at a nonce gap or an invalid
-    /// transaction.
+    /// Executes the sender's pending transactions in the simulated next block (`draft`). Stops at a nonce gap
+    /// or an invalid transaction.
     fn go_through(
         &mut self,
         waiting: &[VerifiedTransaction],
@@ -210,12 +210,11 @@ impl Run<'_> {
         Ok(estimate)
     }
 
-    /// Returns an error if a call's result was caused by the simulation's limits instead of by the call
-    /// itself.
+    /// Returns an error if a simulated call failed because of the node's limits instead of its own logic.
     ///
-    /// That is the case if execution was stopped, or if the call received less gas than it requested and
-    /// failed after using most of it. It need not use all gas, because a nested call that runs out leaves its
-    /// callers a little.
+    /// The limits are to blame if the time or memory limit stopped the call. They are also to blame if the
+    /// call received less gas than it requested, and failed after using more than half of it. The threshold
+    /// is below 100 % because a nested call that runs out of gas leaves its callers a little.
     fn check(
         &self,
         call: &Transaction,
@@ -236,7 +235,8 @@ impl Run<'_> {
         }
     }
 
-    /// Returns true if the pending transactions have left less gas than the call would otherwise get.
+    /// Returns true if `call` gets less gas than usual, because the sender's pending transactions ran first
+    /// and used part of the request's gas cap.
     fn is_short_of_gas(&self, call: &Transaction) -> bool {
         self.gas_left < call.gas_limit.min(self.bounds.gas)
     }

@@ -135,7 +135,7 @@ pub enum RewindError<E> {
     Open(#[from] OpenError<E>),
 }
 
-/// The result of a rewind.
+/// The result of rewinding the chain to an earlier block.
 #[derive(Debug)]
 pub struct Rewound {
     /// The removed blocks, newest first. The caller returns their transactions to the mempool (POW-9).
@@ -143,7 +143,8 @@ pub struct Rewound {
     /// True if the rewind went deeper than the recent blocks in memory, so that the state was reloaded by
     /// replaying the log.
     pub replayed: bool,
-    /// The height from which the log was replayed, or the new head's height if no replay was needed.
+    /// The height from which blocks were re-executed to reconstruct the state after the rewind. If none were
+    /// re-executed, this is the new head's height.
     pub replayed_from: Height,
 }
 
@@ -158,12 +159,12 @@ pub struct Built {
     pub left_out: Vec<(VerifiedTransaction, LeftOut)>,
 }
 
-/// The result of extending the chain with a payload that the committee has decided.
+/// The result of appending a block built from a batch of transactions that the committee has agreed on.
 #[derive(Debug, Clone)]
 pub struct Extended {
     /// The new head block and its execution results.
     pub executed: Arc<Executed>,
-    /// The payload's transactions that were excluded from the block, each with the reason.
+    /// The transactions of the agreed batch that were excluded from the block, each with the reason.
     pub left_out: Vec<(VerifiedTransaction, LeftOut)>,
 }
 
@@ -210,8 +211,8 @@ impl<H: BlockHistory> Ledger<H> {
         fees::base_fee_at(&self.next_rules(), time, &self.state.view().system())
     }
 
-    /// Verifies the format and signature of each transaction. Signatures that `remembered` has not already
-    /// verified are checked in one batch.
+    /// Verifies the format and signature of each transaction. Transactions found in `remembered`, a cache of
+    /// verified transactions, skip the signature check. The other signatures are checked in one batch.
     pub fn verify(
         &mut self,
         transactions: &[Transaction],
@@ -280,8 +281,8 @@ impl<H: BlockHistory> Ledger<H> {
         Ok(self.install(block, outcome))
     }
 
-    /// Builds a block from a payload that the committee has decided, and makes it the new head. This combines
-    /// [`Self::build`] and [`Self::append`], but executes the block only once.
+    /// Builds a block from a batch of transactions that the committee has agreed on, and makes it the new
+    /// head. This combines [`Self::build`] and [`Self::append`], but executes the block only once.
     ///
     /// # Errors
     /// Fails if the block log fails. The ledger must not be used afterwards (GEN-4).
@@ -389,7 +390,7 @@ impl<H: BlockHistory> Ledger<H> {
         self.trie.memory_bytes()
     }
 
-    /// Executes a proposal on the head. The ledger is unchanged.
+    /// Executes the transactions of a proposed block on the head block's state, without changing the ledger.
     fn execute(&mut self, proposal: Proposal) -> Outcome {
         let recent = self.recent.read().expect(UNPOISONED);
         let head = recent.head();
@@ -531,8 +532,8 @@ impl<H: BlockHistory> Ledger<H> {
         self.history.lock().expect(UNPOISONED)
     }
 
-    /// Reconstructs the state at the log's tip, after a rewind deeper than the in-memory window. Returns the
-    /// height from which the log was replayed.
+    /// Reconstructs the state at the log's tip by re-executing blocks. This is needed after a rewind that
+    /// goes below the recent blocks held in memory. Returns the height from which blocks were re-executed.
     fn replay(&mut self) -> Result<Height, OpenError<H::Error>> {
         // Stop the writer first, because its queued blocks may no longer be on the chain.
         self.writer.take().into_iter().for_each(Writer::abandon);

@@ -18,8 +18,8 @@ use crate::store::{Pages as _, SledPages, StoreError};
 use crate::testing::{extend, genesis, log_of};
 use crate::{IndexFound, Ledger, MemoryHistory, Options, SimulatedIndex};
 
-/// Returns true if a crash after any write of a checkpoint leaves a complete checkpoint for the next startup
-/// (STO-2).
+/// Checks that state checkpoints are atomic (STO-2). Simulates a crash after each disk operation in turn, and
+/// returns true if no restart finds a partly written checkpoint.
 pub fn a_checkpoint_is_whole_or_not_there() -> bool {
     let (mut ledger, _) = Ledger::open(genesis(), MemoryHistory::default(), Options::new([1; 32]))
         .expect("an empty ledger opens");

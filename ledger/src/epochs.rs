@@ -12,12 +12,13 @@ use crate::execution::committee::{record_in_body, record_in_force};
 use crate::reader::Reader;
 use crate::recent::Executed;
 
-/// The last block of an epoch, and the record of the next one. The block's header commits to the record.
+/// The last block of an epoch, together with the record that defines the next epoch's committee. The block's
+/// header commits to the record.
 #[derive(Debug, Clone)]
 pub struct EpochEnd {
     /// The epoch's last block.
     pub block: Block,
-    /// The next epoch's record.
+    /// The committee and consensus protocol of the next epoch.
     pub next: EpochRecord,
 }
 
@@ -38,8 +39,8 @@ impl<H: BlockHistory> Reader<H> {
         self.rules_after(&self.head())
     }
 
-    /// Returns the last block before the epoch of `record`. Returns `None` for the first epoch, or if the
-    /// block is not in the log.
+    /// Returns the block that ended the previous epoch and thereby started the epoch that `record` describes.
+    /// Returns `None` for the first epoch, or if the block is not in the log.
     ///
     /// # Errors
     /// Fails if the block log cannot be read.
@@ -50,8 +51,8 @@ impl<H: BlockHistory> Reader<H> {
         Ok(self.block_at(record.base)?.map(|block| EpochEnd { block, next: record.clone() }))
     }
 
-    /// Returns the record of the epoch that precedes `record`. Returns `None` for the first epoch, or if the
-    /// required blocks are not in the log.
+    /// Returns the committee and consensus protocol of the epoch before the one that `record` describes.
+    /// Returns `None` for the first epoch, or if the required blocks are not in the log.
     ///
     /// # Errors
     /// Fails if the block log cannot be read.

@@ -223,8 +223,10 @@ impl<H: BlockHistory> Reader<H> {
         Ok(LogsPage { logs: page.logs, next })
     }
 
-    /// Uses the index to find the blocks in `from..=to` that may have matching events. Blocks from height
-    /// `below` on are in memory, and are skipped. Also returns the last height that the current page covers.
+    /// Searches the on-disk index for blocks in `from..=to` that may have events matching `filter`. Blocks
+    /// from height `below` onwards are skipped, because the caller searches them in memory.
+    ///
+    /// Returns the candidates' heights, and the height at which this page of search results ends.
     fn indexed_candidates(
         &self,
         filter: &LogFilter,

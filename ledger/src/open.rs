@@ -60,13 +60,14 @@ impl<H: BlockHistory> Ledger<H> {
     }
 }
 
-/// An error from loading the index, and a flag that is true if the tables (not only the accounts) are at
-/// fault.
+/// An error from loading the index. The flag is true if the whole index must be rebuilt, and false if
+/// rebuilding the account database may be enough.
 type FailedIndex<E> = (OpenError<E>, bool);
 
 impl<H: BlockHistory> Source<'_, H> {
-    /// Opens the index and replays the log. On failure, retries with the stored accounts discarded, and then
-    /// with the whole index discarded.
+    /// Opens the on-disk index, and replays the newer blocks from the block log. On failure, discards the
+    /// index's account database and retries. If that also fails, discards the whole index and retries once
+    /// more.
     fn open_index(&self, home: &dyn Home) -> Result<(Arc<Index>, Replayed), OpenError<H::Error>> {
         let mut discarded = None;
         let mut reason = None;

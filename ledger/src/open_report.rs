@@ -7,7 +7,8 @@ use synod_types::{BlockHash, Height};
 use crate::snapshot::SnapshotError;
 use crate::store::StoreError;
 
-/// A report of how the ledger was opened.
+/// Describes the ledger's startup: the head block, the blocks that were replayed, and the condition of the
+/// on-disk index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenReport {
     /// The height of the head block.
@@ -29,7 +30,7 @@ pub enum IndexFound {
     Empty,
     /// The index was usable, and the ledger resumed from its checkpoint.
     Used {
-        /// The checkpoint's height.
+        /// The height of the block whose state was loaded from the index.
         height: Height,
     },
     /// The index was unusable, so its accounts or the whole index were rebuilt from the block log.
@@ -56,7 +57,7 @@ pub enum Unusable {
     /// The index was built from a different branch than the chain in the block log.
     #[error("at height {height} the index and the block log have different blocks")]
     OtherBranch {
-        /// The checkpoint's height.
+        /// The height at which the index and the block log have different blocks.
         height: Height,
     },
     /// Replaying the log from the index's checkpoint did not produce the head's state root.
@@ -76,13 +77,15 @@ pub enum OpenError<E> {
          with an empty one"
     )]
     OtherNetwork,
-    /// The log begins at a snapshot that is missing.
+    /// The block log starts after the given height instead of at the genesis, and the state snapshot for that
+    /// height is missing.
     #[error(
         "the block log begins at height {0}, but the snapshot of that height is not in snapshots/: put it \
          back, or remove blocks/, index/ and snapshots/, and the node syncs again"
     )]
     NoBase(Height),
-    /// The log begins at a snapshot that is needed but damaged.
+    /// The block log starts from a state snapshot instead of the genesis. The ledger needs that snapshot to
+    /// rebuild the state, but it is damaged.
     #[error(
         "the block log begins at a snapshot that is damaged ({0}): remove blocks/, index/ and snapshots/, \
          and the node syncs again"

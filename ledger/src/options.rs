@@ -12,9 +12,11 @@ use crate::recent::Extent;
 use crate::snapshot::{Base, Bases};
 use crate::store::Alarm;
 
-/// The maximum weight (estimated replay cost) of the in-memory window of recent blocks, if there is an index.
-/// Together with the weight limit of a checkpoint, it bounds the startup time: at most the window and two
-/// checkpoints are replayed.
+/// The maximum total weight (estimated replay cost) of the recent blocks that are held in memory before they
+/// are passed to the on-disk index.
+///
+/// This limit and `CHECKPOINT_WEIGHT` bound the startup time, because a restart replays at most these recent
+/// blocks and the blocks of two unwritten checkpoints.
 const WINDOW_WEIGHT: usize = 16 << 20;
 const CHECKPOINT_WEIGHT: usize = 32 << 20;
 
@@ -24,7 +26,8 @@ pub struct Options {
     /// The number of recent blocks that can be rewound in memory. With an index, fewer blocks are kept if
     /// they are large.
     pub layers: usize,
-    /// The number of blocks between checkpoints. Large blocks trigger a checkpoint sooner.
+    /// The number of blocks between two writes of the state to the on-disk index (checkpoints). Large blocks
+    /// trigger a checkpoint sooner.
     pub checkpoint_every: usize,
     /// The directory for checkpoints and index tables. If `None`, the ledger replays the whole log at every
     /// startup, and can look up only recent transactions and receipts.
@@ -35,13 +38,13 @@ pub struct Options {
     /// The cache size for accounts, storage slots, code and the state tree, in bytes. Without an index, the
     /// whole state stays in memory.
     pub cache_bytes: usize,
-    /// The available state snapshots besides `base`. If the stored accounts are lost, they are rebuilt from
-    /// the newest snapshot.
+    /// The available state snapshots, other than the snapshot at which the block log begins (`base`). If the
+    /// account database is lost, it is rebuilt from the newest snapshot.
     pub snapshots: Bases,
     /// The snapshot at which the block log begins, if it does not begin at genesis.
     pub base: Option<Base>,
-    /// The pruning heights, above which missing index tables are rebuilt. If `None`, the history simply
-    /// starts at the oldest existing table.
+    /// The heights up to which history was deliberately pruned. Index tables that are missing above these
+    /// heights count as lost, and are rebuilt. If `None`, the history starts at the oldest existing table.
     pub floor: Option<Floor>,
     /// The callback for the index's first failure, after which the index is unusable. The caller must stop
     /// the ledger, and the next startup rebuilds the index (STO-5).
@@ -102,7 +105,8 @@ impl Options {
         self.base.clone().into_iter().chain(self.snapshots.list())
     }
 
-    /// Looks up the header at `height` among the ancestor headers that snapshots include for `BLOCKHASH`.
+    /// Looks up the block header at `height` in the state snapshots. Each snapshot includes the headers
+    /// before its block, because the `BLOCKHASH` opcode needs them.
     pub(crate) fn header_in_snapshots(&self, height: Height) -> Option<Header> {
         self.all_snapshots().find_map(|snapshot| snapshot.manifest.header_at(height).copied())
     }

@@ -61,8 +61,8 @@ pub enum NoState {
         /// The head's height.
         head: Height,
     },
-    /// The account's code at the given height is no longer stored. Tables written by release 0.3.0 do not
-    /// retain replaced code.
+    /// The code that the account had at the given height is no longer stored. This happens if the code was
+    /// replaced later and the index was written by release 0.3.0, which did not keep replaced code.
     #[error("the code that this account had at height {0} is pruned")]
     Code(Height),
     /// The requested height is above the head.
@@ -161,7 +161,8 @@ impl<H: BlockHistory> Reader<H> {
         self.index.as_ref().map_or(oldest, |index| index.state_base().max(self.log_base()).min(oldest))
     }
 
-    /// Returns the height of the last checkpoint. A restart replays the blocks above this height.
+    /// Returns the height of the last block whose state has been written to the on-disk index. A restart
+    /// replays the blocks above this height.
     pub fn checkpoint(&self) -> Height {
         self.index.as_ref().map_or_else(|| self.log_base(), |index| index.version().height())
     }
@@ -191,8 +192,8 @@ impl<H: BlockHistory> Reader<H> {
         self.index()?.wanted_room()
     }
 
-    /// Returns true if the stored accounts still use the old format, because there was not enough disk space
-    /// to migrate them at startup.
+    /// Returns true if the account database still uses storage format 1, because the disk lacked the space to
+    /// migrate it at startup.
     #[doc(hidden)]
     pub fn has_old_account_format(&self) -> bool {
         self.index.as_ref().is_some_and(|index| index.version().has_unpacked_pages())
@@ -244,8 +245,8 @@ impl<H: BlockHistory> Reader<H> {
         self.history.lock().expect(UNPOISONED).base().map_or(Height(0), |base| base.height)
     }
 
-    /// Returns the block with this hash, if it is on the current chain. An old block may not be found while
-    /// there is a [`Self::damaged_table`].
+    /// Returns the block with this hash, if it is on the current chain. Old blocks are found through the
+    /// on-disk index, so the lookup may miss them while [`Self::damaged_table`] reports damage.
     ///
     /// # Errors
     /// Fails if the block log cannot be read.
@@ -368,8 +369,8 @@ impl<H: BlockHistory> Reader<H> {
 
     /// Returns up to `limit` entries of an account's history, newest first, starting at position `last`.
     ///
-    /// On an unpruned node, the transactions and other balance changes add up to the account's balance plus
-    /// its immature rewards.
+    /// On an unpruned node, the balance changes in the whole history add up to the account's balance plus its
+    /// mining rewards that are not yet spendable.
     ///
     /// # Errors
     /// Fails if the index cannot be read.

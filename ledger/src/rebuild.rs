@@ -26,7 +26,8 @@ use crate::state::State;
 use crate::store::StoreError;
 use crate::window::push;
 
-/// The checkpoint interval of the scratch index, in blocks and in replay cost (weight).
+/// Sets how often the rebuild of a damaged index table writes its progress to disk: after this many blocks,
+/// or after this much estimated replay cost (weight).
 const CHECKPOINT: Extent = Extent { blocks: 1_024, weight: 16 << 20 };
 
 type Failed = Box<dyn Error + Send + Sync>;
@@ -37,8 +38,8 @@ impl<H: BlockHistory> Reader<H> {
         self.index()?.tables().find(|(_, part)| part.is_damaged()).map(|(_, part)| part.fail())
     }
 
-    /// Verifies all index tables and marks the damaged ones, starting at table number `first`. Stops early if
-    /// `keep_running` returns false.
+    /// Reads every index table in full, and marks those that are damaged. The scan starts at table number
+    /// `first` and wraps around. It stops early if `keep_running` returns false.
     #[doc(hidden)]
     pub fn scrub_tables(&self, first: usize, keep_running: &dyn Fn() -> bool) {
         let Some(index) = self.index() else { return };
@@ -51,9 +52,11 @@ impl<H: BlockHistory> Reader<H> {
         }
     }
 
-    /// Rebuilds one damaged table on the calling thread, stopping early if `keep_running` returns false. If no
-    /// earlier state is available to replay from, the unrecoverable heights are pruned from the index
-    /// instead.
+    /// Rebuilds one damaged index table by re-executing its blocks on the calling thread. Stops early if
+    /// `keep_running` returns false.
+    ///
+    /// Re-execution must start from an earlier snapshot or the genesis. If neither is usable, the
+    /// unrecoverable heights are pruned from the index instead.
     ///
     /// # Errors
     /// Fails if a block cannot be read, or if the disk is full or fails. The call can be retried.
@@ -112,8 +115,9 @@ impl<H: BlockHistory> Reader<H> {
         Ok(())
     }
 
-    /// Loads the newest snapshot (or the genesis) at or below `wanted` into the scratch index, falling back
-    /// to the oldest later snapshot. Returns the block of the loaded state.
+    /// Loads a starting state for re-executing blocks into the temporary index `scratch`, and returns that
+    /// state's block. Prefers the newest snapshot at or below height `wanted`, then the genesis, and then the
+    /// oldest later snapshot.
     fn load_start(&self, scratch: &Index, wanted: Height) -> Result<Option<Block>, Failed> {
         let base = self.log_base();
         let genesis = self.genesis();
@@ -142,7 +146,8 @@ impl<H: BlockHistory> Reader<H> {
         Ok(Some(block))
     }
 
-    /// Re-executes the blocks after `start` up to height `last`, writing the results to the scratch index.
+    /// Re-executes the blocks after `start` up to height `last`, and writes their receipts and state to the
+    /// temporary index `scratch`.
     fn execute_into(
         &self,
         scratch: &Arc<Index>,

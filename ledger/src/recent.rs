@@ -21,7 +21,7 @@ pub struct Executed {
     pub hash: BlockHash,
     /// The block's header.
     pub header: Header,
-    /// The fields that the header commits to.
+    /// The block fields that the header covers only by hash, such as the height and the state root.
     pub commitment: Commitment,
     /// The ids, senders and recipients of the block's transactions, in order.
     pub transactions: Vec<Included>,
@@ -29,7 +29,8 @@ pub struct Executed {
     pub receipts: Vec<Receipt>,
     /// The internal value transfers made by contract code or by minting.
     pub payments: Vec<Payment>,
-    /// The block's state changes, or `None` if its state was loaded instead of being computed by execution.
+    /// The block's state changes. This is `None` if the block was not executed, because its state was loaded
+    /// from a checkpoint or snapshot.
     pub diff: Option<Arc<Diff>>,
     /// The state after the block.
     pub view: View,
@@ -54,8 +55,8 @@ pub(crate) struct Extent {
 }
 
 impl Executed {
-    /// Creates an entry without execution results, for a block whose state `view` was loaded instead of
-    /// computed.
+    /// Describes a block that was not executed, because the state after it (`view`) was loaded from storage.
+    /// The transactions, receipts and state changes are left empty.
     pub(crate) fn loaded(block: Block, view: View) -> Self {
         let hash = block.hash();
         let Block { header, commitment, .. } = block;
@@ -63,9 +64,9 @@ impl Executed {
         Self { hash, header, commitment, transactions, receipts, payments, diff: None, view }
     }
 
-    /// Returns the block's weight: its approximate memory use in bytes, plus a surcharge for the work of
-    /// replaying it at startup. One unit corresponds to about 8 ns. Each changed state entry adds
-    /// `key_bytes`.
+    /// Estimates the cost of keeping this block in memory and replaying it at startup. The result is the
+    /// block's approximate memory use in bytes, plus about one unit for every 8 ns of replay work.
+    /// `key_bytes` is added for each state entry that the block changed.
     pub(crate) fn weight(&self, key_bytes: usize) -> usize {
         let logs = self.receipts.iter().flat_map(|receipt| &receipt.logs);
         let changes =
@@ -102,10 +103,11 @@ pub(crate) fn included(outcome: &Outcome) -> Vec<Included> {
     outcome.included.iter().zip(&outcome.receipts).map(entry).collect()
 }
 
-/// The recent blocks in memory: a window of blocks that can be rewound, preceded by older blocks that await a
-/// checkpoint.
+/// The most recent blocks and their execution results, held in memory.
 ///
-/// The oldest block of the window is called the *floor*. Only blocks above the floor can be undone in memory.
+/// The newest blocks can be undone in memory during a reorganisation. The oldest block that such a rewind can
+/// return to is called the *floor*. Blocks below the floor are kept only until they are written to the
+/// on-disk index.
 #[derive(Debug)]
 pub(crate) struct Recent {
     room: Extent,
@@ -121,8 +123,8 @@ pub(crate) struct Recent {
 }
 
 impl Recent {
-    /// Creates a window with the capacity `room`, starting at the block `floor`. `older` holds the hashes of
-    /// that block's ancestors, oldest first.
+    /// Creates a list of recent blocks that holds only the block `floor`. `room` limits how many blocks stay
+    /// rewindable in memory. `older` holds the hashes of the ancestors of `floor`, oldest first.
     pub(crate) fn new(room: Extent, floor: Arc<Executed>, older: Vec<BlockHash>) -> Self {
         let heights = HashMap::new();
         let places = HashMap::new();
@@ -142,7 +144,8 @@ impl Recent {
         &self.blocks[self.floor]
     }
 
-    /// Adds a new head block with the given weight.
+    /// Adds a new head block. `weight` is its estimated memory use and replay cost, which counts towards the
+    /// limit on blocks in memory.
     pub(crate) fn push(&mut self, block: Arc<Executed>, weight: usize) {
         self.index(&block);
         self.blocks.push_back(block);
@@ -150,8 +153,8 @@ impl Recent {
         self.weights.1 += weight;
     }
 
-    /// If the window exceeds its capacity, makes its oldest rewindable block the new floor (lower end).
-    /// Returns that block and its weight.
+    /// Enforces the limit on blocks that can be undone in memory. If the limit is exceeded, the oldest such
+    /// block stops being undoable, and is returned with its weight (estimated replay cost).
     pub(crate) fn raise_floor(&mut self) -> Option<(Arc<Executed>, usize)> {
         let (weights, sum) = &mut self.weights;
         let is_heavy = *sum > self.room.weight && weights.len() > 1;
@@ -170,7 +173,8 @@ impl Recent {
         above.filter_map(|block| block.diff.clone()).collect()
     }
 
-    /// Drops the blocks below height `below` from memory, except those still in the rewindable window.
+    /// Drops the blocks below height `below` from memory, except those that an in-memory rewind of the chain
+    /// may still need.
     pub(crate) fn release(&mut self, below: Height) {
         while self.floor > 0 && self.blocks[0].height() < below {
             let oldest = self.blocks.pop_front().expect("it is below the floor");
@@ -253,7 +257,7 @@ impl Ancestors for Recent {
 pub struct Located {
     /// The block's height.
     pub height: Height,
-    /// The transaction's index in it.
+    /// The transaction's index in its block.
     pub index: u32,
     /// The transaction's receipt.
     pub receipt: Receipt,

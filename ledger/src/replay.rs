@@ -98,9 +98,11 @@ impl<H: BlockHistory> Source<'_, H> {
         Ok((snapshot.block(), snapshot.load().map_err(OpenError::Base)?))
     }
 
-    /// Ensures that the index has a checkpoint on the log's chain, rolling back or reloading the accounts if
-    /// necessary (STO-4). Table entries above the checkpoint are removed, because a later in-memory rewind
-    /// would leave them stale.
+    /// Ensures that the state stored in the index belongs to a block of the block log's chain (STO-4). If it
+    /// does not, the state is rolled back, or reloaded from a snapshot or the genesis.
+    ///
+    /// The indexed history above that block is removed. The blocks there can be rewound in memory after the
+    /// replay, which would leave their history stale.
     fn restore(&self, index: &Index) -> Result<IndexFound, OpenError<H::Error>> {
         let log = self.history.height();
         let (shared, found) = match index.shared_prefix(self.base(), log, |height| self.hash_at(height))? {
@@ -135,10 +137,11 @@ impl<H: BlockHistory> Source<'_, H> {
         self.load_accounts(index, shared).map(|()| found)
     }
 
-    /// Reloads the stored accounts from a snapshot or the genesis.
+    /// Rebuilds the account database from a snapshot or the genesis. `shared` is the height up to which the
+    /// indexed history matches the block log.
     ///
-    /// The newest state at or below height `shared` is preferred, so that the existing tables can be kept.
-    /// Otherwise the oldest state is used, from which the most tables can be rebuilt.
+    /// The newest state at or below `shared` is preferred, because the history below it can then be kept.
+    /// Otherwise the oldest state is used, because replaying from there regenerates the most history.
     fn load_accounts(&self, index: &Index, shared: Option<Height>) -> Result<(), OpenError<H::Error>> {
         let genesis = self.beginning.genesis();
         let mut last_error = OpenError::NoBase(self.base());
@@ -168,8 +171,9 @@ impl<H: BlockHistory> Source<'_, H> {
         Ok(index.begin_at(update, self.beginning.block(), system, genesis)?)
     }
 
-    /// Marks the tables that are missing above the pruning heights as lost, so that they get rebuilt. This
-    /// extends only down to the oldest state that can be replayed from.
+    /// Schedules a rebuild of old index tables that are missing although they were never pruned. A rebuild
+    /// replays blocks from a snapshot or the genesis, so heights below the oldest such starting point are not
+    /// scheduled.
     pub(crate) fn expect_tables(&self, index: &Index) -> Result<(), OpenError<H::Error>> {
         let Some(floor) = self.options.floor else { return Ok(()) };
         let lowest = match self.base() {
@@ -194,7 +198,8 @@ impl<H: BlockHistory> Source<'_, H> {
         Ok(found)
     }
 
-    /// Returns the hash of the block at `height`, which must be between the log's base and its tip.
+    /// Returns the hash of the block at `height`. The block must be in the block log, or be the parent of the
+    /// log's first block.
     fn hash_at(&self, height: Height) -> Result<BlockHash, OpenError<H::Error>> {
         match self.history.base().filter(|base| base.height == height) {
             Some(base) => Ok(base.hash),
@@ -242,8 +247,8 @@ fn missing<E>(height: Height) -> OpenError<E> {
     OpenError::Broken { height, reason: "it is missing".to_owned() }
 }
 
-/// Builds the state tree. The tree is complete if the whole state is in memory, and otherwise holds only the
-/// paths changed since the checkpoint.
+/// Builds the in-memory Merkle tree of the state. If the whole state is in memory, the tree is complete.
+/// Otherwise it holds only the paths that changed since the state was last written to disk.
 fn tree(state: &State, recent: &Recent) -> Trie {
     let Some(stored) = state.stored().filter(|_| !state.is_complete()) else {
         return leaves::tree(&state.view());

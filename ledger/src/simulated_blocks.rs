@@ -30,7 +30,7 @@ pub struct Plan {
     pub traces_transfers: bool,
 }
 
-/// One block of a [`Plan`].
+/// One block of an `eth_simulateV1` request: its overrides and its calls.
 #[derive(Debug, Clone, Default)]
 pub struct PlannedBlock {
     /// The account overrides to apply before the block's calls, and the overrides of its header.
@@ -39,7 +39,7 @@ pub struct PlannedBlock {
     pub calls: Vec<PlannedCall>,
 }
 
-/// One call of a [`PlannedBlock`].
+/// One call to execute in a block of an `eth_simulateV1` request.
 #[derive(Debug, Clone, Default)]
 pub struct PlannedCall {
     /// The call to execute. Its nonce and gas limit are ignored in favour of the `nonce` and `gas_limit`
@@ -53,19 +53,19 @@ pub struct PlannedCall {
 
 /// The block on which a simulation builds.
 pub struct Base<'a> {
-    /// The state after the base block.
+    /// The state on which the simulation starts.
     pub host: &'a dyn Host,
-    /// The VM environment of the base block.
+    /// The VM environment of the block on which the simulation builds.
     pub block: &'a Block,
-    /// The hash of the base block.
+    /// The hash of the block on which the simulation builds.
     pub hash: B256,
-    /// The current time in Unix seconds. It is the minimum default timestamp for simulated blocks, because
-    /// the tip of an idle chain may be old.
+    /// The current time, in Unix seconds. A simulated block's default timestamp is at least this time,
+    /// because the latest block of an idle chain may be much older.
     pub now_seconds: u64,
 }
 
-/// The result of simulating one block. Its block and call hashes are distinct placeholders that exist on no
-/// chain.
+/// The result of simulating one block. The hashes of the block and of its calls are unique placeholders, not
+/// the hashes of a real block or transaction.
 #[derive(Debug, Clone)]
 pub struct SimulatedBlock {
     /// The VM environment in which the block was simulated.
@@ -135,7 +135,8 @@ fn child(parent: &Block, base: &Base<'_>, plan: &Plan, other: &BlockOverride) ->
     }
 }
 
-/// A simulation in progress.
+/// The working state of an `eth_simulateV1` request: the VM, the simulated accounts, and the remaining gas
+/// and output size.
 struct Run<'a> {
     vm: Vm,
     state: Overridden<'a>,

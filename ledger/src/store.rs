@@ -34,11 +34,12 @@ use synod_types::hash::sha256;
 pub use self::failure::{Alarm, StoreError};
 pub(crate) use self::failure::{FirstFailure, forget_failure, noted_failure};
 
-/// The maximum size of a stored value, in bytes. It keeps sled from writing separate, unsynced blob files.
+/// The maximum size of a value in the account database (sled), in bytes. Larger values could make sled write
+/// separate files that it does not sync.
 pub(crate) const VALUE_LIMIT: usize = 24 * 1024;
 const SEGMENT_BYTES: usize = 2 * 1024 * 1024;
-/// The size of sled's own cache, in bytes. sled splits the cache into 256 shards, and with a smaller size a
-/// few leaves would evict the inner nodes from a shard.
+/// The size of the sled database's internal cache, in bytes. sled splits the cache into 256 shards. With
+/// smaller shards, reading a few leaves of its B-tree would evict the inner nodes that every lookup needs.
 const CACHE_BYTES: u64 = 32 * 1024 * 1024;
 const CHECKSUM_BYTES: usize = 8;
 /// The number of times to retry opening a locked database, with `LOCK_PAUSE` between attempts.
@@ -118,8 +119,9 @@ impl SledPages {
     }
 }
 
-/// Returns true if sled failed because its file is locked, which sled reports only in the error text. sled's
-/// threads may hold the lock briefly after an earlier store was dropped.
+/// Returns true if sled could not open the database because its file is locked. This can happen just after
+/// the database was closed, while sled's threads still hold the lock. sled has no error code for this case,
+/// so the message text is checked.
 fn is_locked(error: &sled::Error) -> bool {
     matches!(error, sled::Error::Io(error) if error.to_string().contains("could not acquire lock"))
 }

@@ -103,8 +103,8 @@ pub fn running(
     NativeTransaction { to, data, gas_limit, ..unsigned(rules, from, nonce, Address::ZERO, 0) }
 }
 
-/// Extends a chain by `count` blocks with ten payments each. Different values of `branch` give different
-/// blocks with the same payments.
+/// Extends a chain by `count` blocks with ten payments each. `branch` selects the fee recipient, so that
+/// tests can build competing forks with the same payments.
 pub fn extend(chain: &mut Ledger<MemoryHistory>, count: u64, branch: u64) -> Vec<Block> {
     let mut blocks = Vec::new();
     for _ in 0..count {

@@ -25,7 +25,7 @@ pub trait AlreadyVerified {
 #[deprecated(since = "0.3.0", note = "use `AlreadyVerified`")]
 pub use self::AlreadyVerified as Door;
 
-/// An empty source, with which every signature is verified.
+/// Treats no transaction as already verified, so that every signature is checked.
 impl AlreadyVerified for () {
     fn verified(&self, _: &Transaction) -> Option<VerifiedTransaction> {
         None
@@ -80,8 +80,9 @@ fn digest(transaction: &Transaction) -> B256 {
     sha256(&[b"synod/verified/v1", &transaction.to_bytes()])
 }
 
-/// Verifies transactions, and returns one result for each, in order. Transactions not found in `remembered`
-/// are verified in one batch.
+/// Verifies the format and signature of each transaction, and returns the results in order. Transactions in
+/// `remembered`, a cache of verified transactions, are not checked again. The others are checked in one
+/// batch.
 pub fn verify<R: CryptoRng>(
     transactions: &[Transaction],
     rules: &Rules,

@@ -17,8 +17,8 @@ use crate::trie::{Change, Trie};
 /// state fits in memory.
 const LEAF_BYTES: usize = 400;
 
-/// The replay cost (weight) added to a block for each changed entry when the state does not fit in the cache.
-/// A restart must then read each such entry from disk.
+/// The extra replay cost that is estimated for each state entry that a block changes, if the state is too
+/// large for the cache. Replaying the block after a restart must then read each such entry from disk.
 const COLD_READ_WEIGHT: usize = 2_400;
 
 /// Applies changes to the state tree, first loading any evicted paths from disk. Returns the changes that
@@ -30,8 +30,8 @@ pub(crate) fn apply_to_tree(trie: &mut Trie, state: &State, changes: &[Change]) 
     trie.apply(changes)
 }
 
-/// Adds a replayed block to the window of recent blocks, and passes the blocks that leave the window to the
-/// checkpoint writer.
+/// Adds a replayed block to the recent blocks in memory. If that exceeds their limit, the oldest blocks are
+/// queued to be written to the on-disk index.
 pub(crate) fn push(
     block: Arc<Executed>,
     recent: &mut Recent,
@@ -46,8 +46,8 @@ pub(crate) fn push(
     }
 }
 
-/// Adds a block to the window of recent blocks, and frees the blocks that the last checkpoint covers. Returns
-/// the blocks that are now old enough to be checkpointed, each with its weight (estimated replay cost).
+/// Adds a block to the recent blocks in memory, and frees older blocks that the on-disk index already holds.
+/// Returns the blocks that should be written to the index next, each with its weight (estimated replay cost).
 pub(crate) fn raise(
     block: Arc<Executed>,
     recent: &mut Recent,
@@ -64,7 +64,8 @@ pub(crate) fn raise(
     floors
 }
 
-/// Makes the latest checkpoint the backing store of `state`, and returns the checkpoint's height.
+/// Makes cache misses in `state` read from the newest on-disk checkpoint, and returns the checkpoint's
+/// height.
 pub(crate) fn follow(index: &Index, state: &State, recent: &Recent, options: &Options) -> Height {
     let version = index.version();
     let height = version.height();

@@ -16,8 +16,9 @@ pub struct Code {
     /// The code without padding, which shares its memory with `padded`.
     bytes: Bytes,
     jump_destinations: Box<[u64]>,
-    /// The offset of this code within all code that its [`CodeCache`] has analysed, which gives every
-    /// instruction a unique number. `None` for uncached code.
+    /// The total length of all code that the [`CodeCache`] analysed before this code, or `None` if this code
+    /// is not cached. Adding an instruction's offset gives a number that identifies the instruction across
+    /// all contracts.
     pub(crate) cache_position: Option<u64>,
 }
 
@@ -89,7 +90,8 @@ pub struct CodeCache {
 }
 
 impl CodeCache {
-    /// The memory limit for each of the cache's two generations, in bytes.
+    /// The memory limit, in bytes, for each of the code cache's two halves: the recently used (young) entries
+    /// and the older entries.
     const GENERATION_BYTES: usize = 16 << 20;
     /// The memory overhead of a cache entry beyond its buffers: the map slot, the [`Code`] struct, and four
     /// allocation headers.

@@ -22,7 +22,8 @@ pub struct Fork {
     pub init_code_limit_bytes: usize,
     /// The divisor that caps gas refunds: at most `gas_used / refund_quotient` is refunded (EIP-3529).
     pub refund_quotient: u64,
-    /// The minimum gas per calldata token (EIP-7623), or 0 if the fork has no calldata floor.
+    /// The gas per calldata token in EIP-7623's minimum transaction cost, or 0 if the fork has no such
+    /// minimum. A zero byte is one token, and any other byte is four.
     pub floor_per_token: u64,
     /// Whether an account can delegate to a contract's code (EIP-7702).
     pub has_delegation: bool,
@@ -86,7 +87,8 @@ impl Fork {
         }
     }
 
-    /// Returns the maximum size of deployed code under the chain rule `code_bytes`, or the fork's limit without it.
+    /// Returns the maximum size of deployed code: `code_bytes` if the network configures a limit, and
+    /// otherwise the fork's default.
     pub(crate) fn code_limit(&self, code_bytes: Option<u32>) -> usize {
         code_bytes.map_or(self.code_limit_bytes, |bytes| bytes as usize)
     }

@@ -11,8 +11,9 @@ use synod_types::transaction::Body;
 /// The extra gas for the first (cold) access to an account in a transaction, which brings the total to 2,600
 /// (EIP-2929).
 pub const COLD_ACCOUNT: u64 = 2_500;
-/// The full gas cost of a cold account access. It applies to `SELFDESTRUCT` and delegation targets, for which
-/// no warm cost is charged first.
+/// The full gas cost of the first (cold) access to an account. Most instructions pay part of this cost in
+/// their base gas. `SELFDESTRUCT` and the lookup of an EIP-7702 delegation target do not, so they are charged
+/// this amount.
 pub const COLD_ACCOUNT_WHOLE: u64 = 2_600;
 /// The gas cost of the first (cold) access to a storage slot in a transaction (EIP-2929).
 pub const COLD_SLOT: u64 = 2_100;
@@ -87,7 +88,7 @@ pub const fn per_word(bytes: usize, per_word: u64) -> u64 {
     words(bytes).saturating_mul(per_word)
 }
 
-/// Returns the total gas cost of a memory of w `words`: 3w + ⌊w²/512⌋ (EVM-1).
+/// Returns the total gas cost of EVM memory with w = `words` 32-byte words: 3w + ⌊w²/512⌋ (EVM-1).
 #[inline(always)]
 pub(crate) fn memory(words: u64) -> u64 {
     if synod_types::mutant!("evm-memory-without-its-square") {

@@ -56,8 +56,8 @@ pub trait Host {
     /// Returns the hash of the block with this number. The VM requests only the last 256 blocks (EVM-15).
     fn block_hash(&self, number: u64) -> B256;
 
-    /// Returns true if the account is permitted to send transactions. Otherwise its EIP-7702 authorizations
-    /// and delegated code have no effect.
+    /// Returns true if the network permits the account to send transactions. For an account without this
+    /// permission, the VM ignores EIP-7702 authorizations and delegated code.
     fn may_send(&self, _account: &Address) -> bool {
         true
     }

@@ -320,7 +320,8 @@ impl<T: Tracer> Machine<'_, '_, T> {
         None
     }
 
-    /// Copies the frame's output, deploys the code of a creation, and returns the result.
+    /// Completes a call frame, and returns its status and remaining gas. A successful contract creation
+    /// deploys its output as code. Any other output is copied to the return data buffer.
     fn end_frame(&mut self, frame: &Frame, exit: Exit) -> End {
         let Buffers { memory, return_data, .. } = &mut *self.buffers;
         return_data.clear();
@@ -359,7 +360,8 @@ impl<T: Tracer> Machine<'_, '_, T> {
         self.deliver(end, U256::from(end.status == Status::Success));
     }
 
-    /// Pushes a creation's result: the new address, or zero.
+    /// Pushes the result of a contract creation onto the creator's stack: the new contract's address, or zero
+    /// on failure.
     fn deliver_creation(&mut self, end: End, address: Address) {
         let success = end.status == Status::Success;
         self.deliver(end, if success { address.into_word().into() } else { U256::ZERO });

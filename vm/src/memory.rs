@@ -184,8 +184,8 @@ pub(crate) fn small(value: &U256) -> Option<usize> {
     }
 }
 
-/// Converts a stack item to an offset, saturating at `usize::MAX`. Any larger offset would be equally out of
-/// range.
+/// Converts a stack item to an offset, saturating at `usize::MAX`. Saturating does not change any result,
+/// because that offset is already beyond all memory and data.
 #[inline(always)]
 pub(crate) fn saturated(value: &U256) -> usize {
     small(value).unwrap_or(usize::MAX)

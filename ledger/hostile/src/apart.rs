@@ -13,10 +13,12 @@ use std::time::Duration;
 
 const MARK: &str = "SYNOD_HOSTILE_VICTIM";
 const AT: &str = "victim at ";
-/// The timeout for the victim process to start, about 100 times its usual startup time.
+/// The startup timeout of the child process that receives the hostile input (the victim). It is about 100
+/// times the usual startup time.
 const START: Duration = Duration::from_secs(60);
 
-/// A handle to the victim process. Dropping the handle kills the process, even if the test panics.
+/// A handle to the child process that a test sends hostile input to (the victim). Dropping the handle kills
+/// the process, even if the test panics.
 pub struct Apart {
     child: Child,
     orders: Option<ChildStdin>,
@@ -24,8 +26,8 @@ pub struct Apart {
 }
 
 impl Apart {
-    /// Runs the ignored test `test` as the victim process. Returns the handle and the address that the victim
-    /// announced.
+    /// Runs the ignored test `test` in a child process, as the target of hostile input. Returns a handle to
+    /// the process and the address at which it listens.
     pub fn start(test: &str) -> (Self, String) {
         Self::of(Command::new(std::env::current_exe().unwrap()).args([
             "--exact",
@@ -60,8 +62,8 @@ impl Apart {
         writeln!(self.orders.as_ref().unwrap(), "{what}").unwrap();
     }
 
-    /// Sends the last command, and asserts that the victim process passes its memory check and exits
-    /// successfully.
+    /// Sends `what` as the last command to the child process under test. Asserts that the process stays
+    /// within its memory limit and exits successfully.
     pub fn end(mut self, what: &str) {
         self.order(what);
         drop(self.orders.take());
@@ -81,7 +83,8 @@ impl Drop for Apart {
     }
 }
 
-/// Reads the victim's output until it announces its address. Returns `None` if the output ends first.
+/// Reads the output of the child process under test until the process prints its address. Returns `None` if
+/// the output ends first.
 fn read_announcement(said: &mut impl BufRead) -> Option<String> {
     let mut line = String::new();
     while said.read_line(&mut line).ok()? > 0 {
@@ -93,17 +96,18 @@ fn read_announcement(said: &mut impl BufRead) -> Option<String> {
     None
 }
 
-/// Returns true if this process was started as a victim, and not by an ordinary run of all ignored tests.
+/// Returns true if another test started this process as the target of its hostile input. Returns false in an
+/// ordinary run of all ignored tests.
 pub fn is_victim() -> bool {
     std::env::var_os(MARK).is_some()
 }
 
-/// Tells the parent process that the victim is ready at the address `at`.
+/// Tells the parent test process that this process is ready to receive hostile input at the address `at`.
 pub fn announce(at: &str) {
     println!("{AT}{at}");
 }
 
-/// A victim that prints nothing, for the test below.
+/// An empty test. The test below starts it as a child process that exits without printing an address.
 #[test]
 #[ignore = "a test starts it itself, in a process of its own"]
 fn mute() {}

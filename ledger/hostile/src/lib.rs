@@ -116,7 +116,8 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// Creates a test subject for a canonical binary encoding.
+    /// Wraps the decoder of a binary format for fuzzing. Every input that it accepts must re-encode to the
+    /// same bytes.
     pub fn bytes(
         name: &'static str,
         samples: Vec<Vec<u8>>,
@@ -125,7 +126,7 @@ impl Decoder {
         Self { name, samples, is_text: false, rewrite: Box::new(rewrite) }
     }
 
-    /// Creates a test subject for a text format.
+    /// Wraps the parser of a text format for fuzzing.
     pub fn text(
         name: &'static str,
         samples: &[&str],

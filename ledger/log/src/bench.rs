@@ -32,7 +32,7 @@ pub struct LogFigures {
     pub block_bytes: usize,
     /// The number of commits that were made.
     pub commits: u32,
-    /// The time for all commits, including the preparation of segments.
+    /// The total time of all commits, including the time to preallocate the log's segment files.
     pub elapsed: Duration,
     /// The latency distribution of a single commit.
     pub commit: Percentiles,

@@ -16,10 +16,11 @@ use super::segment::open_segment;
 use super::{FrameNumber, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile};
 
-/// The maximum number of frame hashes that the search computes for one damaged range.
+/// The maximum number of frame hashes to compute while searching for the original grouping of recovered
+/// records into a range of damaged frames.
 const TRIES: u32 = 10_000;
-/// The maximum length, in frames, of a damaged range that is searched. Ranges with one record per frame need
-/// no search and are exempt.
+/// The maximum number of consecutive damaged frames for which a repair searches for the original grouping of
+/// records into frames. The limit does not apply if each frame held one record, because no search is needed.
 const FRAMES: u64 = 512;
 
 impl<D: Disk> DamagedLog<D> {
@@ -53,7 +54,8 @@ struct Division<'a> {
     damage: &'a Damage,
     records: &'a [Vec<u8>],
     headers: BTreeMap<FrameNumber, FrameHeader>,
-    /// The exclusive end index in `records` of each frame that has been assigned so far.
+    /// The frame boundaries that the search has chosen so far. Each is the index in `records` just past a
+    /// frame's last record.
     cuts: Vec<usize>,
     tries: u32,
 }
@@ -85,8 +87,9 @@ impl Division<'_> {
         false
     }
 
-    /// Returns the hash that frame `number` would have with `payload`. Returns `None` if the frame's
-    /// surviving header does not match, or if the search budget is exhausted.
+    /// Returns the hash that the damaged frame `number` would have with the candidate `payload`. Returns
+    /// `None` if `header`, the frame's intact header, rules the candidate out, or if the limit on hash
+    /// computations is reached.
     fn link(
         &mut self,
         header: Option<FrameHeader>,

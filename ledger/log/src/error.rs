@@ -12,7 +12,8 @@ pub enum LogError {
     /// An earlier write or sync failed, so the content of the disk is unknown (GEN-4).
     #[error("the log stopped after a failed write or sync: check the disk, then restart the node")]
     Stopped,
-    /// The directory has no marker file. Either no log was created there, or the marker was lost.
+    /// The directory lacks the marker file that identifies it as a log. Either no log was created there, or
+    /// the file was lost.
     #[error("this directory has no {kind}, or its marker file is lost: create one, or restore the directory")]
     Missing {
         /// The kind of log that was expected.
@@ -88,10 +89,11 @@ pub enum LogError {
         /// The maximum payload size, in bytes.
         limit: usize,
     },
-    /// The payloads supplied for a repair do not match the hash chain.
+    /// The data supplied to repair damaged frames is not the original data: it does not match the hashes in
+    /// the neighbouring frames.
     #[error("these payloads do not match the damaged frames ({why}): ask another peer")]
     WrongRepair {
-        /// The reason why the payloads were rejected.
+        /// The reason why the data supplied for the repair was rejected.
         why: &'static str,
     },
 }

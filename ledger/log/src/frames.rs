@@ -114,8 +114,8 @@ impl<D: Disk> FrameLog<D> {
         self.finish_commit(synced)
     }
 
-    /// Returns the sync that would make the last frame durable, if it is not yet. The sync does not borrow
-    /// the log; pass its result to [`FrameLog::finish_commit`].
+    /// Returns a closure that syncs the last appended frame to disk, or `None` if no sync is needed. The
+    /// closure does not borrow the log. Pass its result to [`FrameLog::finish_commit`].
     pub fn pending_sync(&self) -> Option<PendingSync> {
         let is_needed = self.pending.is_some() && !self.stopped;
         if !is_needed || synod_types::mutant!("sto-1-ack-before-sync") {
@@ -144,8 +144,8 @@ impl<D: Disk> FrameLog<D> {
         self.pending.is_some()
     }
 
-    /// Returns a durability token for all committed frames, including those found and synced when the log was
-    /// opened.
+    /// Returns a token that proves that all committed frames are on disk. It also covers the frames that were
+    /// found and synced when the log was opened.
     pub fn durable(&self) -> Durable {
         Durable { through: FrameNumber(self.next_frame().0 - 1) }
     }
@@ -264,13 +264,13 @@ impl<D: Disk> FrameLog<D> {
         Ok(floor)
     }
 
-    /// Drops the frames of all segments before `segment` from the in-memory index, once those segments are
-    /// sealed.
+    /// Drops the frames of all segments before `segment` from the in-memory index. Call this method only
+    /// after those segments are sealed, which gives them an index on disk.
     pub fn forget_below(&mut self, segment: u32) {
         self.index.drop_below(segment);
     }
 
-    /// Deletes the sealed segments before `floor`.
+    /// Prunes the log by deleting the sealed (full and indexed) segment files before the position `floor`.
     ///
     /// # Errors
     /// Fails on a disk error. If the disk is full, the log is unchanged.
@@ -355,7 +355,7 @@ impl<D: Disk> FrameLog<D> {
         Ok(false)
     }
 
-    /// Switches to the next segment.
+    /// Moves the write position to the next segment file, after finishing its preallocation.
     fn start_next_segment(&mut self) -> Result<(), LogError> {
         while !matches!(self.spare, Spare::Ready(_)) {
             let stepped = self.prepare_step();

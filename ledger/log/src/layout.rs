@@ -54,8 +54,8 @@ pub(super) struct SegmentHeader {
     pub(super) segment: u32,
     pub(super) bytes: u32,
     pub(super) salt: Salt,
-    /// True if the file was recycled. Stale data from the previous segment, with a different salt, may then
-    /// follow the last frame.
+    /// True if this segment reuses the file of a pruned segment. The pruned segment's frames may then remain
+    /// after the last new frame; their different salt identifies them as stale.
     pub(super) is_reused: bool,
 }
 

@@ -144,8 +144,9 @@ impl LogOptions {
         LogOptions { kind: LogKind::Blocks, segment_bytes: 16 << 20, step_bytes: 1 << 20, keeps: 0, salt }
     }
 
-    /// Returns the options for a node's vote journal. Its segments are as large as the block log's, because
-    /// it stores the payloads that were voted for. The journal is pruned constantly, so it recycles segments.
+    /// Returns the log options for a node's vote journal. The journal stores whole transaction batches with
+    /// the votes, so its segment files are as large as the block log's. It is pruned constantly, so it reuses
+    /// old segment files.
     pub fn votes(salt: Salt) -> Self {
         LogOptions { kind: LogKind::Votes, keeps: 4, ..Self::blocks(salt) }
     }

@@ -28,7 +28,8 @@ pub(super) struct Marker {
     pub(super) floor_segment: u32,
     /// The oldest retained frame, which is the first frame in `floor_segment`.
     pub(super) floor: FrameNumber,
-    /// The hash of the frame that precedes frame `floor`.
+    /// The hash of the frame just before the oldest retained frame (`floor`). Verification of the log's hash
+    /// chain starts from this hash.
     pub(super) floor_previous: B256,
     /// The last durable frame when the marker was written. A log that ends before this frame has been rolled
     /// back.

@@ -31,7 +31,8 @@ pub enum Opened<D: Disk> {
     Damaged(DamagedLog<D>),
 }
 
-/// Creates an empty log, and stores the caller's `incarnation` number in the marker file.
+/// Creates an empty log. For a vote journal, `incarnation` is the member's rejoin counter; it is stored in
+/// the log's metadata file (the marker).
 ///
 /// Leftovers of an interrupted creation are removed. The creation of a vote journal is complete only after
 /// its first [`FrameLog::note_end`].
@@ -87,8 +88,8 @@ pub fn open_with<D: Disk>(
     open_from(disk, options, None, visit)
 }
 
-/// Opens a log like [`open_with`]. If `boundary` gives the end of the sealed segments, only the frames after
-/// it are read and indexed.
+/// Opens a log like [`open_with`], but reads and indexes only the frames from `boundary` onwards, if it is
+/// given. Use it to skip the sealed segments, which have their own index on disk.
 pub fn open_from<D: Disk>(
     disk: D,
     options: LogOptions,
@@ -249,8 +250,8 @@ fn repaired_segments(scan: &Scan) -> Vec<u32> {
     segments
 }
 
-/// Returns true if the marker belongs to a vote journal whose creation was interrupted before its first
-/// [`FrameLog::note_end`].
+/// Returns true if `marker`, a log's metadata, belongs to a vote journal whose creation was interrupted. Such
+/// a marker records no durable frame, because [`FrameLog::note_end`] was never called.
 fn is_unfinished(marker: &Marker, kind: LogKind) -> bool {
     kind == LogKind::Votes && marker.at_least == FrameNumber(0)
 }
@@ -267,8 +268,11 @@ fn count_frames<D: Disk>(disk: &D, options: &LogOptions, listing: &Listing) -> R
     }
 }
 
-/// Rebuilds a lost or damaged marker file from the segments. This can hide a rollback, so use it only for a
-/// log whose content can be recovered elsewhere.
+/// Rebuilds a lost or damaged marker file, which records the log's start and minimum length, from the segment
+/// files.
+///
+/// The old minimum length is forgotten, so a rollback of the log can go unnoticed. Use this function only for
+/// a log whose content can be recovered elsewhere.
 #[doc(hidden)]
 pub fn restore_marker<D: Disk>(disk: &D, options: &LogOptions) -> Result<(), LogError> {
     match Marker::read(disk, options.kind) {
@@ -281,7 +285,8 @@ pub fn restore_marker<D: Disk>(disk: &D, options: &LogOptions) -> Result<(), Log
     }
 }
 
-/// Rebuilds the marker from the first segment.
+/// Reconstructs the content of a lost marker file, which records where the log starts, from the oldest
+/// segment file.
 pub(super) fn rebuilt_marker<D: Disk>(
     disk: &D,
     options: &LogOptions,

@@ -36,8 +36,8 @@ impl<D: Disk> ReadOnlyLog<D> {
         Self::open_from(disk, options, None, visit)
     }
 
-    /// Opens a log like [`ReadOnlyLog::open`]. If `boundary` gives the end of the sealed segments, only the
-    /// frames after it are read and indexed.
+    /// Opens a log like [`ReadOnlyLog::open`], but reads and indexes only the frames from `boundary` onwards,
+    /// if it is given. Use it to skip the sealed segments, which have their own index on disk.
     ///
     /// # Errors
     /// Fails with [`LogError::Missing`] if the directory has no log.
@@ -65,8 +65,10 @@ impl<D: Disk> ReadOnlyLog<D> {
         Ok(Self { disk, index: found.index, damaged, ends_early })
     }
 
-    /// Returns true if the log is shorter than its marker file records. For a vote journal, also returns true
-    /// if a missing marker or a truncated file makes a loss impossible to rule out.
+    /// Returns true if frames may be missing from the end of the log.
+    ///
+    /// That is the case if the log is shorter than the length recorded in its marker file. For a vote
+    /// journal, it is also the case if the marker file is missing or the last segment file was truncated.
     pub fn ends_early(&self) -> bool {
         self.ends_early
     }

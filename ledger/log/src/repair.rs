@@ -53,7 +53,7 @@ impl<D: Disk> DamagedLog<D> {
         &self.scan.damage
     }
 
-    /// Returns the report of what was found while opening the log.
+    /// Returns the findings of the integrity scan that ran when the log was opened.
     pub fn report(&self) -> &Report {
         &self.report
     }

@@ -86,7 +86,7 @@ pub(super) enum SegmentRepair {
 /// A callback that receives each intact frame in order, which saves the caller a second pass over the log.
 pub(super) type Visit<'a> = &'a mut dyn FnMut(FrameNumber, &[u8]);
 
-/// Scans the log from the first frame named in `marker` to its end.
+/// Reads and verifies the log's frames, from the oldest retained frame (recorded in `marker`) to the end.
 pub(super) fn scan<D: Disk>(
     disk: &D,
     options: &LogOptions,
@@ -126,9 +126,10 @@ struct Walk<'a, D> {
 
 /// The point at which the scan resumes after it fails to find the expected frame.
 enum Next {
-    /// The expected frame is at the start of the given later segment, so nothing is missing.
+    /// The next frame in sequence was found at the start of this later segment, so no frame is missing.
     Boundary(SegmentImage),
-    /// The expected frame is damaged, and a later frame starts at the given offset of the given segment.
+    /// The next frame in sequence is damaged. Holds the segment, offset and header of the first valid frame
+    /// after the damage.
     Later(SegmentImage, usize, FrameHeader),
     End,
 }
@@ -259,8 +260,9 @@ impl<D: Disk> Walk<'_, D> {
         Ok(Some(header))
     }
 
-    /// Reconstructs a segment header when both copies are lost. The salt is taken from the first frame if
-    /// that frame continues the hash chain. An empty segment gets a new salt.
+    /// Reconstructs a segment file's header when both stored copies are damaged. Every frame repeats the
+    /// header's random salt, so the salt is recovered from the first frame, provided that the frame continues
+    /// the hash chain. An empty segment gets a new salt.
     fn lost_header(&self, segment: u32, bytes: &[u8]) -> Result<SegmentHeader, LogError> {
         let frames = bytes.get(FRAMES_START..).unwrap_or_default();
         let first = FrameHeader::decode(frames)
@@ -323,8 +325,9 @@ impl SegmentImage {
         FrameHeader::decode(self.bytes.get(offset..)?).filter(|header| header.salt == self.header.salt)
     }
 
-    /// Returns the fixes that zero the segment from offset `start` and restore its length. In a recycled
-    /// segment, stale data is left alone and only a partly written frame is zeroed.
+    /// Returns the writes that erase unacknowledged data from offset `start` onwards, and that pad a
+    /// truncated segment file to its full size. If the file was reused from a pruned segment, only a partly
+    /// written frame is erased; the pruned segment's data stays.
     fn zeroing_repairs(&self, start: usize) -> impl Iterator<Item = SegmentRepair> + use<> {
         let segment = self.segment;
         let size = self.header.bytes as usize;

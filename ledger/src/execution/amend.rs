@@ -15,7 +15,7 @@ use crate::state::{DiffBuilder, StateRead};
 /// The current chain rules and related state, against which rule amendments are validated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Constitution {
-    /// The single-valued chain rules, such as fees and limits.
+    /// The chain rules other than the allowlists, such as fees and block limits.
     pub settings: Settings,
     /// The node allowlist, and the height at which each rule was last amended.
     pub register: Register,
@@ -28,8 +28,8 @@ pub struct Constitution {
 }
 
 impl Constitution {
-    /// Collects the rules and related state that apply to the next block on `state`. `rules` must be the
-    /// rules in force in that state.
+    /// Collects the data needed to validate rule amendments in the next block on `state`: the settings, the
+    /// node allowlist and the issued supply. `rules` must be the rules in force in that state.
     pub fn of<S: StateRead + ?Sized>(rules: &Rules, state: &S) -> Self {
         let Rules { testnet, mintable, .. } = *rules;
         Self {

@@ -35,7 +35,8 @@ use super::contract::{self, BlockHost};
 use super::{Parent, Payment, Rules, permission};
 use crate::state::{DiffBuilder, StateRead};
 
-/// The maximum size of init code on a network without the rule `code_bytes`, in bytes (EIP-3860).
+/// The default maximum size of a contract's init code, in bytes (EIP-3860). A network can change the limit
+/// through the chain rule `code_bytes`.
 pub const INIT_CODE_LIMIT: usize = CANCUN.init_code_limit_bytes;
 
 /// Returns the gas that a transaction costs before any code runs. A plain transfer uses exactly this amount,
@@ -65,7 +66,7 @@ pub(super) struct BlockBuilder<'a> {
     fork: &'static Fork,
     parent: Parent<'a>,
     height: Height,
-    /// The record of the current epoch, or `None` under proof of work.
+    /// The committee and consensus protocol of the current epoch, or `None` under proof of work.
     record: Option<EpochRecord>,
     /// The valid committee change in this block, if any.
     next: Option<Next>,
@@ -124,8 +125,8 @@ impl<'a> BlockBuilder<'a> {
         Gas(self.gas_used)
     }
 
-    /// Finishes the block, and returns its consensus position (epoch and slot) and its committee change, if
-    /// any.
+    /// Finishes the block. Returns its position (its epoch and its sequence number in that epoch), and the
+    /// committee change that it contains, if any.
     pub(super) fn close(self) -> (Position, Option<Next>) {
         (committee::position_in(self.record.as_ref(), self.height), self.next)
     }

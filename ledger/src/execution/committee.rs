@@ -28,12 +28,13 @@ use crate::state::{DiffBuilder, StateRead};
 /// The gas that a committee change costs on top of the intrinsic gas. It covers verifying 64 signatures and
 /// storing the epoch record.
 pub const CHANGE_GAS: u64 = synod_vm::inclusion::CHANGE_GAS;
-/// The storage slot of the committee address that holds the hash of the current epoch record.
+/// The storage slot that holds the hash of the record describing the current committee. The slot belongs to
+/// the reserved account `COMMITTEE_ADDRESS`.
 pub(crate) const RECORD_SLOT: B256 = B256::ZERO;
 
 /// A validated committee change, which defines the next epoch.
 pub(super) struct Next {
-    /// The next epoch's record.
+    /// The committee and consensus protocol of the next epoch.
     pub(super) record: EpochRecord,
     pub(super) amendments: Vec<Amendment>,
     /// The chain rules after the change's amendments are applied.
@@ -45,10 +46,10 @@ pub(super) fn is_change(rules: &Rules, body: &Body<'_>) -> bool {
     rules.committee.is_some() && synod_vm::inclusion::is_change(body)
 }
 
-/// Returns the epoch record that applies to the next block on `state`, or `None` under proof of work.
+/// Returns the committee and consensus protocol for the next block on `state`, or `None` under proof of work.
 ///
 /// # Panics
-/// Panics if the state references a record that it does not contain, which indicates a bug.
+/// Panics if the state holds the hash of an epoch record but not the record itself, which indicates a bug.
 pub fn record_in_force<S: StateRead + ?Sized>(rules: &Rules, state: &S) -> Option<EpochRecord> {
     let first = rules.committee.as_ref()?;
     let Some(stored) = stored_record(state) else { return Some(first.clone()) };
@@ -71,8 +72,8 @@ fn stored_record<S: StateRead + ?Sized>(state: &S) -> Option<EpochRecord> {
     Some(EpochRecord::from_bytes(&bytes).expect("a record was written by `write`"))
 }
 
-/// Returns the consensus position (epoch and slot) of the block at `height` in the epoch of `record`. Proof
-/// of work has a single epoch, in which the slot equals the height.
+/// Returns the position of the block at `height`: the epoch that `record` describes, and the block's sequence
+/// number (slot) in that epoch. Proof of work has a single epoch, in which the slot equals the height.
 pub fn position_in(record: Option<&EpochRecord>, height: Height) -> Position {
     match record {
         None => Position { epoch: Epoch(0), slot: Slot(height.0) },
@@ -80,8 +81,9 @@ pub fn position_in(record: Option<&EpochRecord>, height: Height) -> Position {
     }
 }
 
-/// Validates a committee change in the block at `height` against the `current` epoch record. An error is the
-/// reason to put in the receipt.
+/// Validates a transaction that changes the committee in the block at `height`. `current` describes the
+/// committee that must have approved it. On failure, returns the message to store in the transaction's
+/// receipt.
 pub(super) fn judge<S: StateRead + ?Sized>(
     rules: &Rules,
     state: &S,
@@ -107,8 +109,10 @@ pub(super) fn judge<S: StateRead + ?Sized>(
     judged.map_err(|error| error.to_string())
 }
 
-/// Looks for a quorum-signed committee change to an ordering or rule that this release does not know, and
-/// returns its terms. This release cannot compute such a block, so the node must stop before it.
+/// Searches `transactions` for a quorum-signed committee change that names a consensus protocol or chain rule
+/// unknown to this release. Returns the text that names it.
+///
+/// This release cannot execute a block with such a change, so the node must stop before that block.
 pub fn unknown_ordering<'a>(
     rules: &Rules,
     current: &EpochRecord,

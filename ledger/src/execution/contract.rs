@@ -146,8 +146,9 @@ impl<S: StateRead + ?Sized> Host for BlockHost<'_, '_, S> {
         self.changes.slot(address, &B256::from(*slot))
     }
 
-    /// Always returns false. Any account with storage also has code or a nonce, which the VM's address
-    /// collision check tests first.
+    /// Always returns false, which is safe. The VM uses this method only to check whether a new contract's
+    /// address is taken. An account with storage always has code or a nonce too, and the VM checks those
+    /// first.
     fn has_storage(&self, _: &Address) -> bool {
         false
     }

@@ -77,7 +77,7 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         self.changes.look(address).nonce
     }
 
-    /// Applies the changes of a transaction.
+    /// Applies the state changes of an executed transaction to the simulated block.
     pub fn take_over(&mut self, execution: &Execution) {
         contract::take_over(execution, &mut self.changes);
     }

@@ -25,15 +25,15 @@ use synod_types::{Gas, U256, UnixMillis};
 use super::Rules;
 use crate::state::System;
 
-/// Returns the base fee, in wei per gas, of a block at `time` whose parent state has the given `system`
-/// record. `rules` must be the rules in force for the block.
+/// Returns the base fee, in wei per gas, of a block with the timestamp `time`. `system` holds the fee state
+/// after the parent block, and `rules` must be the rules in force for the new block.
 pub fn base_fee_at(rules: &Rules, time: UnixMillis, system: &System) -> u128 {
     let mut system = *system;
     open_period(rules, time, &mut system)
 }
 
-/// Advances the fee state in `system` to the period of a new block at `time`, and returns the block's base
-/// fee.
+/// Returns the base fee of a new block at `time`. The fee changes once per fixed period of time, so this
+/// function first adjusts the fee in `system` for each period that has ended since the parent block.
 pub(super) fn open_period(rules: &Rules, time: UnixMillis, system: &mut System) -> u128 {
     let since_genesis = time.0.saturating_sub(rules.genesis_time.0);
     let period = since_genesis / rules.fees.period_ms;
@@ -47,13 +47,14 @@ pub(super) fn open_period(rules: &Rules, time: UnixMillis, system: &mut System) 
     system.base_fee
 }
 
-/// Adds a block's gas to the total of the current fee period.
+/// Adds a block's gas to the total for the current time period. This total determines the next period's base
+/// fee.
 pub(super) fn close_block(gas_used: Gas, system: &mut System) {
     system.period_gas = system.period_gas.saturating_add(gas_used.0);
 }
 
-/// Resets the fee state if the next epoch has different fee rules. A new period then starts at the new
-/// minimum base fee.
+/// Resets the base fee to its new minimum if the amended settings `next` change the fee rules. The count of
+/// gas used in the current fee period also restarts.
 pub(super) fn carry_over(rules: &Rules, next: &Settings, time: UnixMillis, system: &mut System) {
     if (next.free, &next.fees) != (rules.free, &rules.fees) {
         system.period = time.0.saturating_sub(rules.genesis_time.0) / next.fees.period_ms;
@@ -62,7 +63,8 @@ pub(super) fn carry_over(rules: &Rules, next: &Settings, time: UnixMillis, syste
     }
 }
 
-/// Returns the gas usage per period at which the base fee stays constant. The result is at least 1.
+/// Returns the target gas usage for one fee adjustment period. The base fee rises after a period above the
+/// target, and falls after a period below it. The result is at least 1.
 pub fn target_gas(rules: &Rules) -> u64 {
     let product = u128::from(rules.fees.target_gas_per_second) * u128::from(rules.fees.period_ms);
     u64::try_from(product / 1000).unwrap_or(u64::MAX).max(1)
@@ -82,8 +84,8 @@ fn after_period(rules: &Rules, base_fee: u128, gas: u64) -> u128 {
     }
 }
 
-/// Returns the base fee after `periods` empty periods. The loop is short, because any 128-bit fee decays to
-/// the floor in fewer than 800 steps.
+/// Returns the base fee after `periods` fee adjustment periods without any gas use. The loop is short,
+/// because any 128-bit fee decays to the minimum in fewer than 800 steps.
 fn after_idle_periods(rules: &Rules, mut base_fee: u128, periods: u64) -> u128 {
     let floor = u128::from(rules.fees.base_fee_floor);
     for _ in 0..periods {

@@ -24,7 +24,8 @@ use crate::state::{DiffBuilder, StateRead};
 pub(crate) const REGISTER_SLOT: B256 = B256::with_last_byte(1);
 const COUNT_SLOT: B256 = B256::with_last_byte(2);
 const REGISTER_TAG: &[u8] = b"synod/register/v1";
-/// The maximum encoded size of a `Register`, in bytes.
+/// The maximum encoded size of a `Register` (the node allowlist and the heights of rule amendments), in
+/// bytes.
 const REGISTER_LIMIT: usize = 24 * 1024;
 
 /// The node allowlist, and the height at which each chain rule was last amended.
@@ -71,7 +72,8 @@ impl Register {
         (Self::hash_of(&bytes), bytes.into())
     }
 
-    /// Returns the hash under which an encoded `Register` is stored in the state.
+    /// Returns the hash under which the state stores an encoded `Register` (the node allowlist and the
+    /// heights of rule amendments).
     pub(crate) fn hash_of(bytes: &[u8]) -> B256 {
         sha256(&[REGISTER_TAG, bytes])
     }
@@ -99,8 +101,8 @@ pub fn count<S: StateRead + ?Sized>(state: &S) -> u64 {
     state.slot(&COMMITTEE_ADDRESS, &COUNT_SLOT).saturating_to()
 }
 
-/// Iterates over the accounts on the allowlist. The order is not stable, because a removed account is
-/// replaced by the last account.
+/// Iterates over the accounts on the allowlist. The order can change between blocks, because removing an
+/// account moves the list's last account into the gap.
 pub fn accounts<S: StateRead + ?Sized>(state: &S) -> impl Iterator<Item = (Address, Listing)> {
     (0..count(state)).filter_map(|place| {
         let account = Address::from_word(state.slot(&COMMITTEE_ADDRESS, &place_slot(place)).into());
@@ -133,11 +135,11 @@ pub(super) fn deny<S: StateRead + ?Sized>(account: &Address, changes: &mut DiffB
     }
 }
 
-/// The hash and encoding of a `Register`, as stored in the state.
+/// The hash and encoded bytes of a `Register` (the node allowlist and the heights of rule amendments).
 type Stored = (B256, Bytes);
 
-/// Returns the storage slots and the encoded `Register` that represent the genesis allowlists. Both are empty
-/// if the genesis has no allowlists.
+/// Converts the allowlists in the genesis into initial state. Returns the storage slots to set, and the
+/// encoded node allowlist with its hash. Both are empty if the genesis has no allowlists.
 pub(super) fn first(consortium: &Consortium) -> (Vec<(B256, U256)>, Option<Stored>) {
     let listed = consortium.accounts.iter().zip(0..);
     let mut slots: Vec<_> = listed

@@ -71,7 +71,8 @@ pub struct Parent<'a> {
     pub ancestors: &'a dyn Ancestors,
 }
 
-/// The input for building a block: a payload whose transaction signatures have been verified.
+/// The input for building a block: its timestamp, proposer, fee recipient and transactions. The transactions'
+/// signatures have been verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proposal {
     /// The block's timestamp. It is clamped to the range of the header's 32-bit seconds field.
@@ -89,7 +90,7 @@ pub struct Proposal {
 pub struct Outcome {
     /// The block's height.
     pub height: Height,
-    /// The block's consensus position (epoch and slot).
+    /// The block's epoch, and its sequence number (slot) within that epoch.
     pub position: Position,
     /// The block's timestamp.
     pub time: UnixMillis,
@@ -111,7 +112,7 @@ pub struct Outcome {
     pub gas_used: Gas,
     /// The block's gas limit.
     pub gas_limit: Gas,
-    /// The next epoch's record, if the block ends its epoch.
+    /// The committee and consensus protocol of the next epoch, if this block contains a committee change.
     pub next_committee: Option<EpochRecord>,
     /// The block's changes to the state.
     pub diff: Diff,
@@ -188,7 +189,8 @@ fn named_accounts(proposal: &Proposal) -> Vec<Address> {
     named.chain([proposal.fee_recipient]).collect()
 }
 
-/// Starts a new block by crediting the maturing block reward and setting the base fee.
+/// Starts a new block. Credits the earlier mining reward that becomes spendable at this height, and sets the
+/// base fee.
 fn open_block<'a, S: StateRead + ?Sized>(
     rules: &'a Rules,
     parent: &Parent<'a>,

@@ -18,7 +18,8 @@ pub struct Payment {
     pub to: Option<Address>,
     /// The amount, in wei.
     pub value: U256,
-    /// True for the value sent with a contract creation transaction.
+    /// True if this transfer is the value of a contract creation transaction, which becomes the new
+    /// contract's initial balance.
     pub is_first_balance: bool,
 }
 

@@ -27,8 +27,9 @@ impl Permissions {
 
     /// Returns true if the sender's transactions may create contracts in the next block on `state`.
     ///
-    /// The zero address is always allowed. Nobody can sign for it, but it is the default sender of read-only
-    /// calls, and client libraries read data by simulating creations.
+    /// The zero address is always allowed, because it is the default sender of `eth_call`, and some client
+    /// libraries read data by simulating a contract creation. The exception is safe, because nobody can sign
+    /// a transaction for that address.
     pub fn may_deploy<S: StateRead + ?Sized>(self, state: &S, sender: &Address) -> bool {
         self.deployers == Who::All
             || sender.is_zero()

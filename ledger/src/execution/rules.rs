@@ -22,7 +22,8 @@ pub struct Rules {
     pub chain_id: u64,
     /// The genesis hash that signatures cover.
     pub genesis: B256,
-    /// The time from which fee periods are counted.
+    /// The timestamp of the genesis block. The base fee is adjusted at fixed intervals counted from this
+    /// time.
     pub genesis_time: UnixMillis,
     /// True if transactions in Ethereum's formats are valid on this chain.
     pub ethereum_transactions: bool,
@@ -33,7 +34,7 @@ pub struct Rules {
     /// The ordering (consensus protocol) named in the genesis. It determines whether the chain has mining
     /// rewards or a committee.
     pub ordering: Ordering,
-    /// The first epoch's record; `None` under proof of work.
+    /// The initial committee and its consensus protocol, or `None` under proof of work.
     pub committee: Option<EpochRecord>,
     /// The parameters of the base fee.
     pub fees: Fees,
@@ -120,9 +121,9 @@ impl Rules {
 
     /// Returns the chain parameters to use for signature verification.
     ///
-    /// Verification results are cached across epochs, so under a committee these parameters allow every
-    /// transaction type that an amendment could enable. [`Chain::takes`] separately checks the types that are
-    /// currently allowed.
+    /// A cached verification result must stay valid if the committee later enables more transaction types. On
+    /// a chain with a committee, these parameters therefore accept every type that could be enabled.
+    /// [`Chain::takes`] separately checks whether a type is allowed now.
     pub fn chain_for_signatures(&self) -> Chain {
         if self.committee.is_some() { self.chain().at_its_widest() } else { self.chain() }
     }

@@ -24,8 +24,8 @@ pub fn receipts_root(receipts: &[Receipt]) -> B256 {
     encoded_root(receipts)
 }
 
-/// Builds the header and commitment of an executed block on top of `parent`. `bits` is the mining target, and
-/// both mining nonces are set to zero.
+/// Builds the header of an executed block on top of `parent`, and its commitment (the further block fields
+/// that the header covers by hash). `bits` is the mining target, and both mining nonces are set to zero.
 pub fn seal(
     _rules: &Rules,
     parent: BlockHash,
@@ -66,8 +66,8 @@ pub fn seal(
 #[error("its {0} differs from what its payload gives")]
 pub struct Difference(pub &'static str);
 
-/// Compares a locally built header with a received header. The bits, nonce and extra nonce are ignored,
-/// because the payload does not determine them.
+/// Compares the header computed by executing a block with the header that was received. The mining fields
+/// (bits, nonce and extra nonce) are ignored, because execution does not determine them.
 ///
 /// `theirs` must come from a block that passed [`synod_types::Block::check_body`], so that its header covers
 /// its commitment and transactions.

@@ -19,8 +19,9 @@ pub struct Traced {
     pub transactions: Vec<VerifiedTransaction>,
 }
 
-/// Executes the given transactions in order, and traces the last transaction. Returns `None` if there are no
-/// transactions, or if `go_on` returns false before one of the earlier transactions.
+/// Executes the block's transactions in order, and traces the last one. `go_on` is called before each
+/// untraced transaction, and cancels the work by returning false. Returns `None` if the work was cancelled or
+/// there are no transactions.
 ///
 /// # Errors
 /// Fails with [`LeftOut`] if a transaction cannot be included, which means that `state` is not the state of

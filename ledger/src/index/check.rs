@@ -15,8 +15,8 @@ use crate::snapshot::named_code;
 use crate::state::stored::Versions;
 use crate::store::{SledPages, StoreError};
 
-/// Lists the files of a table set with their height ranges and levels, in the order in which startup opens
-/// them.
+/// Lists the index table files of one kind (`set` is `receipts` or `state`), in the order in which startup
+/// opens them. Each file comes with its first and last block height and its compaction level.
 fn listed(disk: &RealDisk, set: &str) -> Vec<((u64, u64, u8), String)> {
     let files = disk.list().unwrap_or_default().into_iter();
     let mut found: Vec<_> =
@@ -31,8 +31,8 @@ pub fn indexed_height(index: &Path) -> Option<Height> {
     listed(&disk, "receipts").iter().map(|((_, last, _), _)| Height(*last)).max()
 }
 
-/// Verifies all index tables, and returns the name and problem of each damaged or missing table. Tables below
-/// the pruning `floor` are not expected to exist.
+/// Verifies all index tables, and returns the name and problem of each damaged or missing table. `floor`
+/// gives the heights up to which data was pruned; tables below them are not reported as missing.
 pub fn check_tables(index: &Path, genesis: B256, floor: Option<Floor>) -> Vec<(String, String)> {
     let Ok(disk) = RealDisk::open_to_read(&index.join("past")) else { return Vec::new() };
     let mut faults = Vec::new();

@@ -15,9 +15,11 @@ use crate::state::stored::{Version, Versions};
 use crate::store::memory::MemoryPages;
 use crate::store::{FirstFailure, SledPages, StoreError, forget_failure, noted_failure};
 
-/// The thresholds for compacting sled's file, which can only shrink at its end: a ratio to the live data, and
-/// a size in bytes. If the file exceeds both, or uses format 1, startup copies the accounts into a new
-/// database.
+/// The two thresholds above which the account database file counts as bloated: a multiple of the live data's
+/// size, and a size in bytes.
+///
+/// sled cannot release space in the middle of its file. Startup therefore copies the accounts into a new
+/// database if the file exceeds both thresholds. It also does so if the database uses storage format 1.
 const SWOLLEN: (u64, u64) = (8, if cfg!(test) { 8 << 20 } else { 1 << 30 });
 
 pub(crate) trait Home {
@@ -31,7 +33,8 @@ pub(crate) trait Home {
     /// Returns the location of a temporary scratch index, which is used to rebuild a damaged table.
     fn scratch(&self) -> Box<dyn Home>;
 
-    /// Deletes the scratch index, which must be closed.
+    /// Deletes the temporary index that was used to rebuild a damaged table. The temporary index must be
+    /// closed.
     fn clear_scratch(&self) -> io::Result<()>;
 
     /// Returns the index's directory, or `None` on a simulated disk.
@@ -85,8 +88,8 @@ impl Home for PathBuf {
         open(&folder)
     }
 
-    /// Deletes the accounts, or moves the whole index aside if `is_whole` is true. Only the most recently
-    /// discarded index is kept.
+    /// Deletes the account database. If `is_whole` is true, renames the whole index directory with the suffix
+    /// `.aside` instead, replacing any earlier directory of that name.
     fn discard(&self, is_whole: bool) -> io::Result<()> {
         if !is_whole {
             let accounts = self.join("accounts");

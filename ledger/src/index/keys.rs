@@ -81,7 +81,8 @@ pub(super) struct Batch {
     /// The concatenated entries. Each consists of the key length (1 byte), the value length (4 bytes), the
     /// key and the value.
     bytes: Vec<u8>,
-    /// For each entry, the first eight bytes of its key as a sort prefix, and its offset in `bytes`.
+    /// One pair for each buffered entry: the first eight bytes of its key as an integer, which speeds up
+    /// sorting, and the entry's offset in `bytes`.
     entries: Vec<(u64, usize)>,
 }
 
@@ -244,12 +245,13 @@ const KINDS: [MovementKind; 7] = {
 
 /// The tag byte that precedes a full 20-byte address in an account history entry.
 const WRITTEN: u8 = 3;
-/// The tag byte that precedes a full address in tables written by release 0.3.0. That release guessed the
-/// counterparty of internal transfers, so those addresses are ignored.
+/// The tag byte that precedes a full address in account history entries written by release 0.3.0. For
+/// transfers made by contract code, that release only guessed the other party, so readers ignore the address
+/// in such entries.
 const WRITTEN_EARLIER: u8 = 2;
 
-/// Encodes an account history entry. Each address is tagged as absent, equal to `account`, or written in
-/// full.
+/// Encodes one entry of the history of `account`. To save space, a tag byte says whether each address in the
+/// entry is absent, equals `account`, or follows in full.
 fn write_movement(account: &Address, movement: &Movement, out: &mut Vec<u8>) {
     out.extend(KINDS.iter().position(|kind| *kind == movement.kind).map(|kind| kind as u8));
     for address in [movement.from, movement.to, movement.token] {

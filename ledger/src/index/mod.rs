@@ -41,13 +41,13 @@ use crate::state::item::changed_by;
 use crate::state::stored::{Version, Versions};
 use crate::store::{Alarm, FirstFailure, StoreError};
 
-/// The number of entries that table merges may copy per newly written entry during a checkpoint. Scaling with
-/// the writes lets merging keep up under any load.
+/// The amount of compaction that each checkpoint performs: for every new index entry, up to this many entries
+/// are copied by merges of index tables. Tying compaction to the write rate lets it keep up under any load.
 const MERGE_PACE: usize = 8;
 /// The disk space, in bytes, that background work must leave free. It equals two segments of the block log.
 const RESERVE: u64 = 32 << 20;
-/// The number of compaction steps to wait after a merge lacked disk space. Checking the free space is not
-/// enough, because it does not reflect quotas.
+/// The number of compaction attempts to skip after a merge of index tables ran out of disk space. The
+/// reported free space ignores disk quotas, so it cannot show whether a retry would succeed.
 const BACKOFF_STEPS: u64 = 20;
 
 pub(crate) struct Index {
@@ -59,15 +59,16 @@ pub(crate) struct Index {
     folder: Option<PathBuf>,
     /// The free disk space, in bytes, that a postponed table merge needs, or 0 if no merge is postponed.
     wanted_room: AtomicU64,
-    /// The number of compaction steps that remain before a new merge may start.
+    /// The number of compaction attempts still to skip, after a merge of index tables ran out of disk space.
     backoff: AtomicU64,
     /// The heights below which receipts (first) and historical state (second) are to be pruned.
     floors: [AtomicU64; 2],
-    /// The lock that serialises modifications of the tables.
+    /// The lock that a thread must hold to add, merge, prune or replace the index's table files.
     pub(crate) changing: Mutex<()>,
 }
 
-/// An error from opening the index, which says whether the accounts or the tables are unusable.
+/// An error from opening the index. The variant says which part is unusable: the account database, or the
+/// tables of receipts and historical state.
 #[derive(Debug)]
 pub(crate) enum Broken {
     Accounts(StoreError),
@@ -88,7 +89,8 @@ impl Index {
         Ok(Self { accounts, receipts, state, first_failure, folder, wanted_room, backoff, floors, changing })
     }
 
-    /// Registers `alarm` to be called on the first failure of the tables or of the account store (STO-5).
+    /// Registers `alarm` to be called when the index first fails, in either its history tables or its account
+    /// database (STO-5).
     pub(crate) fn arm(&self, alarm: &Alarm) {
         self.first_failure.arm(alarm.clone());
         self.accounts.pages().first_failure().arm(alarm.clone());
@@ -98,7 +100,8 @@ impl Index {
         self.first_failure.failure().or_else(|| self.accounts.pages().first_failure().failure())
     }
 
-    /// Returns true if writing the tables has failed, so that they must be rebuilt as well as the accounts.
+    /// Returns true if a write to the tables of receipts and historical state has failed. Recovery must then
+    /// rebuild the whole index, not only the account database.
     pub(crate) fn lost_its_tables(&self) -> bool {
         self.first_failure.failure().is_some()
     }
@@ -112,12 +115,13 @@ impl Index {
         self.accounts.newest().expect("a ledger writes its first state when it opens")
     }
 
-    /// Returns the height above which the tables contain receipts.
+    /// Returns the lower bound of the indexed history. Receipts are available only for blocks above this
+    /// height.
     pub(crate) fn base(&self) -> Height {
         Height(self.receipts.span().map_or(0, |(first, _)| first))
     }
 
-    /// Returns the height of the last block whose receipts are in the tables.
+    /// Returns the height of the last block whose receipts are in the on-disk index.
     pub(crate) fn height(&self) -> Height {
         Height(self.receipts.span().map_or(0, |(_, last)| last))
     }
@@ -133,7 +137,8 @@ impl Index {
         self.floors[1].store(state.max(receipts).0, Ordering::Relaxed);
     }
 
-    /// Writes a checkpoint at the last of `blocks`, which must directly follow the previous checkpoint.
+    /// Writes the receipts and state changes of `blocks` to the on-disk index, as one checkpoint. The first
+    /// block must directly follow the previous checkpoint's block.
     pub(crate) fn write(&self, blocks: &[Arc<Executed>]) -> Result<(), StoreError> {
         let Some(last) = blocks.last() else { return Ok(()) };
         let changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
@@ -156,7 +161,8 @@ impl Index {
         Ok(())
     }
 
-    /// Performs one step of pruning and merging the tables. Returns true if more work remains.
+    /// Performs a bounded amount of compaction, which prunes old history and merges small index tables into
+    /// larger ones. Returns true if more work remains.
     pub(crate) fn compact(&self) -> Result<bool, StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let checkpoint = self.version().height().0;
@@ -187,7 +193,8 @@ impl Index {
         disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(RESERVE))
     }
 
-    /// Returns the free disk space, in bytes, that a postponed table merge is waiting for.
+    /// Returns the free disk space, in bytes, that the next merge of index tables needs. Returns `None`
+    /// unless a merge has been postponed for lack of space.
     pub(crate) fn wanted_room(&self) -> Option<u64> {
         Some(self.wanted_room.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)
     }
@@ -201,7 +208,8 @@ impl Index {
         [&self.receipts, &self.state]
     }
 
-    /// Iterates over all tables, each with the index of its set (0 for receipts, 1 for state).
+    /// Iterates over all index tables, each with a number for its kind: 0 for receipts, and 1 for historical
+    /// state.
     pub(crate) fn tables(&self) -> impl Iterator<Item = (usize, Part)> {
         let each = self.set().into_iter().enumerate();
         each.flat_map(|(kind, set)| set.parts().to_vec().into_iter().map(move |part| (kind, part)))
@@ -213,7 +221,7 @@ impl Index {
         self.state.extend_down(floor.state.0)
     }
 
-    /// Removes the files of the damaged tables. Returns whether there were any.
+    /// Deletes the files of the index tables that are marked as damaged. Returns true if there were any.
     pub(crate) fn remove_damaged(&self) -> Result<bool, StoreError> {
         Ok(self.receipts.remove_damaged()? | self.state.remove_damaged()?)
     }
@@ -246,8 +254,8 @@ pub struct Floor {
 }
 
 impl Floor {
-    /// Returns the pruning heights raised to at least `height`. The state height is also raised to at least
-    /// the block height.
+    /// Returns a copy in which both pruning heights are at least `height`. In the copy, historical state is
+    /// also pruned at least as far as blocks are.
     #[must_use]
     pub fn at_least(self, height: Height) -> Self {
         let blocks = self.blocks.max(height);

@@ -94,8 +94,8 @@ impl Index {
         Ok(self.of_block(height, &key(BLOCK, &[&six(height.0)]), same)? == [true])
     }
 
-    /// Returns the candidate heights for a block hash, based on eight of its bytes. Unreadable tables are
-    /// skipped.
+    /// Returns the heights at which the block with this hash may be. The index stores only eight bytes of
+    /// each hash, so the caller must check the candidates. Unreadable index tables are skipped.
     pub(crate) fn heights_of(&self, hash: &BlockHash) -> Vec<Height> {
         let parts = self.receipts.parts();
         let prefix = key(HASH, &[short(&hash.0)]);
@@ -163,8 +163,8 @@ impl Index {
         Ok(found)
     }
 
-    /// Returns a reader of the state values at `height` that later blocks overwrote. Returns `None` unless
-    /// the tables cover all blocks from `height` to `through`.
+    /// Returns a reader for the values that state entries had at `height`, before later blocks overwrote
+    /// them. Returns `None` unless the index covers all blocks from `height` to `through`.
     pub(crate) fn earlier(&self, height: Height, through: Height) -> Result<Option<Earlier>, StoreError> {
         let parts = self.state.parts();
         if parts.last().is_none_or(|last| last.last < through.0) {

@@ -66,8 +66,8 @@ impl Index {
         self.accounts.newest().map(|version| (version.height(), version.header().hash()))
     }
 
-    /// Rolls the stored accounts back to the state after `block`. Returns false if the historical values do
-    /// not go back that far.
+    /// Rolls the account database back to the state after `block`, using the overwritten values that the
+    /// index retains. Returns false if those values do not reach back to `block`.
     pub(crate) fn roll_back(&self, block: &Block) -> Result<bool, StoreError> {
         let Some(earlier) = self.earlier(block.height(), self.version().height())? else { return Ok(false) };
         let mut first = HashMap::from([Item::system(earlier.system())]);
@@ -79,8 +79,8 @@ impl Index {
         update.publish(block.header, block.commitment.clone()).map(|()| true)
     }
 
-    /// Removes the blocks above `height` from the tables, or all blocks if `height` is `None`. Pruning is
-    /// suspended until its heights are set again.
+    /// Removes the data of the blocks above `height` from the index tables, or all data if `height` is
+    /// `None`. Also turns pruning off until `forget_below` is called again.
     pub(crate) fn cut_above(&self, height: Option<Height>) -> Result<(), StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         self.forget_below(Height(0), Height(0));
@@ -92,7 +92,8 @@ impl Index {
         })
     }
 
-    /// Starts a new, empty stored state, which the caller must fill in key order.
+    /// Begins an update that replaces the whole on-disk state, starting from an empty state. The caller must
+    /// add the entries in key order.
     pub(crate) fn begin_anew(&self) -> Update<'_> {
         self.accounts.begin_anew()
     }
@@ -107,8 +108,8 @@ impl Index {
         entries.code.iter().try_for_each(|(hash, code)| update.add_code(hash, code))
     }
 
-    /// Publishes a newly filled state as the checkpoint at `block`. Any empty table set is initialised to
-    /// start at that block.
+    /// Commits `update`, which holds the complete state after `block`, as the index's checkpoint. If the
+    /// index has no receipt history or no state history yet, that history starts at `block`.
     pub(crate) fn begin_at(
         &self,
         update: Update<'_>,

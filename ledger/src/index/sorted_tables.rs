@@ -10,7 +10,7 @@
 //! even an hour-long merge does not delay a checkpoint. If a crash leaves both the output and the inputs of a
 //! merge, the next startup deletes the inputs.
 //!
-//! **A damaged or lost table stays in the set as a placeholder** until [`super::rebuild`] replaces it. Reads
+//! **A damaged or lost table stays in the set as a placeholder** until [`crate::rebuild`] replaces it. Reads
 //! that hit the damage fail, and merges skip the table.
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,13 +24,14 @@ use super::table::{Cursor, FOREIGN, Table, TableWriter};
 use crate::disk::DiskError;
 use crate::store::StoreError;
 
-/// The number of tables that are merged into one. Tests use fewer, so that short chains produce several
-/// levels.
+/// The number of index tables that one compaction merges into a larger table. Tests use a smaller number, so
+/// that even short chains produce several compaction levels.
 const FAN: usize = if cfg!(test) { 3 } else { 8 };
-/// The number of entries that a table merge copies in one step.
+/// The number of entries that a merge of index tables copies before it yields to other work.
 pub(super) const STEP: usize = if cfg!(test) { 100 } else { 16 * 1024 };
 
-/// A table in a table set, together with the range of block heights for which its entries are valid.
+/// One sorted table file of the index, and the range of block heights that it covers. Entries of the file
+/// outside that range are ignored.
 #[derive(Clone)]
 pub(crate) struct Part {
     /// The open table, or `None` if its file is lost.
@@ -76,13 +77,14 @@ impl Part {
         Ok(())
     }
 
-    /// Returns a cursor over the entries within the table's valid height range, starting at `key`.
+    /// Returns a cursor over the table's entries, starting at `key`. The cursor skips the entries of blocks
+    /// that have been pruned or rewound.
     pub(super) fn seek(&self, key: &[u8]) -> Result<Entries, StoreError> {
         self.seek_within(key, &[])
     }
 
-    /// Returns a cursor over the valid entries that starts at `key`, and ends at the first key without
-    /// `prefix`.
+    /// Returns a cursor over the table's entries, from `key` until the first key that does not start with
+    /// `prefix`. The cursor skips the entries of blocks that have been pruned or rewound.
     pub(super) fn seek_within(&self, key: &[u8], prefix: &[u8]) -> Result<Entries, StoreError> {
         let cursor = self.table.as_ref().and_then(|table| table.seek(key).ok()).ok_or_else(|| self.fail())?;
         let mut entries = Entries { cursor, part: self.clone(), prefix: prefix.to_vec() };
@@ -91,7 +93,8 @@ impl Part {
     }
 }
 
-/// A cursor over one table that skips entries outside the table's valid height range.
+/// A cursor over one index table. It skips the entries of blocks that were pruned or rewound after the table
+/// was written.
 pub(super) struct Entries {
     cursor: Cursor,
     part: Part,
@@ -119,7 +122,8 @@ impl Entries {
     }
 }
 
-/// A snapshot of a set's tables, oldest first. The tables remain readable even after their files are deleted.
+/// A point-in-time list of index tables, oldest first. The list holds the files open, so they stay readable
+/// even if compaction deletes them.
 pub(super) type Parts = Arc<Vec<Part>>;
 
 pub(crate) struct SortedTables {
@@ -127,20 +131,20 @@ pub(crate) struct SortedTables {
     files: Arc<dyn Files>,
     genesis: B256,
     parts: RwLock<Parts>,
-    /// The merges in progress, at most one per level.
+    /// The unfinished merges of small index tables into larger ones, at most one per compaction level.
     merges: Mutex<Vec<Merge>>,
 }
 
-/// The result of a step of merging.
+/// The outcome of one step of compaction, which merges small index tables into larger ones.
 pub(super) enum Compaction {
-    /// There is nothing to merge.
+    /// No index tables need to be merged.
     Idle,
     Working,
-    /// The next merge is postponed, because it needs this many bytes of free disk space.
+    /// The next merge of index tables is postponed until this many bytes of disk space are free.
     NoRoom(u64),
 }
 
-/// A merge of tables that is in progress.
+/// An unfinished compaction that merges several sorted index tables into one file.
 struct Merge {
     parts: Vec<Part>,
     inputs: Vec<Entries>,
@@ -187,22 +191,23 @@ impl SortedTables {
         Table::open(self.files.open(file)?, &self.genesis)
     }
 
-    /// Marks a table as damaged if its file can no longer be opened, even though the existing handle may
-    /// still work.
+    /// Reopens an index table's file by name, and marks the table as damaged if that fails. This detects a
+    /// deleted file, which would still be readable through the open handle.
     pub(crate) fn check_file(&self, part: &Part) {
         if self.present(part).is_some_and(|part| self.open_table(&self.name_of(&part)).is_err()) {
             part.fail();
         }
     }
 
-    /// Returns the table `part` with its current height range, or `None` if it has since been merged or
-    /// removed.
+    /// Looks up `part`, a possibly outdated table handle, in the current list of tables. Returns the table
+    /// with its current height range, or `None` if it has since been merged or removed.
     fn present(&self, part: &Part) -> Option<Part> {
         self.parts().iter().find(|now| Arc::ptr_eq(&now.is_damaged, &part.is_damaged)).cloned()
     }
 
-    /// If the table set starts above `height`, adds a placeholder that marks the missing range as lost, so
-    /// that it gets rebuilt.
+    /// Ensures that the index tables cover the blocks from `height` onwards. If the oldest table starts
+    /// later, adds a placeholder for the gap. The placeholder counts as a lost table, and is therefore
+    /// rebuilt.
     pub(super) fn extend_down(&self, height: u64) -> Result<(), StoreError> {
         let Some(lowest) = self.parts().first().filter(|lowest| lowest.first > height).cloned() else {
             return Ok(());
@@ -214,7 +219,7 @@ impl SortedTables {
         Ok(())
     }
 
-    /// Removes the files of the damaged tables. Returns whether there were any.
+    /// Deletes the files of the index tables that are marked as damaged. Returns true if there were any.
     pub(super) fn remove_damaged(&self) -> Result<bool, StoreError> {
         let parts = self.parts();
         let damaged: Vec<_> = parts.iter().filter(|part| part.is_damaged() && part.table.is_some()).collect();
@@ -222,8 +227,8 @@ impl SortedTables {
         Ok(!damaged.is_empty())
     }
 
-    /// Copies the entries for the `damaged` table from `source` into a temporary table file. Returns `None`
-    /// if `keep_running` cancels the copy.
+    /// Writes a replacement for the `damaged` index table to a temporary file, copying its entries from the
+    /// regenerated tables in `source`. Returns `None` if `keep_running` cancels the copy.
     pub(crate) fn draft_from(
         &self,
         source: &Self,
@@ -298,7 +303,8 @@ impl SortedTables {
         Ok(())
     }
 
-    /// Removes the blocks above `height` from the set, or all blocks if `height` is `None`.
+    /// Removes the entries of the blocks above `height` from the index tables, or all entries if `height` is
+    /// `None`.
     pub(super) fn cut_above(&self, height: Option<u64>) -> Result<(), StoreError> {
         while let Some(last) = self.parts().last().filter(|last| Some(last.last) > height) {
             self.cancel_merges()?;
@@ -310,8 +316,8 @@ impl SortedTables {
         Ok(())
     }
 
-    /// Prunes the blocks below `height`, stopping at any table that is being merged. The last block is always
-    /// kept.
+    /// Prunes the index entries of the blocks below `height`, oldest table first. Stops early at a table that
+    /// a compaction is reading. The newest block's entries are always kept.
     pub(crate) fn cut_below(&self, height: u64) -> Result<(), StoreError> {
         let height = height.min(self.span().map_or(0, |(_, last)| last));
         while let Some(first) = self.parts().first().filter(|first| first.first < height) {
@@ -323,8 +329,8 @@ impl SortedTables {
         Ok(())
     }
 
-    /// Shrinks the first or last table to `range` by renaming its file, or deletes the table if `range` is
-    /// `None`.
+    /// Restricts the oldest or newest table to the block heights in `range`, or deletes the table if `range`
+    /// is `None`. A table's file name defines its height range, so the file is only renamed.
     fn narrow(&self, part: &Part, range: Option<(u64, u64)>) -> Result<(), StoreError> {
         let narrowed = range.map(|(first, last)| Part { first, last, ..part.clone() });
         match &narrowed {
@@ -339,8 +345,8 @@ impl SortedTables {
         Ok(())
     }
 
-    /// Performs one step of the most urgent merge. A new merge starts only if it fits into the free space
-    /// that `room` returns.
+    /// Performs one step of merging index tables, at the lowest compaction level that has work. `room`
+    /// returns the free disk space in bytes, and a new merge starts only if its output fits.
     pub(super) fn merge_step(&self, room: &dyn Fn() -> u64) -> Result<Compaction, StoreError> {
         let mut merges = self.merges();
         let Some(parts) = self.most_urgent(&merges) else { return Ok(Compaction::Idle) };
@@ -364,8 +370,9 @@ impl SortedTables {
         Ok(Compaction::Working)
     }
 
-    /// Returns the input tables of the lowest-level merge that is due or in progress. A table that is at
-    /// least a quarter pruned is rewritten on its own, to reclaim space.
+    /// Chooses the index tables to merge next, from the lowest compaction level at which a merge is needed or
+    /// in progress. The result may be a single table: once a quarter of a table's height range has been
+    /// pruned, the table is rewritten to reclaim space.
     fn most_urgent(&self, merges: &[Merge]) -> Option<Vec<Part>> {
         let parts = self.parts();
         let due = |level: &[Part]| {

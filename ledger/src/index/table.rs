@@ -39,7 +39,8 @@ const MALFORMED: StoreError = StoreError::Damaged("a page of a table");
 /// Writes a table file from entries that are supplied in key order.
 pub(crate) struct TableWriter {
     file: File,
-    /// The unfinished page of each level and its last key, starting with the leaf level.
+    /// The page that is being filled at each level of the table's tree of pages, with the last key added to
+    /// it. The leaf level comes first.
     levels: Vec<(Vec<u8>, Vec<u8>)>,
     buffer: Vec<u8>,
     written: u64,

@@ -11,16 +11,16 @@ use super::Index;
 use crate::recent::{Executed, Extent};
 use crate::store::StoreError;
 
-/// The number of checkpoint intervals of small blocks that may queue up behind a busy writer before the
-/// ledger blocks.
+/// Limits the queue of blocks that wait for the checkpoint writer thread, as a multiple of the number of
+/// blocks per checkpoint. At the limit, the ledger waits for the writer. Large blocks make it wait sooner.
 const BACKLOG_LIMIT: usize = 4;
 /// The interval at which an idle checkpoint writer checks for tables to prune or merge.
 const PAUSE: Duration = Duration::from_millis(500);
 
 type Job = Vec<Arc<Executed>>;
 
-/// Collects the blocks that have left the in-memory window, and writes them to the index as checkpoints on a
-/// background thread.
+/// Writes blocks to the on-disk index in batches (checkpoints), on a background thread. It receives each
+/// block once the block is too old to be rewound in memory.
 pub(crate) struct Writer {
     index: Arc<Index>,
     every: Extent,
@@ -42,8 +42,8 @@ impl Writer {
         Self { index: Arc::clone(index), every, waiting: Vec::new(), weight: 0, thread }
     }
 
-    /// Queues a block that has left the in-memory window, and starts a checkpoint if enough blocks are
-    /// queued. Once the index has failed, blocks are discarded.
+    /// Queues the block `floor` for the on-disk index, and starts a checkpoint if enough blocks are queued.
+    /// `weight` is the block's estimated replay cost. Once the index has failed, blocks are discarded.
     pub(crate) fn push(&mut self, floor: Arc<Executed>, weight: usize) {
         self.waiting.push(floor);
         self.weight += weight;

@@ -156,7 +156,7 @@ impl<D: Disk> Snapshots<D> {
     }
 
     /// Reads and verifies all chunks of a snapshot, passing the content of each to `each`. Returns the
-    /// state's system record.
+    /// snapshot's chain-wide values, such as the coin supply and the base fee.
     pub(super) fn read_all(
         &self,
         height: Height,

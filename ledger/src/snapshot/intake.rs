@@ -28,7 +28,8 @@ pub enum ChunkError {
     /// The chunk's leaves, together with those of the earlier chunks, do not match the state root.
     #[error("the chunk's leaves do not match the certified state root")]
     Root,
-    /// The chunk's code does not match the next code hash that the state references.
+    /// The chunk contains unexpected contract code. Code must match the code hashes in the snapshot's state
+    /// entries, in ascending order of hash.
     #[error("the chunk's code is not the code that the state names")]
     Code,
     /// The chunk's index is beyond the manifest's list of chunks.
@@ -39,14 +40,15 @@ pub enum ChunkError {
     Incomplete,
 }
 
-/// The kind of state entry that references a blob in the code store, which determines how the blob is hashed.
+/// The kind of data in a snapshot's code chunk: contract bytecode, an epoch's committee record, or the node
+/// allowlist. Each kind is hashed differently when it is verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Named {
-    /// A contract account, which references its bytecode.
+    /// The bytecode of a contract.
     Contract,
-    /// The storage slot that references the current epoch record.
+    /// The encoded record of the current epoch's committee.
     Record,
-    /// The storage slot that references the node allowlist.
+    /// The encoded node allowlist and heights of rule amendments.
     Register,
 }
 
@@ -66,7 +68,8 @@ pub struct Intake {
     manifest: Manifest,
     next: usize,
     spine: Spine,
-    /// The hashes of the code that the verified leaves reference, but that has not been received yet.
+    /// The hashes of the contract code that later snapshot chunks must still supply, because the state
+    /// entries received so far refer to it.
     wanted: BTreeMap<B256, Named>,
 }
 
@@ -166,7 +169,8 @@ impl Intake {
     }
 }
 
-/// Returns the hash and kind of the code that a state entry references, if any.
+/// Returns the hash and kind of the blob that a state entry refers to, if any: contract bytecode, the
+/// committee record or the node allowlist.
 fn named(item: &Item) -> Option<(B256, Named)> {
     match item {
         Item::Account(_, account) => {

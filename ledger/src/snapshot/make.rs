@@ -62,8 +62,8 @@ pub fn make<D: Disk>(
     make_frozen(snapshots, genesis, (&block.commitment, &block.view.freeze()), headers, proof, &|| true)
 }
 
-/// Writes a snapshot like [`make`], but from an already frozen state. Fails with [`MakeError::Stopped`] if
-/// `keep_running` returns false.
+/// Writes a snapshot like [`make`], but from a state that the caller has already captured with
+/// `View::freeze`. Fails with [`MakeError::Stopped`] if `keep_running` returns false.
 #[doc(hidden)]
 pub fn make_frozen<D: Disk>(
     snapshots: &Snapshots<D>,
@@ -112,12 +112,12 @@ pub fn make_frozen<D: Disk>(
 
 /// The division of a state into snapshot chunks, computed before any chunk is written.
 struct Plan {
-    /// The number of leaves in each chunk.
+    /// The number of state entries in each snapshot chunk.
     counts: Vec<usize>,
     /// The Merkle proof of each chunk: the hashes of the subtrees to the right of its last leaf.
     rights: Vec<Vec<Sibling>>,
-    /// The hashes of the code that the leaves reference. Only this code is included, because the store may
-    /// also hold code from later blocks.
+    /// The hashes of the contract code that the snapshot's state entries refer to. The snapshot includes only
+    /// this code, because the database may also hold code deployed by later blocks.
     code: BTreeSet<B256>,
 }
 

@@ -88,8 +88,9 @@ impl Base {
         self.folder.load(self.manifest.height())
     }
 
-    /// Writes the snapshot's state into the account store, chunk by chunk, and returns the system record. The
-    /// outer error is a store failure, and the inner error is a problem with the snapshot.
+    /// Writes the snapshot's state into the account database, chunk by chunk. Returns the snapshot's base fee
+    /// and supply totals. The outer error is a database failure, and the inner error is a problem with the
+    /// snapshot.
     pub(crate) fn fill(&self, update: &mut Update<'_>) -> Result<Result<System, SnapshotError>, StoreError> {
         let mut written = Ok(());
         let read = self.folder.read_all(self.manifest.height(), &mut |brought| {
@@ -104,12 +105,12 @@ impl Base {
     }
 }
 
-/// Restarts the block log at the newest valid snapshot above its tip, if there is one, and returns that
-/// snapshot's manifest.
+/// Makes the block log continue from the newest valid snapshot that is ahead of the log's last block, if
+/// there is one. Returns that snapshot's manifest.
 ///
-/// Such a snapshot exists if it was downloaded before the last shutdown, or if the log was lost. Damaged
-/// snapshots are deleted and skipped. Blocks below the log's new start are pruned, because the snapshot holds
-/// their state durably (GEN-13). After a crash, the next startup safely repeats the operation.
+/// A snapshot can be ahead if it was downloaded before the last shutdown, or if the log was lost. Damaged
+/// snapshots are deleted and skipped. The log's earlier blocks are pruned, because the snapshot holds their
+/// state durably (GEN-13). After a crash, the next startup safely repeats the operation.
 ///
 /// # Errors
 /// Fails on a disk error in the snapshot directory or the block log.

@@ -19,11 +19,12 @@ pub struct Reward {
 /// The state's single global record, which tracks the base fee and the coin supply totals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct System {
-    /// The number of the latest fee period that contains a block, counted from the genesis time.
+    /// The index of the current fee period. Time since the genesis is divided into periods of equal length,
+    /// and the base fee is adjusted once per period.
     pub period: u64,
-    /// The gas used so far in the current fee period.
+    /// The gas used since the base fee was last adjusted.
     pub period_gas: u64,
-    /// The base fee of the current fee period, in wei per gas.
+    /// The current base fee, in wei per gas.
     pub base_fee: u128,
     /// The total of the mining rewards that have not matured yet, in wei.
     #[serde(with = "fixed")]

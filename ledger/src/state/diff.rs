@@ -14,7 +14,7 @@ use super::{Account, Reward, StateRead, System};
 pub struct Diff {
     /// The changed accounts, sorted by address.
     pub accounts: Vec<AccountChange>,
-    /// The changed storage slots and immature rewards, sorted by key.
+    /// The changes to contract storage slots and to mining rewards that are not yet spendable, sorted by key.
     pub records: Vec<RecordChange>,
     /// The system record (base fee and supply totals) before and after the block.
     pub system: (System, System),
@@ -33,16 +33,17 @@ pub struct AccountChange {
     pub after: Account,
 }
 
-/// The key of an entry in the state that is neither an account nor the system record.
+/// The state key of a contract's storage slot, or of a mining reward that is not yet spendable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum RecordKey {
-    /// The immature reward of the block at this height.
+    /// The mining reward of the block at this height, while it is not yet spendable.
     Reward(Height),
     /// A contract's storage slot.
     Slot(#[serde(with = "fixed")] Address, #[serde(with = "fixed")] B256),
 }
 
-/// The value stored under a [`RecordKey`]: an immature reward or a storage slot.
+/// The value stored under a [`RecordKey`]: a storage slot's content, or a mining reward that is not yet
+/// spendable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Record {
     /// An immature mining reward, stored under [`RecordKey::Reward`].
@@ -51,7 +52,7 @@ pub enum Record {
     Slot(#[serde(with = "fixed")] U256),
 }
 
-/// The change that a block made to one storage slot or immature reward.
+/// The change that a block made to one storage slot, or to one mining reward that is not yet spendable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordChange {
     /// The key of the changed storage slot or reward.
@@ -108,8 +109,8 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         }
     }
 
-    /// Prefetches the given accounts in one batch, which overlaps their memory latency. Must be called before
-    /// any account is changed.
+    /// Loads the given accounts from the parent state in one batch, which is faster because their CPU cache
+    /// misses overlap. Must be called before any account is changed.
     pub(crate) fn fetch(&mut self, mut addresses: Vec<Address>) {
         assert!(self.accounts.is_empty(), "nothing is changed yet");
         addresses.sort_unstable();
@@ -189,7 +190,8 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         }
     }
 
-    /// Sets or removes the immature reward of a block.
+    /// Records the mining reward of the block at `height` as not yet spendable, or removes that record if
+    /// `reward` is `None`.
     pub fn set_reward(&mut self, height: Height, reward: Option<Reward>) {
         let parent = self.parent;
         let entry = self.records.entry(RecordKey::Reward(height)).or_insert_with(|| {

@@ -10,13 +10,16 @@ use super::stored::Version;
 use crate::store::StoreError;
 use crate::trie::Leaf;
 
-/// An immutable capture of the state at one block, made of a checkpoint and the entries that differ from it.
-/// Unlike a `View`, it can be held for long without keeping later blocks' changes in memory.
+/// An immutable copy of the state at one block, made of an on-disk checkpoint and the entries that differ
+/// from it.
+///
+/// Use it for long tasks, such as writing a snapshot. A `View` would keep the changes of all later blocks in
+/// memory for as long as it is held.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Frozen {
-    /// The checkpoint that supplies the entries missing from `newer`, or `None` if `newer` holds the whole
-    /// state.
+    /// The on-disk state from which all entries are read that are not in `newer`, the in-memory entries. This
+    /// is `None` if the whole state is in memory.
     pub(super) rest: Option<Arc<Version>>,
     pub(super) newer: Changes,
     pub(super) stored: Option<Arc<Version>>,

@@ -18,13 +18,13 @@ pub(crate) enum Name {
     System,
 }
 
-/// A state entry with its unhashed key, which corresponds to one leaf of the state tree. Snapshots store
-/// entries in the canonical encoding.
+/// One entry of the state, such as an account or a storage slot, with its unhashed key. Each entry is one
+/// leaf of the state tree. Snapshots store the serialised form of this type.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Item {
     /// An account and its address.
     Account(#[serde(with = "fixed")] Address, Account),
-    /// A storage slot, or an immature reward.
+    /// A contract's storage slot, or a mining reward that is not yet spendable.
     Record(RecordKey, Record),
     /// The global record of the base fee and the coin supply totals.
     System(System),

@@ -16,22 +16,25 @@ pub fn slot_key(address: &Address, slot: &B256) -> B256 {
     sha256(&[b"synod/state/slot/v1", address.as_slice(), slot.as_slice()])
 }
 
-/// Returns the tree key of the immature reward of the block at `height`.
+/// Returns the state tree key under which the mining reward of the block at `height` is stored until it
+/// becomes spendable.
 pub fn reward_key(height: Height) -> B256 {
     sha256(&[b"synod/state/reward/v1", &height.0.to_be_bytes()])
 }
 
-/// Returns the tree key of the system record.
+/// Returns the state tree key of the system record, which holds the base fee and the coin supply totals.
 pub fn system_key() -> B256 {
     sha256(&[b"synod/state/system/v1"])
 }
 
-/// Returns the value hash of a storage slot or immature reward.
+/// Returns the hash that the state tree stores for a storage slot's value, or for a mining reward that is not
+/// yet spendable.
 pub fn record_value(record: &Record) -> B256 {
     sha256(&[&codec::encode(record)])
 }
 
-/// Returns the value hash of the system record.
+/// Returns the hash that the state tree stores for the system record (the base fee and the coin supply
+/// totals).
 pub fn system_value(system: &System) -> B256 {
     sha256(&[&codec::encode(system)])
 }
@@ -41,12 +44,12 @@ pub fn account_leaf(address: &Address, account: &Account) -> Option<Leaf> {
     account_value(account).map(|value| Leaf { key: account_key(address), value })
 }
 
-/// Returns the tree leaf of a storage slot or immature reward.
+/// Returns the state tree leaf of a storage slot, or of a mining reward that is not yet spendable.
 pub fn record_leaf(key: &RecordKey, record: &Record) -> Leaf {
     Leaf { key: record_key(key), value: record_value(record) }
 }
 
-/// Returns the tree leaf of the system record.
+/// Returns the state tree leaf of the system record (the base fee and the coin supply totals).
 pub fn system_leaf(system: &System) -> Leaf {
     Leaf { key: system_key(), value: system_value(system) }
 }

@@ -41,8 +41,8 @@ struct BackingStore {
     version: RwLock<Arc<Version>>,
     /// True if the maps hold every account, slot and reward, so that a cache miss needs no disk read.
     is_complete: AtomicBool,
-    /// The number of cache evictions so far. A value whose disk read overlapped an eviction may be stale, and
-    /// must not be cached.
+    /// The number of cache evictions so far. A reader compares this counter before and after loading a value
+    /// from disk. If it changed, the value may be stale, and is not cached.
     evictions: AtomicU64,
     room_bytes: AtomicUsize,
 }
@@ -58,8 +58,8 @@ impl Maps {
         }
     }
 
-    /// Turns the maps into a cache of `room_bytes` in front of the checkpoint `version`. The maps must be
-    /// empty, or hold the whole checkpoint if `is_complete` is true.
+    /// Turns these in-memory maps into a cache of the on-disk state `version`, limited to `room_bytes`. If
+    /// `is_complete` is true, the maps must already hold that whole state. Otherwise they must be empty.
     pub(super) fn before(self, version: Arc<Version>, is_complete: bool, room_bytes: usize) -> Self {
         let version = RwLock::new(version);
         let evictions = AtomicU64::new(0);
@@ -76,7 +76,7 @@ impl Maps {
         Some(Arc::clone(&self.behind.as_ref()?.version.read().expect(UNPOISONED)))
     }
 
-    /// Returns the backing checkpoint, unless the maps are known to hold all of its entries.
+    /// Returns the on-disk state to read on a cache miss, or `None` if the whole state is in memory.
     pub(super) fn rest(&self) -> Option<Arc<Version>> {
         self.behind.as_ref().filter(|behind| !behind.is_complete.load(SeqCst)).and_then(|_| self.stored())
     }
@@ -91,8 +91,8 @@ impl Maps {
         self.behind.as_ref().is_some_and(|behind| self.bytes.load(SeqCst) >= behind.room_bytes.load(SeqCst))
     }
 
-    /// Evicts all cached entries except those changed by `diffs`, which must cover all blocks since the
-    /// checkpoint.
+    /// Evicts all cached state entries except those changed by `diffs`. `diffs` must cover every block that
+    /// is not yet written to disk, because those changes cannot be reloaded.
     pub(super) fn evict(&self, diffs: &[Arc<Diff>], room_bytes: usize) {
         let Some(behind) = &self.behind else { return };
         behind.is_complete.store(false, SeqCst);
@@ -194,8 +194,8 @@ impl Maps {
         copy
     }
 
-    /// Stores the account that `value` selects from each change. The changes are sorted by address, so each
-    /// shard is locked only once.
+    /// Stores a block's changed accounts. `value` selects each account's new value to apply the block, or its
+    /// old value to undo it. The changes must be sorted by address, so that each shard is locked only once.
     pub(super) fn set_accounts(&self, sorted: &[AccountChange], value: impl Fn(&AccountChange) -> &Account) {
         let mut added = 0;
         for some in sorted.chunk_by(|a, b| account_shard(&a.address) == account_shard(&b.address)) {
@@ -258,8 +258,11 @@ fn keep<K: Eq + Hash, V>(shards: &[Shard<K, V>], keys: &HashSet<&K>) -> usize {
 
 const UNPOISONED: &str = "no code panics while it holds a shard's lock";
 
-/// Returns the shard of an account, which is the first address byte, so that sorted addresses are grouped by
-/// shard. Addresses are mostly hashes, and crafted addresses can only make lock use less even.
+/// Returns the index of the map shard that holds an account. The index is the address's first byte, so sorted
+/// addresses are grouped by shard.
+///
+/// Most addresses are hashes, which spread evenly. An attacker who crafts addresses for one shard causes only
+/// lock contention.
 fn account_shard(address: &Address) -> usize {
     usize::from(address.0[0])
 }

@@ -22,14 +22,14 @@ pub(super) struct Step {
     pub(super) diff: Option<Arc<Diff>>,
     /// True if this entry undid the diff instead of applying it.
     pub(super) reversed: bool,
-    /// The system record (base fee and supply totals) after this entry.
+    /// The base fee and coin supply totals after this state change.
     pub(super) system: System,
     /// The next newer journal entry, which is set when the state changes again.
     pub(super) next: OnceLock<Arc<Step>>,
 }
 
-/// The maximum number of leaves for which the whole stored state is loaded into memory at startup. Loading
-/// that many takes about 200 ms.
+/// The maximum number of state entries for which startup loads the whole state into memory. Loading that many
+/// takes about 200 ms.
 const LOADED_AT_ONCE: u64 = 200_000;
 
 /// The writable handle to the current state. Readers use immutable views of it.
@@ -72,8 +72,9 @@ impl State {
         self.maps.rest().is_none()
     }
 
-    /// Switches the backing store to a newer checkpoint. If the cache is full, evicts everything except the
-    /// entries changed after that checkpoint, whose diffs `since` returns.
+    /// Makes cache misses read from `version`, a newer on-disk checkpoint of the state. If the cache is full,
+    /// also evicts every entry that can be reloaded from there. `since` returns the diffs of the later
+    /// blocks, whose entries must stay in memory.
     pub(crate) fn follow(
         &self,
         version: Arc<Version>,
@@ -138,7 +139,8 @@ impl Loading {
         self.0.set_account(address, account);
     }
 
-    /// Sets a storage slot or immature reward, or removes it if `record` is `None`.
+    /// Sets a storage slot or a mining reward that is not yet spendable. Removes the entry if `record` is
+    /// `None`.
     pub fn record(&mut self, key: RecordKey, record: Option<Record>) {
         self.0.set_record(&key, record);
     }
@@ -148,8 +150,8 @@ impl Loading {
         self.0.set_code(hash, code);
     }
 
-    /// Adds an account, storage slot or reward. The system record is ignored, because it is passed to
-    /// `finish`.
+    /// Adds an account, storage slot or mining reward to the state being loaded. An `Item::System` (base fee
+    /// and supply totals) is ignored, because `finish` receives that value separately.
     pub(crate) fn item(&mut self, item: Item) {
         match item {
             Item::Account(address, account) => self.account(address, account),
@@ -158,7 +160,7 @@ impl Loading {
         }
     }
 
-    /// Finishes loading, and returns the state with the given system record.
+    /// Returns the loaded state, with `system` as its base fee and coin supply totals.
     pub fn finish(self, system: System) -> State {
         let tip = Step { diff: None, reversed: false, system, next: OnceLock::new() };
         State { maps: Arc::new(self.0), tip: Arc::new(tip) }
@@ -166,8 +168,8 @@ impl Loading {
 }
 
 impl Drop for Step {
-    /// Drops a long journal one entry at a time. A view that was held for long may be the last owner of
-    /// thousands of entries, and dropping them recursively would overflow the stack.
+    /// Drops the linked list of state changes iteratively. A long-lived state view may be the last owner of
+    /// thousands of list entries, and dropping them recursively would overflow the stack.
     fn drop(&mut self) {
         let mut next = self.next.take();
         while let Some(mut step) = next.and_then(Arc::into_inner) {

@@ -40,7 +40,7 @@ pub trait StateRead {
     /// Returns the account at `address`, or an empty account if it does not exist.
     fn account(&self, address: &Address) -> Account;
     /// Returns the accounts for a sorted list of addresses. A batch can be faster than single lookups,
-    /// because their memory latencies overlap.
+    /// because its CPU cache misses overlap.
     fn accounts(&self, sorted: &[Address]) -> Vec<Account> {
         sorted.iter().map(|address| self.account(address)).collect()
     }

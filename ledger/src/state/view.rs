@@ -22,7 +22,8 @@ const PORTION: usize = 4_096;
 pub struct View {
     pub(super) maps: Arc<Maps>,
     pub(super) step: Arc<Step>,
-    /// The historical values from the index, if the view is of a block older than the in-memory journal.
+    /// The overwritten state values from the on-disk index. Set only if the view's block is too old to be
+    /// reconstructed from the changes held in memory.
     pub(super) earlier: Option<Arc<dyn HistoricalValues>>,
 }
 
@@ -31,7 +32,7 @@ pub struct View {
 pub struct Entries {
     /// The accounts that are not empty.
     pub accounts: Vec<(Address, Account)>,
-    /// Storage slots and immature rewards.
+    /// The contract storage slots, and the mining rewards that are not yet spendable.
     pub records: Vec<(RecordKey, Record)>,
     /// The contract code, with its hashes. The list may include code that later blocks added.
     pub code: Vec<(B256, Bytes)>,
@@ -41,20 +42,23 @@ pub struct Entries {
 
 /// The values that state entries had at a past block, for the entries that later blocks changed. The index provides them.
 pub(crate) trait HistoricalValues: std::fmt::Debug + Send + Sync {
-    /// Returns the system record at the past block.
+    /// Returns the base fee and coin supply totals at the historical block being read.
     fn system(&self) -> System;
 
-    /// Returns an entry's value at the past block, or `None` if no later block changed the entry.
+    /// Returns a state entry's value at the historical block being read, which is `Some(None)` if the entry
+    /// did not exist. Returns `None` if no later block changed the entry.
     fn value(&self, name: Name) -> Result<Option<Option<Item>>, StoreError>;
 
-    /// Returns the contract code with this hash, if a later block removed the code from the state.
+    /// Returns the contract code with this hash, if it was removed from the state after the historical block
+    /// being read.
     fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError>;
 
-    /// Returns all contract code that later blocks removed from the state, with its hashes.
+    /// Returns all contract code that was removed from the state after the historical block being read, with
+    /// its hashes.
     fn all_code(&self) -> Result<Vec<(B256, Bytes)>, StoreError>;
 
-    /// Calls `each` with the overwritten value of every state change after this height. Changes to the same
-    /// entry are reported oldest first.
+    /// Calls `each` with every state value that was overwritten after the historical block being read. Values
+    /// of the same entry are reported oldest first.
     fn each(&self, each: &mut dyn FnMut((Name, Option<Item>))) -> Result<(), StoreError>;
 }
 
@@ -156,7 +160,8 @@ impl View {
         }
     }
 
-    /// Returns all known contract code, including code that later blocks added.
+    /// Returns all contract code that the node has stored, even code that was deployed after this view's
+    /// block.
     pub fn all_code(&self) -> Vec<(B256, Bytes)> {
         let mut code: HashMap<B256, Bytes> = self.maps.all_code().into_iter().collect();
         code.extend(self.undone_code().cloned());
@@ -167,8 +172,10 @@ impl View {
         code.into_iter().collect()
     }
 
-    /// Captures the whole state for a long-running reader. To stay consistent with concurrent writes, it
-    /// reads the maps first, then the store, and the journal last.
+    /// Captures the state at this view's block for a long-running reader, such as the snapshot writer.
+    ///
+    /// Blocks may be applied during the call. The cache is therefore read first, then the on-disk checkpoint,
+    /// and last the list of later changes, which undoes any newer values that were read.
     #[doc(hidden)]
     pub fn freeze(&self) -> Frozen {
         let copies: Vec<_> = (0..SHARDS).map(|shard| self.maps.shard(shard)).collect();
@@ -231,8 +238,8 @@ impl View {
         }
     }
 
-    /// Iterates over the code that this view's chain deployed and a later rewind removed. Blocks that were
-    /// both applied and undone after this view are skipped.
+    /// Iterates over the contract code that existed at this view's block, but that a later reorganisation
+    /// removed from the current state. Code that was both deployed and removed after this view is skipped.
     fn undone_code(&self) -> impl Iterator<Item = &(B256, Bytes)> {
         let mut above = 0_usize;
         let is_own = move |(_, reversed): &(&Diff, bool)| {

@@ -77,8 +77,11 @@ impl FirstFailure {
         Self { note: Some(note_of(folder)), ..Self::default() }
     }
 
-    /// Registers the failure callback, and invokes it at once if the store has already failed. The ledger
-    /// registers it only after opening, because until then a failure just triggers a rebuild.
+    /// Registers the callback for the store's first failure, and invokes it at once if the store has already
+    /// failed.
+    ///
+    /// The ledger registers the callback only after startup, because it handles a failure during startup by
+    /// rebuilding the store.
     pub(crate) fn arm(&self, alarm: Alarm) {
         let alarm = self.alarm.get_or_init(|| alarm);
         if let Some(failure) = self.failure.get() {

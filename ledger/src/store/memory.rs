@@ -25,8 +25,8 @@ struct Content {
     pages: BTreeMap<Vec<u8>, Vec<u8>>,
     /// The file offset at which the next batch is written.
     end: u64,
-    /// The checksum of the last batch. The next batch's checksum covers it, so stale batches from before a
-    /// crash are never accepted.
+    /// The checksum of the last write batch, which is an input to the next batch's checksum. This chaining
+    /// rejects leftover batches from before a crash.
     chain: Vec<u8>,
 }
 

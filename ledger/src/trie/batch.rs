@@ -15,8 +15,8 @@ use synod_types::hash::{compress_each, digest_of};
 use super::{Change, Leaf, Link, Slot, Trie, bit, hash};
 use crate::parallel::run_both;
 
-/// The minimum batch size for which a second thread pays off. Tests use a small value, so that they cover
-/// both cases.
+/// The minimum number of changes in a batch at which the trie is updated on two threads. Tests use a low
+/// threshold, so that they cover both the one-thread and the two-thread path.
 const WORTH_A_THREAD: usize = if cfg!(test) { 8 } else { 512 };
 
 impl Trie {
@@ -53,8 +53,8 @@ impl Trie {
         }
     }
 
-    /// Looks up every key of the batch, and computes the new hashes along the paths of existing leaves,
-    /// without modifying the trie.
+    /// Performs the read-only phase of a batch update. Looks up every changed key, and computes the new
+    /// hashes on the paths to the keys that already exist.
     fn survey(&self, batch: &[Change]) -> Vec<Part> {
         let Some(root) = self.root else {
             return Vec::new();
@@ -74,8 +74,8 @@ impl Trie {
         vec![left, right]
     }
 
-    /// Looks up and rehashes the subset `changes` of the batch in the subtree at `root`, without modifying
-    /// the trie.
+    /// Performs the read-only phase of a batch update in the subtree at `root`: looks up the keys and
+    /// computes the new hashes. `changes` holds the indexes in `batch` of the changes in this subtree.
     fn part(&self, batch: &[Change], mut changes: Vec<u32>, slot: Slot, root: Link) -> Part {
         let mut part = Part::new(slot, changes.len());
         if changes.is_empty() {
@@ -155,11 +155,12 @@ impl Trie {
     }
 }
 
-/// The current position of a group of keys that share the same path down the trie so far.
+/// One step of looking up many keys at once: a trie node, and the keys whose lookups have reached it.
 struct Walk {
     link: Link,
     place: Place,
-    /// The start of this group's range `first..last` in the list of change indexes.
+    /// The start of the range `first..last` that selects, from the list of change indexes, the keys whose
+    /// lookups have reached this trie node.
     first: u32,
     last: u32,
 }
@@ -167,13 +168,13 @@ struct Walk {
 /// Identifies the left or right child of a node that was visited while looking up a batch.
 #[derive(Clone, Copy)]
 struct Place {
-    /// The node's index in the list of visited nodes.
+    /// The parent node's index in `Part::nodes`, the trie nodes visited by the batch lookup.
     visited: usize,
     side: usize,
 }
 
 impl Place {
-    /// The position of the subtree's root, which has no visited parent.
+    /// A sentinel for the node at which a batch lookup starts, which has no parent among the visited nodes.
     const TOP: Self = Self { visited: usize::MAX, side: 0 };
 }
 
@@ -195,8 +196,8 @@ struct Visited {
     place: Place,
 }
 
-/// The leaf at which the lookup of one changed key ended. The leaf has a different key if the changed key is
-/// absent.
+/// The leaf that the trie lookup of one changed key reached. If the trie does not contain that key, this leaf
+/// belongs to another key.
 struct End {
     change: u32,
     place: Place,
@@ -219,8 +220,11 @@ struct Found {
     value: B256,
 }
 
-/// The estimated number of unshared nodes on each key's path, used to presize buffers. It assumes a batch of
-/// a few thousand keys in a trie of a million keys (twenty levels).
+/// The estimated number of additional trie nodes that each key in a batch visits, used to preallocate
+/// buffers.
+///
+/// A trie of a million keys has about 20 levels. In a batch of a few thousand keys, the upper levels are
+/// shared between keys.
 const NODES_FOR_A_KEY: usize = 12;
 
 impl Part {
@@ -238,7 +242,8 @@ impl Part {
         self.nodes.len() - 1
     }
 
-    /// Hashes the existing leaves, then every visited node once, children before parents.
+    /// Computes the new hashes of the leaves that `batch` updates, and then of their ancestors. Each node is
+    /// hashed once, after its children.
     fn rehash(&mut self, batch: &[Change]) {
         let mut group = Group::default();
         let leaf = hash::leaf_midstate();
@@ -314,7 +319,7 @@ fn inverse(batch: &[Change], found: &[Option<Found>]) -> Vec<Change> {
     changed.map(|(change, before)| Change { key: change.key, value: before }).collect()
 }
 
-/// Moves the changes that go left to the front and returns their number.
+/// Reorders `changes` so that those for the left subtree come first, and returns how many of them there are.
 fn partition(changes: &mut [u32], goes_left: impl Fn(u32) -> bool) -> u32 {
     let mut left = 0;
     for at in 0..changes.len() {

@@ -12,12 +12,15 @@ use synod_types::codec::fixed;
 use super::proof::{End, Proof, Step};
 use super::{Leaf, Link, Node, Slot, Trie, bit, first_difference, hash};
 
-/// The maximum number of leaves and subtrees in a loaded page for which only the requested path is kept in
-/// memory. Rehashing so few for another key is cheaper than retaining them.
+/// Decides how much of a subtree stays in memory when it is loaded from disk. If it has at most this many
+/// leaves and child subtrees, only the path to the requested key is kept. Loading and hashing such a small
+/// subtree again is cheaper than keeping it.
 const FEW_PIECES: usize = 32;
 
-/// A key prefix of `length` bits, padded with zeros. Hashed keys never share 248 bits, so the last byte is
-/// free to hold the length when a prefix is stored in a leaf.
+/// The first `length` bits of a trie key, padded with zeros.
+///
+/// No two hashed keys share their first 248 bits, so a prefix never uses its last byte. The trie stores the
+/// length in that byte when it needs to fit a prefix into a key field.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Prefix {
     #[serde(with = "fixed")]
@@ -54,7 +57,8 @@ impl Prefix {
     }
 }
 
-/// A single leaf, or an unloaded subtree of the trie. Lists of pieces are sorted by key and do not overlap.
+/// A part of the trie: either a single leaf, or a subtree that is known only by its key prefix and hash. In a
+/// list, these parts are sorted by key and do not overlap.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Piece {
     Leaf(Leaf),
@@ -84,8 +88,8 @@ pub(crate) fn root_of(pieces: &[Piece]) -> Option<B256> {
     Some(hash::inner_hash(depth, &root_of(left)?, &root_of(right)?))
 }
 
-/// Splits sorted pieces at the first bit in which their keys differ. Returns `None` for fewer than two
-/// pieces.
+/// Splits a sorted list of leaves and subtrees in two, at the first bit in which their keys differ. Returns
+/// the bit's index and both sides, or `None` if the list has fewer than two elements.
 fn split(pieces: &[Piece]) -> Option<(u8, &[Piece], &[Piece])> {
     let [first, .., last] = pieces else { return None };
     let depth = first_difference(first.key(), last.key());
@@ -96,7 +100,8 @@ fn split(pieces: &[Piece]) -> Option<(u8, &[Piece], &[Piece])> {
 /// The on-disk source of a trie's unloaded subtrees. Its methods unwind on failure instead of returning
 /// errors.
 pub(crate) trait ColdPart {
-    /// Expands the subtree at `prefix` into leaves and smaller subtrees, with the most detail near `key`.
+    /// Loads the subtree at `prefix` from disk, as a list of leaves and of hashes of smaller subtrees. Parts
+    /// that are not on the path to `key` may be returned only as hashes.
     fn below(&self, prefix: Prefix, key: &B256) -> Vec<Piece>;
 
     /// Reports that loaded data does not match its expected hash, and unwinds.
@@ -137,8 +142,8 @@ impl Trie {
         }
     }
 
-    /// Returns a copy of the trie in which only the paths to `keys` remain loaded. All other keys must be up
-    /// to date in the stored tree.
+    /// Returns a copy of the trie that keeps only the paths to `keys` in memory, and replaces other subtrees
+    /// with their hashes. `keys` must include every key whose change is not yet on disk.
     pub(crate) fn cooled(&self, keys: &[B256]) -> Self {
         let mut copy = Self { root_hash: self.root_hash, is_partial: true, ..Self::default() };
         copy.root = self.root.map(|root| copy.take(self, root, self.root_hash, &mut keys.to_vec()));

@@ -180,12 +180,13 @@ mod tests {
 /// in ascending order.
 #[derive(Debug, Default)]
 pub(crate) struct Marks {
-    /// The left siblings on the latest leaf's path, as in a [`Spine`], each with the range of marked leaves
-    /// that it contains.
+    /// The left sibling subtrees on the Merkle path of the last leaf added. Each comes with the indexes in
+    /// `rights` of its leaves that need a proof.
     left: Vec<(Sibling, Range<usize>)>,
-    /// The latest leaf, and the number of marked leaves before it.
+    /// The last leaf added, and the number of earlier leaves that were marked as needing a proof.
     last: Option<(Leaf, usize)>,
-    /// For each marked leaf, the right siblings found so far, from the leaf upwards.
+    /// The partial Merkle proof of each leaf that needs one: the right siblings found so far on its path,
+    /// from the leaf upwards.
     rights: Vec<Vec<Sibling>>,
 }
 
@@ -204,15 +205,16 @@ impl Marks {
         }
     }
 
-    /// Returns the tree's root, and the right siblings of each marked leaf from the root downwards.
+    /// Returns the Merkle root, and a proof for each leaf that was pushed with `is_marked`. A proof lists the
+    /// right siblings on the leaf's path, from the root downwards.
     pub(crate) fn finish(mut self) -> Option<(B256, Vec<Vec<Sibling>>)> {
         let (root, _) = self.close(None)?;
         self.rights.iter_mut().for_each(|right| right.reverse());
         Some((root, self.rights))
     }
 
-    /// Hashes the open nodes deeper than `depth`. Returns the resulting subtree's hash, and the number of
-    /// marked leaves before that subtree.
+    /// Completes the subtree below `depth` that ends with the last leaf added, by hashing its remaining inner
+    /// nodes. Returns the subtree's hash, and the number of earlier leaves that need a proof.
     fn close(&mut self, depth: Option<u8>) -> Option<(B256, usize)> {
         let (mut hash, mut first) = self.last.map(|(leaf, first)| (leaf.hash(), first))?;
         while let Some((side, marks)) = self.left.pop_if(|(side, _)| Some(side.depth) > depth) {

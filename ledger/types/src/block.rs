@@ -23,8 +23,8 @@ pub const HEADER_VERSION: u32 = 1;
 /// The length of a header, in bytes.
 pub const HEADER_LENGTH: usize = 80;
 
-/// A block's hash: SHA-256d of its header. Like Bitcoin's, it is compared as a little-endian number and
-/// printed reversed, so that work shows as leading zeros.
+/// A block's hash, the double SHA-256 of its header. As in Bitcoin, proof of work reads the hash as a
+/// little-endian number. It is printed with its bytes reversed, so a mined hash starts with zeros.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct BlockHash(#[serde(with = "fixed")] pub B256);
@@ -76,9 +76,9 @@ pub struct Header {
     pub commitment: B256,
     /// The block's timestamp, in whole seconds since the Unix epoch.
     pub time: u32,
-    /// The proof-of-work target in Bitcoin's compact form, or 0 under a committee.
+    /// The proof-of-work target in Bitcoin's compact form, or 0 on a chain that is not mined.
     pub bits: u32,
-    /// The value that a miner varies to find a valid hash, or 0 under a committee.
+    /// The value that a miner varies to find a valid hash, or 0 on a chain that is not mined.
     pub nonce: u32,
 }
 
@@ -119,7 +119,7 @@ impl Header {
 pub struct Commitment {
     /// The version of the commitment's format, currently [`FORMAT_VERSION`].
     pub format: u32,
-    /// The block's consensus position (epoch and slot).
+    /// The block's epoch, and its sequence number (slot) within that epoch.
     pub position: Position,
     /// The block's height.
     pub height: Height,
@@ -194,7 +194,8 @@ pub struct Block {
 /// The way in which a block's body is inconsistent with its header.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BodyMismatch {
-    /// The commitment does not match its hash in the header.
+    /// The block's `Commitment` (its height, roots and other extended header fields) does not match the hash
+    /// in the header.
     #[error("the commitment does not match the header")]
     Commitment,
     /// The transactions do not match the transactions root in the commitment.
@@ -236,7 +237,8 @@ impl Block {
         Ok(())
     }
 
-    /// Returns the payload from which the ledger can rebuild this block.
+    /// Returns the inputs from which execution reproduces this block: its timestamp, proposer, fee recipient
+    /// and transactions.
     pub fn payload(&self) -> Payload {
         Payload {
             time: self.time(),

@@ -24,8 +24,10 @@ pub const BLOCK_LIMIT: usize = 4 * 1024 * 1024 + 64 * 1024;
 const ENCODE: Configuration<BigEndian, Fixint, NoLimit> =
     bincode::config::standard().with_big_endian().with_fixed_int_encoding();
 
-/// An error from decoding the canonical encoding. The messages can appear in receipts (through
-/// [`ChangeError`](crate::committee::ChangeError)), so they must never change.
+/// An error from decoding the canonical encoding.
+///
+/// The messages must never change. They can appear in receipts (through
+/// [`ChangeError`](crate::committee::ChangeError)), and receipts affect block hashes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The bytes do not match the type's layout, or exceed the limit.
@@ -205,8 +207,9 @@ pub mod fixed {
         tuple.end()
     }
 
-    /// Splits bytes into 16-, 4- and 1-byte pieces, to be serialised as big-endian integers. The output is
-    /// unchanged, but a hash takes two serde calls instead of 32.
+    /// Splits bytes into 16-, 4- and 1-byte pieces, to be serialised as big-endian integers. This gives the
+    /// same output as serialising each byte, but is faster: a 32-byte hash takes two serde calls instead of
+    /// 32.
     #[inline]
     fn pieces(bytes: &[u8]) -> (&[[u8; 16]], &[[u8; 4]], &[u8]) {
         let (words, rest) = bytes.as_chunks();

@@ -71,8 +71,8 @@ pub struct EpochRecord {
     pub ordering: String,
     /// The faults that the protocol tolerates.
     pub model: FaultModel,
-    /// The height of the last block before the epoch. Consensus slot s produces the block at height `base +
-    /// s`.
+    /// The height of the last block before the epoch. The epoch's n-th consensus decision produces the block
+    /// at height `base + n`.
     pub base: Height,
     /// The committee's members. A member's index is its position in this list.
     pub members: Vec<Member>,
@@ -98,8 +98,10 @@ pub struct Quorums {
     pub quorum: usize,
 }
 
-/// The reason why a committee size is invalid. The messages can appear in receipts (through [`ChangeError`]),
-/// so they must never change.
+/// The reason why a committee size is invalid.
+///
+/// The messages must never change. They can appear in receipts (through [`ChangeError`]), and receipts affect
+/// block hashes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QuorumError {
     /// The committee is too small to tolerate even one Byzantine member.
@@ -123,8 +125,8 @@ pub enum QuorumError {
 }
 
 impl FaultModel {
-    /// Describes the restriction that the model assumes for faulty members, or returns `None` if they may
-    /// behave arbitrarily.
+    /// Returns a short text for users that states what this fault model assumes of faulty members. Returns
+    /// `None` for the Byzantine model, which assumes nothing.
     pub fn assumption(self) -> Option<&'static str> {
         match self {
             Self::Byzantine => None,
@@ -167,8 +169,10 @@ impl Quorums {
     }
 }
 
-/// The reason why an epoch record is invalid. The messages can appear in receipts (through [`ChangeError`]),
-/// so they must never change.
+/// The reason why an epoch's list of committee members is invalid.
+///
+/// The messages must never change. They can appear in receipts (through [`ChangeError`]), and receipts affect
+/// block hashes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// There are too few or too many members.
@@ -191,7 +195,8 @@ pub enum RecordError {
 }
 
 impl EpochRecord {
-    /// Returns the record of the first epoch as defined by the genesis, or `None` under proof of work.
+    /// Returns the initial committee and consensus protocol that the genesis defines, or `None` under proof
+    /// of work.
     pub fn first(genesis: &Genesis) -> Option<Self> {
         Some(Self {
             epoch: Epoch(0),
@@ -268,7 +273,7 @@ pub fn statement_bytes(tag: &[u8], genesis: B256, epoch: Epoch, content: &[u8]) 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CommitteeChange {
-    /// The epoch to end.
+    /// The epoch that this change ends. The change is valid only during that epoch.
     pub epoch: Epoch,
     /// The name of the next epoch's consensus protocol, followed by any rule amendments (see [`Terms`]).
     pub ordering: String,
@@ -282,7 +287,8 @@ pub struct CommitteeChange {
 pub struct Approval {
     /// The member's index in the current committee.
     pub member: u8,
-    /// The signature of the tag, the genesis, the epoch and the change's canonical bytes.
+    /// The member's signature over a domain tag, the genesis hash, the epoch number and the encoded committee
+    /// change.
     pub signature: Signature,
 }
 
@@ -318,10 +324,12 @@ pub enum ChangeError {
     /// The proposed members do not form a valid committee.
     #[error("the next committee: {0}")]
     Record(#[from] RecordError),
-    /// The change would lower a member's incarnation, reviving an identity whose vote journal is lost.
+    /// The change would lower the incarnation (rejoin counter) of the member with this index. The member has
+    /// lost the record of its votes under the older number, so it must not use that number again.
     #[error("member {0} would go back to an older incarnation")]
     OlderIncarnation(usize),
-    /// An approval is out of order, repeated, or not by a member.
+    /// The signature at this position in the list of approvals is not sorted by member index, is a duplicate,
+    /// or names no committee member.
     #[error("approval {0} is out of order, or of nobody in the committee")]
     Approval(usize),
     /// Fewer members than a quorum have approved the change.
@@ -335,7 +343,7 @@ pub enum ChangeError {
     /// The signature of the member with the given index is invalid.
     #[error("the signature of member {0} is wrong")]
     BadSignature(u8),
-    /// A quorum signed amendments that the present rules do not allow.
+    /// A quorum signed the change, but its amendments to the chain rules are not allowed on this network.
     #[error("the rules cannot be amended in this way")]
     Amendments,
 }
@@ -346,8 +354,8 @@ impl CommitteeChange {
         statement_bytes(CHANGE_TAG, genesis, self.epoch, &codec::encode(self))
     }
 
-    /// Parses the next epoch's protocol and rule amendments. Returns `None` if this release does not know all
-    /// of them.
+    /// Parses the consensus protocol and the rule amendments that this change proposes. Returns `None` if
+    /// this release does not recognise the protocol or one of the rules.
     pub fn terms(&self) -> Option<Terms> {
         Terms::parse(&self.ordering).filter(|terms| Ordering::from_name(&terms.ordering).is_some())
     }
@@ -425,13 +433,15 @@ impl SignedChange {
         Ok(())
     }
 
-    /// Fully validates the change, including its quorum of approvals from `current`, and returns the record
-    /// of the epoch that starts after height `base`. The approvals are counted before any signature is
-    /// verified.
+    /// Fully validates the committee change, including its approval by a quorum of the `current` committee.
+    /// Returns the record of the epoch that starts after height `base`. The approvals are counted before any
+    /// signature is verified.
     ///
-    /// If an invalid change has amendments, or switches to an ordering that the first release lacks, it fails
-    /// with the "unknown ordering" error. Older releases put that error in the receipt, so any other error
-    /// would let anyone split a network of mixed releases with an unsigned change.
+    /// The error is stored in a receipt, so all releases must report the same error for an invalid change.
+    /// Otherwise anyone could fork a network of mixed releases by sending an unsigned change. The first
+    /// release knows neither rule amendments nor the newer consensus protocols, and rejects both with
+    /// `ChangeError::Ordering`. An invalid change that uses either feature therefore fails with that error
+    /// here too.
     pub fn apply(
         &self,
         current: &EpochRecord,
@@ -448,8 +458,9 @@ impl SignedChange {
         })
     }
 
-    /// Returns the change's terms if a quorum has approved an ordering or rule that this release does not
-    /// know. The node cannot compute the block with such a change, and must stop before it.
+    /// Detects a quorum-approved change that names a consensus protocol or chain rule unknown to this
+    /// release, and returns the text that names it. The node cannot execute a block with such a change, and
+    /// must stop before that block.
     pub fn unknown_ordering(&self, current: &EpochRecord, genesis: B256) -> Option<&str> {
         let is_unknown = self.change.terms().is_none();
         let quorum = current.check().ok()?.quorum;
@@ -588,8 +599,8 @@ mod tests {
         assert_eq!(change().follow(&reborn, Height(1)), Err(ChangeError::OlderIncarnation(1)));
     }
 
-    /// Checks that an invalid change to a newer ordering yields the same error as in releases that lack that
-    /// ordering.
+    /// Checks that old and new releases report the same error for an invalid switch to a consensus protocol
+    /// that only the new release supports.
     #[test]
     fn an_invalid_change_to_a_newer_ordering_fails_as_in_releases_that_lack_it() {
         let newer = |members| CommitteeChange { ordering: "fast-paxos".to_owned(), members, ..change() };

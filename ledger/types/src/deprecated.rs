@@ -44,10 +44,11 @@ impl UnverifiedTransaction {
 }
 
 impl Transaction {
-    /// Returns the content of a native transaction.
+    /// Returns the unsigned fields of a transaction in Synod's native format.
     ///
     /// # Panics
-    /// Panics for an Ethereum transaction, which networks of the first release never contain.
+    /// Panics for a transaction in Ethereum's format. Networks created by Synod's first release never contain
+    /// such transactions.
     #[deprecated(since = "0.3.0", note = "use `body`, which every kind of transaction has")]
     pub fn native(&self) -> &NativeTransaction {
         match self {

@@ -66,8 +66,8 @@ impl Forks {
         self.first
     }
 
-    /// Returns true if EIP-7702 authorizations are allowed at any height. Signature verification uses this
-    /// test, because it does not know the height.
+    /// Returns true if the fork schedule ever enables EIP-7702 authorizations. Signature verification needs
+    /// this height-independent check, because it does not know which block will include the transaction.
     pub fn take_authorizations(&self) -> bool {
         self.at(Height(u64::MAX)) >= ForkName::Osaka
     }

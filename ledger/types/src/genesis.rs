@@ -30,9 +30,10 @@ pub use left_out::{LeftOut, Reload};
 const GENESIS_TAG: &[u8] = b"synod/genesis/v1";
 /// The exclusive upper bound for chain ids, which keeps them exactly representable as JSON numbers.
 pub const CHAIN_ID_LIMIT: u64 = 1 << 52;
-/// The maximum size of a contract's code on a network without the rule `code_bytes`, as on Ethereum (EIP-170).
+/// The default maximum size of a contract's code, as on Ethereum (EIP-170). The chain rule `code_bytes` can
+/// raise it.
 pub const DEFAULT_CODE_BYTES: u32 = 24 * 1024;
-/// The highest allowed value of the rule `code_bytes`.
+/// The highest limit on contract code size that a network may set with the chain rule `code_bytes`.
 pub const MAX_CODE_BYTES: u32 = 64 * 1024;
 
 /// The genesis document, which defines a network's identity, rules and initial state.
@@ -48,11 +49,11 @@ pub struct Genesis {
     pub time: UnixMillis,
     /// The consensus protocol.
     pub ordering: Ordering,
-    /// True if transactions in Ethereum's formats are valid. Networks of the first release lack this field,
-    /// and accept only native transactions.
+    /// True if transactions in Ethereum's formats are valid. A genesis from Synod's first release lacks this
+    /// field, so its network accepts only native transactions.
     ///
-    /// Omitting the field keeps the binary encoding unambiguous, because it is followed by a length whose
-    /// first byte is 0.
+    /// The field is not serialised when it is false. The binary encoding stays unambiguous, because `true` is
+    /// the byte 1, whereas the next field always starts with the byte 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ethereum_transactions: bool,
     /// The first committee, in the order of its members' indexes. Empty under proof of work, which anyone can
@@ -84,11 +85,13 @@ pub struct Genesis {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(serialize_with = "named::contracts", deserialize_with = "contracts::each_key_once")]
     pub contracts: BTreeMap<Address, Contract>,
-    /// The permissioning, fee and minting rules of a consortium network. They require a committee.
+    /// The permissioning, fee and minting rules of a consortium network. These rules cannot be used under
+    /// proof of work.
     #[serde(default, skip_serializing_if = "Consortium::is_default", serialize_with = "named::consortium")]
     pub consortium: Consortium,
-    /// A summary of a large `alloc` that a running node has dropped from memory, or `None` otherwise. This
-    /// field is not part of the document.
+    /// Set if a running node has dropped the initial balances and contracts from this value to save memory.
+    /// It holds the genesis hash, the total supply and a way to reload the data. This field is not
+    /// serialised.
     #[serde(skip)]
     pub left_out: Option<LeftOut>,
 }
@@ -150,7 +153,7 @@ impl Ordering {
         Self::ALL.into_iter().find(|ordering| ordering.name() == name)
     }
 
-    /// Returns whether the first release knows a protocol with this name.
+    /// Returns true if Synod's first release supports the consensus protocol with this name.
     pub fn is_of_first_release(name: &str) -> bool {
         Self::FIRST.into_iter().any(|ordering| ordering.name() == name)
     }
@@ -208,7 +211,8 @@ impl Limits {
         self.code_bytes.unwrap_or(DEFAULT_CODE_BYTES)
     }
 
-    /// Sets [`Self::code_bytes`]. The default is stored as `None`, so that older releases can still read the genesis.
+    /// Sets the maximum size of contract code ([`Self::code_bytes`]). The default size is stored as `None`,
+    /// which omits the field from the genesis, so that releases that do not know the field can still read it.
     pub fn set_code_limit_bytes(&mut self, bytes: u32) {
         self.code_bytes = if bytes == DEFAULT_CODE_BYTES { None } else { Some(bytes) };
     }
@@ -233,24 +237,28 @@ pub struct ProofOfWork {
     pub reward: u128,
     /// The number of blocks between halvings of the reward.
     pub halving_interval: u64,
-    /// The depth at which blocks count as settled and rewards mature.
+    /// The number of confirmations after which a block is treated as irreversible (settled), and its mining
+    /// reward becomes spendable.
     pub settled_depth: u64,
-    /// True if a block's timestamp must not be earlier than its parent's. Older networks omit this field,
-    /// which preserves their genesis hash, and enforce only the median-time rule.
+    /// True if a block's timestamp must not be earlier than its parent's. If false, the timestamp is only
+    /// compared with the median time of recent blocks.
+    ///
+    /// A false value is not serialised, so networks that predate this field keep their genesis hash.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub monotonic_time: bool,
 }
 
 impl ProofOfWork {
-    /// Returns the proof-of-work parameters for a new network: the defaults, plus the rules added since the
-    /// first release. Under a committee the newer rules are unused and stay off, so that older releases can
-    /// read the genesis.
+    /// Returns the default proof-of-work parameters for a new network, with the initial target `bits`.
+    ///
+    /// `monotonic_time` is enabled only if `ordering` is proof of work. Other protocols ignore that rule, and
+    /// leaving it off keeps the genesis readable by releases that do not know it.
     pub fn of_new_network(ordering: Ordering, bits: u32) -> Self {
         Self { monotonic_time: !ordering.has_committee(), ..Self::testnet(bits) }
     }
 
-    /// Returns the default parameters of a test network with the initial target `bits`, using the rules of
-    /// the first release.
+    /// Returns the default proof-of-work parameters of a test network with the initial target `bits`. The
+    /// rule `monotonic_time` is off.
     pub fn testnet(bits: u32) -> Self {
         Self {
             bits,

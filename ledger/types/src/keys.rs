@@ -14,9 +14,9 @@ use crate::signature::Signature;
 pub struct PublicKey(#[serde(with = "fixed")] pub [u8; 32]);
 
 impl PublicKey {
-    /// Returns true if this key may own an account, which requires the canonical encoding of a point that is
-    /// not of small order (CRY-2). ZIP-215 also accepts signatures for other keys, so those keys must be
-    /// rejected explicitly.
+    /// Returns true if this key may own an account. It must be the canonical encoding of a curve point that
+    /// is not of small order (CRY-2). This separate check is needed because ZIP-215 signature verification
+    /// accepts non-canonical and small-order keys.
     pub fn may_own_account(&self) -> bool {
         let compressed = curve25519_point(&self.0);
         compressed.is_some_and(|point| !point.is_weak() && point.to_bytes() == self.0)
@@ -73,7 +73,8 @@ fn curve25519_point(bytes: &[u8; 32]) -> Option<ed25519_dalek::VerifyingKey> {
     ed25519_dalek::VerifyingKey::from_bytes(bytes).ok()
 }
 
-/// Returns whether the y coordinate is not below the field's prime 2^255 − 19, or the sign bit is set for x = 0.
+/// Returns true if `bytes` is a non-canonical encoding of an ed25519 point: either y is at least the field's
+/// prime 2^255 − 19, or the sign bit is set although x = 0.
 fn is_non_canonical(bytes: &[u8; 32]) -> bool {
     let mut y = *bytes;
     y[31] &= 0x7f;

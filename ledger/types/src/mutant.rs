@@ -16,8 +16,8 @@ pub fn active(id: &str) -> bool {
     ACTIVE.with_borrow(|active| active.as_deref() == Some(id))
 }
 
-/// Returns a different number on every call. Mutants use it to imitate nondeterminism, such as a hash map's
-/// random seed.
+/// Returns a different number on every call. The deliberate bugs of mutation tests use it to imitate
+/// nondeterminism, such as a hash map's random seed.
 pub fn disorder() -> u64 {
     static CALLS: AtomicU64 = AtomicU64::new(0);
     CALLS.fetch_add(1, Ordering::Relaxed)
@@ -25,7 +25,8 @@ pub fn disorder() -> u64 {
 
 /// Runs `body` with the mutant (deliberate bug) `id` enabled on this thread.
 pub fn with<R>(id: &str, body: impl FnOnce() -> R) -> R {
-    /// A guard that disables the mutant on drop, because `body` is expected to panic.
+    /// A guard that turns the deliberate bug off when it is dropped, so that the bug is also turned off if
+    /// the test body panics.
     struct Off;
     impl Drop for Off {
         fn drop(&mut self) {

@@ -13,7 +13,7 @@ use crate::amount::SYN;
 use crate::hash::sha256;
 use alloy_primitives::{Address, U256, address};
 
-/// The number of `devN` accounts.
+/// The number of prefunded test accounts named `dev0`, `dev1` and so on.
 pub const DEV_ACCOUNTS: u8 = 10;
 /// The initial balance of each funded test account, in SYN.
 pub const FUNDS_SYN: u128 = 1_000_000;
@@ -43,7 +43,7 @@ static DEV: LazyLock<Vec<(String, Address)>> = LazyLock::new(|| {
     (0..DEV_ACCOUNTS).map(|index| (format!("dev{index}"), address_of(&dev_key(index).public()))).collect()
 });
 
-/// Returns the name and address of each `devN` account.
+/// Returns the name and address of each prefunded test account, `dev0` to `dev9`.
 pub fn dev_accounts() -> Vec<(String, Address)> {
     DEV.clone()
 }

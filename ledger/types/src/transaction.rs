@@ -207,8 +207,8 @@ impl Chain {
         Self { takes_ethereum: true, takes_authorizations: true, ..self }
     }
 
-    /// Checks that the chain currently accepts a transaction that was verified against
-    /// [`Self::at_its_widest`].
+    /// Checks that the chain's current rules allow this transaction's type. Use it for a transaction that was
+    /// verified with all types enabled ([`Self::at_its_widest`]).
     ///
     /// # Errors
     /// Fails with the [`TransactionError`] that [`Transaction::verify`] would return.
@@ -324,8 +324,8 @@ impl Transaction {
         codec::encode(self)
     }
 
-    /// Returns the length of the transaction's canonical encoding. The length is computed from the layout,
-    /// because encoding a transfer costs as much as executing it.
+    /// Returns the length of the transaction's canonical encoding, in bytes. The field sizes are added up
+    /// instead of encoding the transaction, because encoding a transfer takes as long as executing it.
     pub fn encoded_length(&self) -> usize {
         const KIND: usize = 4;
         const FIXED: usize = 8 + 32 + 8 + 16 + 16 + 8 + 1 + 32 + 8 + 8 + 1 + 64;

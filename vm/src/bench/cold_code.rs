@@ -9,12 +9,15 @@ use crate::opcode;
 use alloy_primitives::{Address, Bytes, U256, keccak256};
 use synod_types::genesis::{DEFAULT_CODE_BYTES, MAX_CODE_BYTES};
 
-/// The size of all contracts together. It exceeds both generations of the code cache, so every access misses.
+/// The total code size of the contracts that this benchmark accesses. It exceeds the capacity of the VM's
+/// code cache, so every access is a cache miss.
 const TOTAL_BYTES: u32 = 40 << 20;
-/// The contracts have the addresses that follow this one.
+/// The base for the benchmark contracts' addresses. Contract number n, counted from 1, is at `BASE_ADDRESS +
+/// n`.
 const BASE_ADDRESS: u32 = 0x1_0000;
 
-/// Returns programs that touch uncached contracts of the default size limit, and of the highest one.
+/// Returns two benchmarks that access many contracts whose code is not cached. The contracts have the default
+/// maximum size in the first benchmark, and the largest configurable size in the second.
 pub fn cold_code() -> [Program; 2] {
     [DEFAULT_CODE_BYTES, MAX_CODE_BYTES].map(program)
 }

@@ -56,7 +56,8 @@ pub fn measure(program: &Program, round: Duration, clock: &dyn Fn() -> Duration)
     Measured { gas, ours: seconds(&ours).unwrap_or(f64::NAN), theirs: seconds(&theirs) }
 }
 
-/// Returns the geometric mean of speed ratios, in which twice as fast and half as fast cancel out.
+/// Returns the geometric mean of speed ratios, or `None` if there are none. Unlike an arithmetic mean, it
+/// averages the ratios 2 and 0.5 to 1.
 pub fn geometric_mean(ratios: &[f64]) -> Option<f64> {
     let logarithms: f64 = ratios.iter().map(|ratio| ratio.ln()).sum();
     (!ratios.is_empty()).then(|| (logarithms / ratios.len() as f64).exp())

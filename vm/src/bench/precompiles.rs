@@ -24,8 +24,8 @@ pub struct SlowCalls {
 }
 
 impl SlowCalls {
-    /// Measures the precompile's throughput on its slowest input, in gas per second. Each input runs for
-    /// three rounds of about `round`.
+    /// Measures the precompile's throughput on its slowest input, in gas per second. Each input is timed
+    /// three times, for about the duration `round` each time.
     pub fn gas_per_second(&self, round: Duration, clock: &dyn Fn() -> Duration) -> f64 {
         let speed = |input: &Vec<u8>| {
             let call = || drop(std::hint::black_box(run(self.contract, input)));
@@ -93,8 +93,9 @@ fn powers() -> Vec<Vec<u8>> {
     shapes.into_iter().flat_map(|shape| [input(shape, 0xff), input(shape, 0)]).collect()
 }
 
-/// Returns a valid KZG point evaluation input for a constant polynomial. A non-constant polynomial would add
-/// a second pair to the pairing.
+/// Returns a valid input for the KZG point evaluation precompile, using a constant polynomial. This is not
+/// quite the worst case: for other polynomials, the pairing check processes two pairs of points instead of
+/// one.
 fn evaluation() -> Vec<u8> {
     let value = ark_bls12_381::Fr::from_be_bytes_mod_order(&keccak256("value")[..]);
     let mut points = Vec::new();

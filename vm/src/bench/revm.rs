@@ -23,8 +23,8 @@ pub type Database = CacheDB<EmptyDB>;
 /// A revm instance with an in-memory database.
 pub type Evm = MainnetEvm<Context<BlockEnv, TxEnv, CfgEnv, Database, Journal<Database>>>;
 
-/// The status of a transaction in revm. The reason for a halt is omitted, because the two VMs order their
-/// checks differently.
+/// How a transaction ended in revm, the reference EVM. The reason for a halt is not recorded, because revm
+/// and Synod's VM check errors in a different order, and may report different reasons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
     /// The transaction succeeded.

@@ -26,7 +26,7 @@ pub enum LeftOut {
     /// The block already has the maximum number of transactions.
     #[error("the block already has {0} transactions, the highest allowed number")]
     BlockCount(u32),
-    /// The block is above the transaction's `valid_until` height.
+    /// The transaction has expired: the block's height is greater than its `valid_until` height.
     #[error(
         "it was valid until height {valid_until}, and this is height {height}: sign it again with a later \
          height"

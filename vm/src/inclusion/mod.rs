@@ -92,16 +92,19 @@ pub fn highest_cost(body: &Body<'_>, is_free: bool) -> U512 {
     U512::from(fee) + U512::from(body.value)
 }
 
-/// Returns true if the transaction counts as a committee change on a chain with a committee. Transactions
-/// with EIP-7702 authorizations never count, because they must run in the VM.
+/// Returns true if the transaction is addressed to the reserved account that changes the committee (validator
+/// set).
+///
+/// The ledger handles such transactions outside the VM. A transaction with EIP-7702 authorizations needs the
+/// VM, so it is never treated as a committee change.
 pub fn is_change(body: &Body<'_>) -> bool {
     body.to == Some(COMMITTEE_ADDRESS) && body.authorizations.is_empty()
 }
 
-/// Returns true if the sender's `code` prevents it from sending this transaction (EIP-3607).
+/// Returns true if the sender's `code` makes it a contract, which may not send transactions (EIP-3607).
 ///
-/// An EIP-7702 delegation is exempt for Ethereum accounts. A native account can get such code only from the
-/// genesis, and then counts as a contract.
+/// An Ethereum account whose code is an EIP-7702 delegation may still send. This exception does not cover
+/// native (ed25519) accounts, which can have such code only if the genesis assigns it.
 pub fn forbids_signing(code: &[u8], fork: &Fork, transaction: &VerifiedTransaction) -> bool {
     fork.delegate(code).is_none() || transaction.transaction().public_key().is_some()
 }

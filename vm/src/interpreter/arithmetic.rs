@@ -44,8 +44,8 @@ fn wide_div(a: &U256, b: &U256) -> U256 {
     }
 }
 
-/// Returns the base-2 logarithm of a non-zero `value` if it is a power of two. Compilers often express shifts
-/// and masks as divisions by such values.
+/// Returns the base-2 logarithm of a non-zero `value` if it is a power of two. Contracts often divide by
+/// powers of two, and such a division can be done as a faster shift.
 #[inline(always)]
 fn exponent_of_two(value: &U256) -> Option<u64> {
     let is_power = (*value & value.wrapping_sub(U256::ONE)).is_zero();

@@ -29,7 +29,8 @@ pub(crate) struct CallRequest {
     pub(crate) caller: Address,
     /// The amount that `CALLVALUE` returns in the called code, in wei.
     pub(crate) value: U256,
-    /// True if `value` is transferred. `DELEGATECALL` only passes the value on as context.
+    /// True if the call moves `value` between accounts. False for `DELEGATECALL`, where `value` only sets
+    /// what `CALLVALUE` returns.
     pub(crate) transfers: bool,
     pub(crate) is_static: bool,
     /// Gas for the callee, including the stipend.
@@ -136,8 +137,9 @@ impl<'a> Operands<'a> {
     }
 }
 
-/// Charges a call's dynamic gas for memory, cold accounts and value, and builds the request as for a plain
-/// `CALL`. The other call opcodes then adjust its fields, and `forward` sets its gas.
+/// Charges the dynamic gas that all call opcodes share: memory expansion, cold account access and value
+/// transfer. Returns a request for a plain `CALL`, without gas for the callee. The caller adapts the request
+/// to its opcode, and adds the gas with `forward`.
 fn price<T>(scope: &mut Scope<'_, '_, T>, frame: &Frame, gas: u64, operands: &Operands<'_>) -> Prepared {
     let [input_offset, input_len, output_offset, output_len] = operands.ranges;
     let (gas, input_offset, input_len) = range(scope.memory, gas, input_offset, input_len)?;

@@ -73,7 +73,8 @@ pub fn create_address(creator: &Address, nonce: u64) -> Address {
     Address::from_word(keccak256(list))
 }
 
-/// Charges for the init code's memory and words, and checks its length (EIP-3860).
+/// Charges the gas for a contract creation's init code: memory expansion, plus a cost per 32-byte word. Also
+/// checks the init code's length limit (EIP-3860).
 fn init_code<T>(
     scope: &mut Scope<'_, '_, T>,
     gas: u64,

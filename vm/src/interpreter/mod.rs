@@ -35,7 +35,8 @@ use arithmetic::truth;
 pub(crate) const STACK_LIMIT: usize = 1024;
 /// The bit mask applied to stack indexes, which lets the compiler omit bounds checks.
 const MASK: usize = STACK_LIMIT - 1;
-/// The number of words allocated per stack: a full EVM stack, plus scratch registers for translated code.
+/// The number of words allocated for a frame's stack: a full EVM stack, plus scratch space for hot bytecode
+/// that has been translated into register operations.
 pub(crate) const STACK_ROOM: usize = STACK_LIMIT + segment::REGISTERS;
 
 /// The buffer that holds a frame's operand stack.

@@ -108,8 +108,9 @@ impl Journal<'_> {
         self.tables.transfers.push(Transfer { from, to, value });
     }
 
-    /// Adds `value` wei to a balance. Any overflow beyond 256 bits is counted as burnt. A real chain's supply
-    /// is far smaller, but a simulated call may start from any balance.
+    /// Adds `value` wei to a balance. The balance saturates at 2^256 − 1, and the excess is counted as burnt.
+    /// This can happen only in a simulated call that overrides balances, because a real chain's supply is far
+    /// smaller.
     pub(crate) fn credit(&mut self, id: AccountId, value: U256) {
         let before = self.account(id).balance;
         let sum = before.saturating_add(value);

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::ethereum::Authorization;
 
-/// An address that never has code. It replaces the delegation target of any account that lacks permission to
-/// send, which disables the delegation.
+/// An address that never has code. If an account is not permitted to send transactions, its EIP-7702
+/// delegation is redirected here, so that calls to the account run no code.
 const NOWHERE: Address = COMMITTEE_ADDRESS;
 
 impl Journal<'_> {
-    /// Applies an authorization, or skips it if it is invalid. This happens before the first checkpoint, so a
-    /// transaction that fails keeps its delegations.
+    /// Applies an EIP-7702 authorization, or skips it if it is invalid. Authorizations are applied before the
+    /// transaction's call starts, so they stay in effect even if the call reverts.
     pub(crate) fn authorize(&mut self, authorization: &Authorization, chain_id: u64) {
         let is_for_this_chain = [U256::ZERO, U256::from(chain_id)].contains(&authorization.chain_id);
         if !is_for_this_chain || authorization.nonce == u64::MAX {

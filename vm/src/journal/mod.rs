@@ -39,15 +39,17 @@ pub(crate) struct Journal<'h> {
     tables: &'h mut Tables,
 }
 
-/// The journal's tables. They are reused by the next transaction, to avoid allocations.
+/// The buffers that hold a transaction's working state: accounts, storage slots, logs and the undo list. They
+/// are reused by the next transaction, to avoid allocations.
 #[derive(Debug, Default)]
 pub(crate) struct Tables {
     accounts: Vec<Entry>,
     account_index: BTreeMap<Address, AccountId>,
     slots: Vec<Slot>,
     slot_index: BTreeMap<(AccountId, U256), SlotId>,
-    /// A direct-mapped cache in front of `slot_index`, indexed by the key's lowest byte. Hits are verified,
-    /// so stale entries are harmless.
+    /// A direct-mapped cache that speeds up storage slot lookups in `slot_index`, indexed by the lowest byte
+    /// of the slot's key. Each hit is checked against the account and the full key, so stale entries are
+    /// harmless.
     recent_slots: Vec<SlotId>,
     /// The values in transient storage (EIP-1153), at the indexes given by `transient_index`.
     transient: Vec<U256>,
@@ -89,7 +91,8 @@ struct Slot {
 }
 
 impl<'h> Journal<'h> {
-    /// Starts a transaction on `host`.
+    /// Creates the working state for a new transaction, on top of the state that `host` provides. Clears
+    /// `tables` for reuse.
     pub(crate) fn new(
         host: &'h dyn Host,
         fork: &'static Fork,
@@ -134,7 +137,8 @@ impl<'h> Journal<'h> {
 }
 
 impl Tables {
-    /// The capacity, in entries, that each table retains between transactions.
+    /// The maximum number of entries for which each of the journal's buffers stays allocated between
+    /// transactions.
     const KEPT_ENTRIES: usize = 1 << 14;
 
     /// Clears the previous transaction's data, including transient storage (EVM-11), and releases excess

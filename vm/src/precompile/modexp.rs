@@ -57,7 +57,8 @@ fn compute(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths, output: 
     output[start..].copy_from_slice(&result[result.len() - (modulus_len - start)..]);
 }
 
-/// Returns `len` bytes of `input` from `start`, padded with zeros. The gas already charged bounds `len`.
+/// Returns `len` bytes of `input` from `start`, padded with zeros. The allocation is bounded, because the
+/// caller has already charged gas that grows with `len`.
 fn part(input: &[u8], start: usize, len: usize) -> Vec<u8> {
     let mut bytes = input.get(start..).unwrap_or_default().to_vec();
     bytes.resize(len, 0);

@@ -14,7 +14,7 @@ pub enum Difference {
     /// The transaction was executed, but should have been rejected.
     #[error("the transaction was executed ({status:?}), but must be refused with {expected}")]
     NotRefused {
-        /// The expected exception.
+        /// The name of the error with which the test expects the transaction to be rejected.
         expected: String,
         /// How the transaction ended.
         status: Status,
@@ -36,7 +36,8 @@ pub enum Difference {
         /// A note with the transaction's status and gas usage.
         note: String,
     },
-    /// The state root differs, and the case does not list its accounts.
+    /// The resulting state root differs from the expected root. The test case does not list the expected
+    /// accounts, so the differing account cannot be named.
     #[error("state root {found}, expected {expected}{note}")]
     Root {
         /// The actual state root.

@@ -168,7 +168,8 @@ struct Indexes {
     value: usize,
 }
 
-/// The expected result of a case.
+/// The expected result of one case of an Ethereum state test: the state root, the logs hash, and any
+/// rejection.
 #[derive(Debug, Clone)]
 pub(super) struct Expected {
     pub(super) root: B256,

@@ -111,11 +111,11 @@ pub fn run_fork(vm: &mut Vm, fork: ForkName, text: &str) -> Result<Vec<CaseRepor
 }
 
 impl Case {
-    /// Executes the case's transaction on its initial state.
+    /// Executes the test case's transaction on its initial state.
     ///
     /// # Errors
-    ///
-    /// Fails with the [`Refusal`] if the transaction is invalid, or with `None` if it cannot be represented.
+    /// Fails with the [`Refusal`] if the transaction is invalid, or with `None` if one of its numbers is too
+    /// large for its field.
     pub fn execute(&self, vm: &mut Vm) -> Result<Execution, Option<Refusal>> {
         let transaction = self.transaction.as_ref().ok_or(None)?;
         vm.execute(&self.pre, &self.block, transaction).map_err(Some)

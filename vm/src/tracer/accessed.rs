@@ -7,8 +7,8 @@ use crate::host::Account;
 use alloy_primitives::{Address, Bytes, U256};
 use std::collections::BTreeMap;
 
-/// The prior values of all state that a transaction accessed, including in reverted frames. Pass a default
-/// value as the [`Tracer`] to fill it.
+/// A [`Tracer`] that records the pre-transaction values of all state that a transaction accesses, even in
+/// calls that revert.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Accessed {
     /// The accessed accounts, including the sender and the coinbase.

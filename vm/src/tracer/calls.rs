@@ -58,7 +58,8 @@ pub struct LogOrder {
 /// The tracer's state for a call that is still in progress.
 #[derive(Debug)]
 struct Running {
-    /// The index of the call's record, or `None` if the call was omitted.
+    /// The call's index in `CallTracer::records`, or `None` if it was not recorded because the trace had
+    /// reached its limit on calls.
     record: Option<usize>,
     calls: usize,
     logs_at_start: usize,
@@ -100,7 +101,7 @@ impl CallTracer {
         }
     }
 
-    /// Turns off the recording of logs, so that they do not count towards the limit for data.
+    /// Turns off the recording of event logs, so that they do not count towards the trace's size limit.
     #[must_use]
     pub fn without_logs(self) -> Self {
         Self { keeps_logs: false, ..self }

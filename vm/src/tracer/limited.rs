@@ -7,7 +7,8 @@
 use super::{Accessed, CallEnd, CallStart, Step, Tracer};
 use alloy_primitives::{Address, Log, U256};
 
-/// The number of jumps and frame switches between two timeout checks.
+/// The interval between two checks of the execution timeout, counted in EVM jumps and in switches between
+/// call frames.
 const ASK_EVERY: u32 = 256;
 
 /// A wrapper around the tracer `T` that aborts execution on a timeout or on excessive memory use.

@@ -78,9 +78,10 @@ pub struct StepTracer {
 #[derive(Debug)]
 struct Frame {
     account: Address,
-    /// The index of the record of the frame's most recent instruction.
+    /// The index in `StepTracer::records` of the instruction that this call frame executed last.
     last: Option<usize>,
-    /// The unused gas returned by the call that the frame's most recent instruction made.
+    /// The unused gas that this frame got back from its most recent nested call. It is needed to compute the
+    /// call instruction's cost.
     returned: u64,
 }
 

@@ -154,8 +154,8 @@ impl Burnt {
 
 /// The virtual machine. It executes one transaction at a time, on any host.
 ///
-/// Between transactions it keeps only analysed and translated code and spare memory, so equal inputs always give equal
-/// results.
+/// Between transactions it keeps only code caches and reusable buffers. Neither affects results, so the same
+/// inputs always give the same result.
 #[derive(Default)]
 pub struct Vm {
     code_cache: CodeCache,
@@ -169,8 +169,9 @@ impl Vm {
         Self::default()
     }
 
-    /// Creates a VM that translates all deployed code to register operations at once, instead of only hot
-    /// code. Tests of the translator use this.
+    /// Creates a VM that translates deployed bytecode into register operations on its first execution.
+    /// Normally only frequently executed code is translated, so tests use this constructor to exercise the
+    /// translator.
     pub fn eager() -> Self {
         let mut vm = Self::new();
         vm.buffers.segments.is_eager = true;

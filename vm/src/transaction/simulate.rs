@@ -54,12 +54,12 @@ impl Vm {
     /// Estimates the gas limit that a transaction needs to succeed, up to `gas_cap` and the block's
     /// per-transaction cap.
     ///
-    /// The first attempt uses the whole cap. The second uses exactly the gas spent, which suffices without
-    /// nested calls. The third adds the stipend and the 64th that a call reserves. A binary search then
-    /// narrows the remaining range.
+    /// The transaction is run with several limits. The first run uses the whole cap. The second uses exactly
+    /// the gas that the first run spent, which suffices if there are no nested calls. The third adds the
+    /// 2,300 gas call stipend, and the 1/64 of its gas that a caller must keep back (EIP-150). A binary
+    /// search then narrows the remaining range.
     ///
     /// # Errors
-    ///
     /// Fails in the same cases as [`Self::call`].
     pub fn estimate(
         &mut self,

@@ -32,7 +32,8 @@ pub struct LostBlocks {
 }
 
 impl LostBlocks {
-    /// Returns the heights of the lost blocks, or `None` unless there was one block per damaged frame.
+    /// Returns the heights of the blocks that the damaged frames held. Returns `None` if the number of
+    /// missing heights is unknown, or differs from the number of damaged frames.
     pub fn heights(&self) -> Option<Range<Height>> {
         let end = self.up_to?.height.next()?;
         let start = self.after.map_or(end.0.checked_sub(self.frames)?, |tip| tip.height.0.saturating_add(1));
@@ -46,8 +47,8 @@ pub struct DamagedBlockLog<D: Disk> {
     log: DamagedLog<D>,
     lost: Vec<LostBlocks>,
     held: BTreeMap<BlockHash, Held>,
-    /// The hashes of the blocks directly below the stored chain, where a snapshot or pruning made the log
-    /// begin. The log does not contain these blocks.
+    /// The hashes of the blocks that the stored chain builds on, but that the log does not contain. Such a
+    /// block exists where the log was pruned, or where it restarts from a snapshot.
     bases: BTreeSet<BlockHash>,
     tip: Option<Tip>,
 }
@@ -90,7 +91,7 @@ impl<D: Disk> DamagedBlockLog<D> {
         &self.lost
     }
 
-    /// Returns the report of what was found while opening the log.
+    /// Returns the findings of the integrity scan that ran when the log was opened.
     pub fn report(&self) -> &Report {
         self.log.report()
     }

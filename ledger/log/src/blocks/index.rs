@@ -93,12 +93,14 @@ impl BlockIndex {
         self.on_chain(height).map(|entry| entry.place)
     }
 
-    /// Returns true if the chain's block at `height` has the same 8-byte fingerprint as `hash`.
+    /// Returns true if the chain's block at `height` matches `hash`. Only an 8-byte fingerprint of each hash
+    /// is compared.
     pub(super) fn is_on_chain(&self, height: u64, hash: BlockHash) -> bool {
         self.on_chain(height).is_some_and(|entry| entry.fingerprint == fingerprint(hash))
     }
 
-    /// Returns the locations of all blocks whose fingerprint matches `hash`.
+    /// Returns the log locations of the blocks that may have the hash `hash`. The index compares only 8-byte
+    /// fingerprints, so the caller must check the full hash.
     pub(super) fn with_hash(&self, hash: BlockHash) -> impl Iterator<Item = BlockPlace> + '_ {
         let fingerprint = fingerprint(hash);
         let start = self.first_slot(fingerprint);

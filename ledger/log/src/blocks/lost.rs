@@ -27,7 +27,8 @@ use crate::{LogError, LogOptions};
 /// The approximate number of bytes per commit when a chain is copied.
 const GROUP_BYTES: usize = 1 << 20;
 
-/// A replacement for a lost block. The caller has checked that its bytes match its hash.
+/// A peer's copy of a block that was lost to corruption of the log. The caller has checked that its bytes
+/// match its hash.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fetched {
     /// The block's height and hash.
@@ -147,8 +148,9 @@ impl<D: Disk> DamagedBlockLog<D> {
         Ok(())
     }
 
-    /// Reconstructs the encoded records of a damaged range, assuming that they led directly from `lost.after`
-    /// to `lost.up_to`. Returns `None` if a required block is unknown.
+    /// Reconstructs the encoded records of a range of damaged frames. Assumes that they took the shortest
+    /// path from the chain tip before the damage (`lost.after`) to the tip after it (`lost.up_to`). Returns
+    /// `None` if a required block is unknown.
     fn lost_records(
         &self,
         lost: &LostBlocks,

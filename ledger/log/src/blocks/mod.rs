@@ -175,7 +175,8 @@ impl<D: Disk> BlockLog<D> {
         self.stage(&Record::Appended { block, parent, bytes })
     }
 
-    /// Stages the removal of all blocks above `to`. `to` must be on the staged chain or right below it.
+    /// Stages the removal of all blocks above `to` for the next commit. `to` must be a block of the chain,
+    /// including its staged changes, or the parent of the chain's first stored block.
     pub fn rewind(&mut self, to: Tip) -> Result<(), BlockLogError> {
         self.stage(&Record::Rewound(to))
     }
@@ -201,8 +202,9 @@ impl<D: Disk> BlockLog<D> {
         self.finish_commit(synced)
     }
 
-    /// Begins a commit by writing the staged frame, and returns the sync that the caller must run. The log is
-    /// read-only until the result of the sync is passed to [`BlockLog::finish_commit`].
+    /// Begins a commit by writing the staged records as one frame. Returns a closure that syncs the file,
+    /// which the caller must run. The log is read-only until the closure's result is passed to
+    /// [`BlockLog::finish_commit`].
     ///
     /// # Errors
     /// Fails in the same cases as [`BlockLog::commit`].

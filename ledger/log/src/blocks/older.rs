@@ -17,8 +17,8 @@ use crate::disk::Disk;
 use crate::sealed::{Boundary, Contents, Frame, Row, SealedSegments, Summary, Tables};
 use crate::{LogError, LogOptions};
 
-/// The maximum number of blocks in sealed segments that remain readable by hash after a rewind removes them
-/// from the chain.
+/// Limits how many old blocks remain readable by hash after a reorganisation removes them from the chain. The
+/// limit applies only to blocks in sealed (full and indexed) log segments.
 const TAKEN: usize = 4_096;
 
 /// The first bytes of an encoded block, which contain its header.
@@ -119,11 +119,12 @@ pub(super) struct Older<D> {
     pub(super) sealed: Arc<SealedSegments<D>>,
     /// The log position at which the sealed segments end and the in-memory index begins.
     pub(super) boundary: Boundary,
-    /// The lowest height and the number of each segment that contains blocks of the chain, in ascending order
-    /// of height.
+    /// A pair of lowest block height and segment number for each log segment that holds blocks of the chain,
+    /// sorted by height.
     spans: Vec<(u64, u32)>,
     pub(super) tip: Option<Tip>,
-    /// The segment numbers and table rows of the blocks that a rewind removed from the chain.
+    /// The locations of the blocks that a reorganisation removed from the chain. Each is a log segment's
+    /// number and the block's row in that segment's index table.
     taken: VecDeque<(u32, Row)>,
 }
 
@@ -136,7 +137,8 @@ impl<D: Disk> Older<D> {
         older
     }
 
-    /// Adds the segments that have been sealed since the last call.
+    /// Extends this view of the chain with the log segments that have been sealed (completed and indexed)
+    /// since the last call.
     pub(super) fn catch_up(&mut self) {
         while let Some(summary) = self.sealed.summary(self.boundary.segment) {
             let kept = self.spans.partition_point(|(low, _)| *low < summary.low && !summary.restarts);
@@ -161,7 +163,8 @@ impl<D: Disk> Older<D> {
         self.sealed.summary(segment).filter(|summary| height < summary.next)
     }
 
-    /// Calls `each` with the segment number and table row of every chain block in `heights`.
+    /// Calls `each` for every block of the chain in `heights`, with the number of its log segment and its row
+    /// in that segment's index table.
     pub(super) fn rows(
         &self,
         mut heights: Range<u64>,
@@ -208,8 +211,8 @@ impl<D: Disk> Older<D> {
         self.taken = taken;
     }
 
-    /// Returns the sealed blocks that rewinds removed from the chain, oldest first. If `hash` is given,
-    /// returns only blocks with a matching fingerprint.
+    /// Returns the locations of the blocks in sealed log segments that reorganisations removed from the
+    /// chain, oldest first. If `hash` is given, returns only the blocks that match its 8-byte fingerprint.
     pub(super) fn taken(&self, hash: Option<BlockHash>) -> impl Iterator<Item = &(u32, Row)> {
         let floor = self.sealed.floor().segment;
         self.taken

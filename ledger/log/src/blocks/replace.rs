@@ -20,7 +20,8 @@ pub fn begin_copy<F: Folders>(home: &F, log: &str) -> Result<String, BlockLogErr
     Ok(copy_of(log))
 }
 
-/// Moves the log aside, and renames the finished copy to take its place.
+/// Replaces a damaged block log with its repaired copy. Renames the log's directory to `<log>.aside`, and
+/// gives the copy the original name.
 ///
 /// # Errors
 /// Fails on a disk error.

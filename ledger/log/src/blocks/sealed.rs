@@ -137,7 +137,8 @@ impl<D: Disk> BlockLog<D> {
             .filter(|older| older.tip.is_some() && self.view.restarted() < Some(older.boundary.frame))
     }
 
-    /// Returns the sealed part of the chain if `height` is below the range of the in-memory index.
+    /// Returns the reader of the sealed log segments if the block at `height` is too old to be in the
+    /// in-memory index. Otherwise returns `None`.
     pub(super) fn older_for(&self, height: Height) -> Option<&Older<D>> {
         self.older().filter(|_| height.0 < self.view.index().first_height())
     }

@@ -108,7 +108,8 @@ pub(super) struct Staged {
     tip: Option<Tip>,
     /// The parent of the log's very first block, while that first block is still uncommitted.
     base: Option<Tip>,
-    /// The height from which the staged blocks in `above` replace the committed chain.
+    /// The lowest height that the uncommitted records change. Committed blocks below this height stay on the
+    /// chain, and the blocks in `above` follow them.
     kept_below: Option<u64>,
     above: Vec<Tip>,
     restarted: bool,

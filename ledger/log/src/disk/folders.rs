@@ -20,7 +20,8 @@ pub trait Folders {
     /// removed.
     fn remove_folder(&self, folder: &str) -> Result<(), DiskError>;
 
-    /// Makes the names of all subdirectories durable.
+    /// Syncs the parent directory, so that the creation, renaming and removal of its subdirectories survive a
+    /// crash.
     fn sync(&self) -> Result<(), DiskError>;
 }
 

@@ -29,17 +29,19 @@ use operation::{Content, Operation};
 /// The key under which a journal record is stored, which determines how long the record is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RecordPlace {
-    /// The record belongs to a consensus position (epoch and slot), and is kept until that position is
-    /// erased.
+    /// The record belongs to one position (epoch and slot number) in the sequence of consensus decisions. It
+    /// is kept until the journal erases the records of that position.
     At(Position),
-    /// The record is the value of a numbered register, and is kept until the register is overwritten.
+    /// The record is the current value of a register, a numbered variable such as the view or ballot. It is
+    /// kept until the register is overwritten.
     Register(u16),
 }
 
 /// A journal record that has not been erased or overwritten.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JournalRecord {
-    /// The consensus position or register under which the record is stored.
+    /// The record's key: either a position in the sequence of consensus decisions, or a register (a numbered
+    /// variable such as the view).
     pub place: RecordPlace,
     /// The record's content, which the journal treats as opaque bytes.
     pub bytes: Vec<u8>,
@@ -48,7 +50,8 @@ pub struct JournalRecord {
 /// An error from the vote journal.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    /// The frame log failed. [`LogError::Missing`] means that votes may have been lost.
+    /// The log that stores the journal failed. If the error is [`LogError::Missing`], recorded votes may have
+    /// been lost.
     #[error(transparent)]
     Log(#[from] LogError),
     /// The journal is shorter than it was at a previous startup.
@@ -110,7 +113,8 @@ pub struct Journal<D: Disk> {
 }
 
 impl<D: Disk> Journal<D> {
-    /// Creates an empty journal for the given incarnation of the member.
+    /// Creates an empty vote journal. `incarnation` is the member's rejoin counter, which is stored with the
+    /// journal.
     ///
     /// # Errors
     /// Fails with [`LogError::Exists`] if the directory contains a journal, or frames without a marker file.
@@ -167,7 +171,8 @@ impl<D: Disk> Journal<D> {
         self.stage(&Operation::Put { place: RecordPlace::At(position), bytes })
     }
 
-    /// Stages a new value of a register for the next commit.
+    /// Stages a new value of a register for the next commit. A register is a numbered variable, such as the
+    /// current view, of which only the latest value is kept.
     ///
     /// # Errors
     /// Fails in the same cases as [`Journal::put`].
@@ -175,7 +180,8 @@ impl<D: Disk> Journal<D> {
         self.stage(&Operation::Put { place: RecordPlace::Register(register), bytes })
     }
 
-    /// Stages the removal of all records at positions below `position`. Registers are not affected.
+    /// Stages the removal of all records for consensus positions below `position`. Registers, which hold
+    /// values such as the current view, are not affected.
     ///
     /// # Errors
     /// Fails in the same cases as [`Journal::put`].
@@ -188,8 +194,8 @@ impl<D: Disk> Journal<D> {
         self.staged.clear();
     }
 
-    /// Writes and syncs the staged operations as one numbered group, and returns its durability token. An
-    /// empty group also takes a number.
+    /// Writes and syncs the staged operations as one commit, and returns a token that proves that they are on
+    /// disk. Commits are numbered consecutively, including empty commits.
     ///
     /// # Errors
     /// If the disk is full, the operations remain staged. Any other error stops the journal permanently.

@@ -33,7 +33,7 @@ use crate::{FrameNumber, LogError, LogOptions};
 const MANIFEST: &str = "shelf";
 const DRAFT: &str = "table.draft";
 
-/// A frame of a segment that is being sealed.
+/// One frame of a full log segment, as passed to the function that builds the segment's index table.
 #[derive(Debug, Clone, Copy)]
 pub struct Frame<'a> {
     /// The frame's sequence number.
@@ -49,10 +49,10 @@ pub struct Frame<'a> {
 pub struct Tables {
     /// The length of [`Row::extra`] in every row, in bytes.
     pub extra_bytes: usize,
-    /// The function that builds a segment's table from its frames. It returns `None` if a frame cannot be
-    /// decoded.
+    /// The function that builds a log segment's index table from its frames. It returns `None` if a frame
+    /// cannot be decoded.
     pub contents: fn(&[Frame<'_>]) -> Option<Contents>,
-    /// True if a segment's table is retained after the segment is pruned.
+    /// True if a log segment's index table stays on disk after the segment itself is pruned.
     pub outlive_segments: bool,
 }
 
@@ -74,8 +74,8 @@ pub struct SealedSegments<D> {
 struct Known {
     /// The start of the oldest segment that has not been pruned.
     floor: Boundary,
-    /// The summaries of consecutive sealed segments, oldest first. Those before `floor` describe pruned
-    /// segments.
+    /// The metadata of each sealed (full and indexed) segment, oldest first and without gaps. Entries before
+    /// the position `floor` describe segments that have been pruned.
     summaries: Vec<Summary>,
 }
 
@@ -165,8 +165,8 @@ impl<D: Disk> SealedSegments<D> {
         *self.suspect.lock().unwrap_or_else(PoisonError::into_inner) = Some(segment);
     }
 
-    /// Returns true if `segment` has been pruned according to the current marker file on `disk`, which must
-    /// be this log's directory.
+    /// Returns true if `segment` has been pruned, even if that happened after this value was opened. Rereads
+    /// the log's start position from `disk`, which must be this log's directory.
     pub fn is_removed_on(&self, disk: &D, segment: u32) -> bool {
         Marker::read(disk, self.options.kind)
             .ok()
@@ -174,7 +174,8 @@ impl<D: Disk> SealedSegments<D> {
             .is_some_and(|marker| segment < marker.floor_segment)
     }
 
-    /// Returns true if the next segment is ready to be sealed.
+    /// Returns true if the oldest unsealed segment can be sealed (indexed on disk), which requires the
+    /// segment after it to be full too.
     ///
     /// # Errors
     /// Fails on a disk error.
@@ -182,7 +183,8 @@ impl<D: Disk> SealedSegments<D> {
         Ok(first_frame(&self.disk, self.boundary().segment.saturating_add(2))?.is_some())
     }
 
-    /// Seals the next segment if it is ready, and returns true if a segment was sealed.
+    /// Seals the oldest unsealed segment by verifying it and writing its index table. Returns false, and does
+    /// nothing, if the segment after it is not yet full.
     ///
     /// # Errors
     /// Fails with [`LogError::Damaged`] if the segment is corrupt, or on a disk error.
@@ -198,7 +200,8 @@ impl<D: Disk> SealedSegments<D> {
         Ok(true)
     }
 
-    /// Erases a segment's summary, so that the next startup scans this segment and all later segments.
+    /// Removes a segment from the manifest of sealed (indexed) segments, so that the next startup scans this
+    /// segment and all later segments.
     ///
     /// # Errors
     /// Fails on a disk error.
@@ -206,8 +209,8 @@ impl<D: Disk> SealedSegments<D> {
         self.write_summary(segment, &[0; SUMMARY_BYTES])
     }
 
-    /// Verifies every frame of a sealed segment. If the segment's table file is wrong, returns the correct
-    /// table.
+    /// Verifies every frame of a sealed segment, and recomputes its index table. Returns the recomputed table
+    /// if the stored table differs.
     ///
     /// # Errors
     /// Fails with [`LogError::Damaged`] if the segment is corrupt, or on a disk error.

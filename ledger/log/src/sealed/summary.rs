@@ -42,21 +42,22 @@ pub struct Row {
     pub extra: Vec<u8>,
 }
 
-/// The heights stored in a segment, and how they connect to the chain. A log that does not store blocks
-/// leaves `restarts`, `below` and `top` at their defaults.
+/// Describes which block heights a log segment stores, and how its blocks connect to the rest of the chain. A
+/// log that does not store blocks leaves `restarts`, `below` and `top` at their defaults.
 #[derive(Debug, Clone, Default)]
 pub struct Contents {
     /// The rows of the segment's table, sorted by height.
     pub rows: Vec<Row>,
-    /// The lowest height that the segment stores, or removes by a rewind.
+    /// The lowest block height that the segment's records change, either by storing a block or by removing
+    /// one in a reorganisation.
     pub low: u64,
-    /// The height that follows the segment's last height.
+    /// One more than the height of the last block in the segment.
     pub next: u64,
     /// True if the chain restarts from a snapshot in this segment.
     pub restarts: bool,
-    /// The hash of the block at height `low - 1`.
+    /// The hash of the block that the segment's blocks build on, at height `low - 1`.
     pub below: B256,
-    /// The hash of the block at height `next - 1`.
+    /// The hash of the chain's tip at the end of the segment, at height `next - 1`.
     pub top: B256,
 }
 

@@ -31,8 +31,8 @@ pub(super) struct Link {
 }
 
 impl Link {
-    /// Returns the page's database key in the old format 1, which stores each page separately. In that
-    /// format, `pack` is the number of the update that wrote the page.
+    /// Returns the page's database key in the legacy storage format 1, in which each page is its own database
+    /// value. That format uses the field `pack` for the number of the checkpoint that wrote the page.
     pub(super) fn unpacked_key(&self) -> Vec<u8> {
         [b"p", self.prefix.bytes(), &[self.prefix.length], &self.pack.to_be_bytes()].concat()
     }
@@ -47,7 +47,8 @@ pub(super) fn root(links: &[Link]) -> B256 {
     root_of(&links.iter().filter_map(Link::piece).collect::<Vec<_>>()).unwrap_or_default()
 }
 
-/// Encodes a branch page in its in-memory form. The on-disk form omits the first `links.len()` bytes.
+/// Encodes an inner page of the state tree for the page cache: one lookup byte per child, followed by the
+/// child links. The lookup bytes are not written to disk.
 pub(super) fn encode(above: Prefix, links: &[Link]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(links.len() * (1 + LINK_BYTES));
     bytes.extend(links.iter().map(|link| link.prefix.bits[usize::from(above.length / 8)]));
@@ -71,7 +72,8 @@ pub(super) fn decode(above: Prefix, bytes: &[u8]) -> Option<Vec<Link>> {
     (next == 256).then_some(links)
 }
 
-/// Iterates over the links of an in-memory branch page, starting at the link that covers `key`.
+/// Iterates over the child links of a cached inner page of the state tree, starting at the child whose key
+/// range contains `key`.
 pub(super) fn links_from(above: Prefix, page: &[u8], key: B256) -> impl Iterator<Item = Link> {
     let (bits, links) = page.split_at(page.len() / (1 + LINK_BYTES));
     let first = bits.partition_point(|bits| *bits <= key[usize::from(above.length / 8)]) - 1;

@@ -11,8 +11,8 @@ use crate::state::item::{Item, Name};
 use crate::trie::Leaf;
 use crate::trie::cold::{Piece, Prefix, root_of};
 
-/// The maximum number of leaves in a bucket before it is split. Tests use fewer, so that small states have
-/// several levels of branches.
+/// The maximum number of entries in a leaf page (bucket) of the state tree; a larger page is split. Tests use
+/// a lower limit, so that even a small state produces a deep tree.
 pub(super) const BUCKET_LEAVES: usize = if cfg!(test) { 4 } else { 32 };
 const GROUP_LEAVES: usize = if cfg!(test) { 2 } else { 4 };
 const CHECKED: &str = "a bucket in memory was checked or written here";
@@ -20,14 +20,16 @@ const CHECKED: &str = "a bucket in memory was checked or written here";
 /// A state entry together with its tree leaf (hashed key and value hash).
 pub(super) type Entry = (Leaf, Item);
 
-/// The in-memory form of a leaf page of the stored state tree. It is a sequence of groups of entries, framed
-/// like the pages of a pack, whose prefixes partition the page's key range.
+/// The in-memory form of a leaf page of the stored state tree.
+///
+/// The page's entries are divided by key prefix into small groups. Each group caches its Merkle root, so a
+/// change rehashes only one group's entries. The groups are encoded with `pack::append`.
 #[derive(Debug)]
 pub(super) struct Bucket(pub(super) Vec<u8>);
 
 struct Group<'a> {
     prefix: Prefix,
-    /// The Merkle root of the group's leaves, or zero if the group is empty.
+    /// The Merkle root of the state entries in this group, or zero if the group is empty.
     hash: B256,
     leaves: u8,
     items: &'a [u8],
@@ -50,8 +52,8 @@ impl Bucket {
         bucket
     }
 
-    /// Returns a copy of the bucket with the sorted `changes` applied. The result may exceed the leaf limit,
-    /// and must then be split.
+    /// Returns a copy of this leaf page with the sorted `changes` applied. The caller must split the result
+    /// if it has more than `BUCKET_LEAVES` entries.
     pub(super) fn changed(&self, mut changes: &[(B256, Option<Item>)]) -> Self {
         let mut bucket = Self(Vec::with_capacity(self.0.len() + 128));
         for group in self.groups() {
@@ -81,14 +83,15 @@ impl Bucket {
         self.groups().map(|group| group.items).collect()
     }
 
-    /// Looks up the entry `name` in the bucket. `key` must be the hashed tree key of `name`.
+    /// Looks up a state entry in this leaf page. `name` is the entry's unhashed key, and `key` is its hashed
+    /// key in the state tree.
     pub(super) fn item(&self, name: &Name, key: &B256) -> Option<Item> {
         let mut input = Input(self.groups().find(|group| group.prefix.covers(key))?.items);
         std::iter::from_fn(|| Item::read(&mut input)).find(|item| item.name() == *name)
     }
 
-    /// Returns the bucket's content under `prefix`, for loading into the in-memory tree. The group that
-    /// contains `key` is returned as leaves, and the other groups as hashes.
+    /// Returns the part of this leaf page under `prefix`, for loading into the in-memory state tree. The few
+    /// entries stored together with `key` are returned as leaves, and the rest only as subtree hashes.
     pub(super) fn below(&self, prefix: Prefix, key: &B256) -> Vec<Piece> {
         let mut pieces = Vec::with_capacity(BUCKET_LEAVES / 2);
         for group in self.groups() {

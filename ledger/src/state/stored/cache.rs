@@ -9,17 +9,18 @@ use std::ops::Range;
 use super::branch::Link;
 
 const CHUNK_BYTES: usize = 256 * 1024;
-/// The spare capacity at the end of each chunk, which lets the last page overrun the chunk size without a
-/// reallocation.
+/// The spare capacity of each memory buffer (chunk) of the page cache, in bytes. It lets the last page extend
+/// past the buffer's nominal size without a reallocation.
 const OVERHANG_BYTES: usize = 16 * 1024;
 
-/// The shortened key under which a page is cached.
+/// The cache key of a state tree page, made of a truncated page hash and the page's depth.
 ///
-/// Keys can collide, so a lookup also compares the page's full hash and prefix. The hash alone is not enough,
-/// because it is zero for every branch whose leaves were all removed.
+/// Truncated hashes can collide, so a lookup also compares the full hash. It compares the page's key prefix
+/// too, because all empty subtrees have the hash zero.
 ///
-/// A bucket keeps its key when it moves to another pack on disk. A branch's key includes its pack number,
-/// because its hash does not cover the locations of its children.
+/// The key of an inner page (branch) also includes its disk location, `pack`. An inner page stores its
+/// children's locations, which can change while its hash stays the same. A leaf page (bucket) stores no
+/// locations, so it keeps its key when it is moved on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Key {
     Bucket { hash: u64, depth: u8 },
@@ -36,14 +37,14 @@ impl From<&Link> for Key {
     }
 }
 
-/// The location of a cached page within a chunk. The byte range holds the page's hash, its prefix and its
-/// content.
+/// The location of a cached page: a memory buffer (chunk) and a byte range in it. The range holds the page's
+/// hash, key prefix and content.
 #[derive(Debug, Clone, Copy)]
 struct Place {
     chunk: u32,
     start: u32,
     end: u32,
-    /// True if the page has been read since its chunk was last compacted.
+    /// True if the page has been read since the cache last considered evicting it.
     is_used: bool,
 }
 
@@ -64,7 +65,8 @@ struct Chunk {
 pub(super) struct Cache {
     index: HashMap<Key, Place>,
     chunks: Vec<Chunk>,
-    /// The indexes of the chunks, oldest first. New pages are added to the last chunk.
+    /// The indexes of the cache's memory buffers (`chunks`), oldest first. New pages are added to the last
+    /// buffer.
     order: VecDeque<u32>,
     /// The total size of the cached branch pages, in bytes.
     branch_bytes: usize,
@@ -110,10 +112,12 @@ impl Cache {
         }
     }
 
-    /// Returns a chunk that can take a new page, or `None` if the cache is disabled.
+    /// Returns the index of a memory buffer (chunk) with space for a new page, or `None` if the cache is
+    /// disabled.
     ///
-    /// If the current chunk is full, a new chunk is allocated, provided that the budget allows it and the
-    /// existing chunks are at least two thirds live. Otherwise the oldest chunks are compacted.
+    /// If the current buffer is full, the cache allocates another, provided that its size limit allows it and
+    /// cached pages occupy at least two thirds of the existing buffers. Otherwise it makes space by
+    /// compacting the oldest buffers.
     fn chunk_with_room(&mut self) -> Option<u32> {
         let size = Some(CHUNK_BYTES.min(self.room_bytes / 4)).filter(|size| *size > 0)?;
         while self.order.back().is_none_or(|last| self.chunks[*last as usize].bytes.len() >= size) {
@@ -130,9 +134,11 @@ impl Cache {
         self.order.back().copied()
     }
 
-    /// Compacts a chunk, evicting the pages that were not read since its last compaction. Nothing is evicted
-    /// while the cache is under two thirds full, and branch pages are kept while they fill less than half of
-    /// it.
+    /// Frees space in one memory buffer (chunk) of the cache, by evicting the pages that were not read since
+    /// the buffer was last compacted.
+    ///
+    /// There are two exceptions. No page is evicted while the cache is less than two thirds full. Inner tree
+    /// pages are not evicted while they occupy less than half of the cache.
     fn compact(&mut self, chunk: u32) {
         let keeps_branches = self.branch_bytes < self.room_bytes / 2;
         let keeps_all = self.branch_bytes + self.bucket_bytes < self.room_bytes / 3 * 2;

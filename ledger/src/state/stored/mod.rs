@@ -77,7 +77,7 @@ impl Store {
         }
     }
 
-    /// Returns the child of the branch page `link` that covers `key`.
+    /// Returns the child of the inner tree page `link` whose key range contains `key`.
     fn child(&self, link: &Link, key: B256) -> Result<Link, StoreError> {
         self.page(link, |page| branch::links_from(link.prefix, page, key).next().expect("each key has one"))
     }
@@ -129,11 +129,13 @@ struct Manifest {
     commitment: Commitment,
     top: Link,
     leaves: u64,
-    /// The total size of all live pages and all code, in bytes.
+    /// The total size of the state tree pages that this checkpoint uses, plus all contract code, in bytes.
     bytes: u64,
-    /// The number of checkpoints that this store wrote in the old format 1.
+    /// The number of checkpoints that this database wrote in the legacy storage format 1. If it is not zero,
+    /// the database contains pages in that format.
     generation: u64,
-    /// The bookkeeping for the packs in which pages are stored. Manifests of format 1 do not have this field.
+    /// The range and total size of the stored packs. A pack is a database value that holds several state tree
+    /// pages. This field is absent in the legacy storage format 1.
     packs: Packs,
 }
 
@@ -257,8 +259,9 @@ impl ColdPart for Version {
     }
 }
 
-/// Unwraps the result of a state read, and unwinds the thread if the read failed. Falling back to an empty
-/// account would fork the chain. The store has already reported the failure through its callback.
+/// Unwraps the result of a state read, and unwinds the thread if the read failed. Execution must not
+/// continue, because treating an unreadable account as empty would fork the chain. No panic message is
+/// printed, because the database's failure callback has already reported the error.
 pub(crate) fn or_stop<T>(read: Result<T, StoreError>) -> T {
     read.unwrap_or_else(|error| stop(&error))
 }

@@ -10,28 +10,33 @@ use serde::{Deserialize, Serialize};
 use crate::compact::Input;
 use crate::trie::cold::Prefix;
 
-/// The number of the first pack. A lower number in a link denotes the old format 1, in which each page is a
-/// separate database value.
+/// The number given to the first pack, a database value that holds several state tree pages. Lower numbers
+/// are reserved for the legacy storage format 1, in which each page is its own database value.
 pub(super) const FIRST_PACK: u64 = 1 << 63;
-/// The size at which a pack of pages is closed, in bytes. sled reads about eight values at once, so larger
-/// packs cost time and memory.
+/// The target size of a pack, a database value that holds several state tree pages, in bytes. The database
+/// (sled) loads about eight neighbouring values on each read, so larger packs would make reads slower and use
+/// more memory.
 pub(super) const PACK_BYTES: usize = if cfg!(test) { 200 } else { 2_560 };
-/// The ratio of stored bytes to live bytes above which garbage collection of old packs starts.
+/// Garbage collection of obsolete state tree pages starts when the stored pages take more than this multiple
+/// of the live data's size.
 const SPACE_FACTOR: u64 = 2;
-/// The maximum number of bytes that a checkpoint garbage-collects for each byte that the previous checkpoint
-/// made obsolete.
+/// Limits the garbage collection work in one state checkpoint. The bytes collected are at most this multiple
+/// of the bytes that the previous checkpoint made obsolete.
 const CLEANING_FACTOR: u64 = 2;
 
-/// The bounds and size of the queue of packs (stored groups of pages), as recorded in a checkpoint's
-/// manifest.
+/// Tracks which packs exist, and their total size. A pack is a database value that holds several state tree
+/// pages. Packs are numbered consecutively, and garbage collection removes the oldest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Packs {
-    /// The number of the oldest pack that has not been deleted.
+    /// The sequence number of the oldest pack (stored group of state tree pages) that is still in the
+    /// database.
     pub(super) stored_from: u64,
-    /// The number of the oldest pack that this checkpoint needs.
+    /// The sequence number of the oldest pack (stored group of pages) that may hold pages of this
+    /// checkpoint's state tree.
     pub(super) first: u64,
     pub(super) next: u64,
-    /// The total size of the live and obsolete pages in the packs from `first` on, in bytes.
+    /// The total size of the state tree pages that garbage collection has not yet processed, both live and
+    /// obsolete, in bytes.
     pub(super) bytes: u64,
     /// The total size of the pages made obsolete since the last garbage collection, in bytes.
     pub(super) replaced_bytes: u64,
@@ -44,7 +49,8 @@ impl Default for Packs {
 }
 
 impl Packs {
-    /// Returns the total size, in bytes, to which the next garbage collection should shrink the packs.
+    /// Returns the total size, in bytes, to which the next garbage collection should shrink the stored state
+    /// tree pages.
     pub(super) fn cleaning_goal(&self, live_bytes: u64) -> u64 {
         self.bytes.saturating_sub(CLEANING_FACTOR * self.replaced_bytes).max(SPACE_FACTOR * live_bytes)
     }
@@ -54,8 +60,10 @@ pub(super) fn key(pack: u64) -> Vec<u8> {
     [b"q".as_slice(), &pack.to_be_bytes()].concat()
 }
 
-/// Appends a page to a pack, and returns the page's length. The encoding is the prefix length, the prefix
-/// bits, the page length and the concatenated `parts`. Prefixes must be unique within a pack.
+/// Appends a state tree page to `pack`, a buffer of several pages, and returns the page's length. `parts` are
+/// concatenated to form the page. `prefix` is the page's key prefix, which must be unique in the buffer.
+///
+/// The encoding is the prefix length, the prefix bits, the page length and the page.
 pub(super) fn append(pack: &mut Vec<u8>, prefix: Prefix, parts: &[&[u8]]) -> u64 {
     let length: usize = parts.iter().map(|part| part.len()).sum();
     pack.push(prefix.length);
@@ -65,7 +73,8 @@ pub(super) fn append(pack: &mut Vec<u8>, prefix: Prefix, parts: &[&[u8]]) -> u64
     length as u64
 }
 
-/// Iterates over the pages in a pack, stopping at the first malformed page.
+/// Iterates over the state tree pages in the database value `pack`, each with its key prefix. Stops at the
+/// first malformed page.
 pub(super) fn pages(pack: &[u8]) -> impl Iterator<Item = (Prefix, &[u8])> {
     let mut input = Input(pack);
     std::iter::from_fn(move || {

@@ -51,15 +51,16 @@ pub(crate) struct Update<'a> {
     leaves: u64,
     bytes: u64,
     packs: Packs,
-    /// The pack that is currently being filled with pages. It will be stored under the number `packs.next`.
+    /// The buffer that collects new state tree pages until they are written as one database value (a pack),
+    /// under the number `packs.next`.
     open_pack: Vec<u8>,
     batch: Vec<Write>,
     batch_bytes: usize,
     replaced: Vec<Key>,
 }
 
-/// A page from a pack that is being garbage-collected. The page is copied to a new pack if the tree still
-/// references it.
+/// A state tree page from an old database value (pack) that garbage collection is about to delete. The page
+/// is copied to a new pack if the tree still references it.
 struct Cleaned<'a> {
     prefix: Prefix,
     pack: u64,
@@ -122,8 +123,8 @@ impl Update<'_> {
         versions.pages().flush()
     }
 
-    /// Removes the packs that are due for garbage collection from this checkpoint's queue, and returns their
-    /// contents.
+    /// Selects the oldest packs (stored groups of state tree pages) for garbage collection, and returns their
+    /// contents. The new checkpoint no longer includes these packs, so the caller must copy their live pages.
     fn take_oldest_packs(&mut self) -> Result<Vec<Vec<u8>>, StoreError> {
         let goal = self.packs.cleaning_goal(self.bytes);
         let store = &self.versions.store;
@@ -139,8 +140,9 @@ impl Update<'_> {
         Ok(oldest)
     }
 
-    /// Recursively applies `changes` to the subtree at `link`, and relocates its live pages out of the packs
-    /// being collected. Appends the links that replace `link` to `links`.
+    /// Recursively applies `changes` to the subtree at `link`, and appends the links that replace `link` to
+    /// `links`. `cleaned` lists the pages whose storage is being garbage-collected; those that the subtree
+    /// still uses are rewritten to a new location.
     fn change(
         &mut self,
         link: Link,
@@ -173,8 +175,8 @@ impl Update<'_> {
         Ok(())
     }
 
-    /// Copies an unchanged leaf page to the current pack without decoding it. The page's hash is verified
-    /// when it is next read.
+    /// Copies a live leaf page to new storage during garbage collection, and returns its new link. The page
+    /// is not decoded; its hash is verified when it is next read.
     fn move_bucket(&mut self, link: Link, cleaned: &[Cleaned<'_>]) -> Result<Link, StoreError> {
         let page = cleaned.iter().find(|page| page.pack == link.pack && page.prefix == link.prefix);
         let page = page.ok_or_else(|| self.versions.store.damaged())?;
@@ -245,7 +247,8 @@ impl Update<'_> {
         Ok(link)
     }
 
-    /// Adds a page to the open pack, and returns its length.
+    /// Adds a state tree page to the group of pages (pack) that is written to the database next. Returns the
+    /// page's length.
     fn append(&mut self, prefix: Prefix, parts: &[&[u8]]) -> Result<u64, StoreError> {
         if self.open_pack.len() >= PACK_BYTES {
             self.close_pack()?;

@@ -11,7 +11,7 @@ use super::pack::{self, FIRST_PACK};
 use super::{MANIFEST_KEY, Manifest, Store, Version};
 use crate::store::{Pages, StoreError};
 
-/// The number of obsolete packs that are deleted per write batch.
+/// The number of obsolete packs (database values that hold state tree pages) to delete in one write batch.
 const REMOVALS: u64 = 64;
 
 pub(crate) struct Versions {
@@ -24,7 +24,8 @@ pub(crate) struct Versions {
 struct Older {
     /// The superseded checkpoints whose data has not been deleted yet, oldest first.
     versions: VecDeque<Replaced>,
-    /// The number of the oldest pack that has not been deleted.
+    /// The sequence number of the oldest pack (stored group of state tree pages) that is still in the
+    /// database.
     stored_from: u64,
 }
 
@@ -73,7 +74,8 @@ impl Versions {
         Ok(())
     }
 
-    /// Removes the packs and the cached pages that no reader can reach any more.
+    /// Frees the database values and cached pages of superseded state checkpoints, once no reader uses those
+    /// checkpoints.
     pub(crate) fn sweep(&self) -> Result<(), StoreError> {
         let mut older = self.older();
         while let Some(oldest) = older.versions.pop_front_if(|oldest| oldest.version.strong_count() == 0) {

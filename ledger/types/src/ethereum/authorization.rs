@@ -71,8 +71,8 @@ impl Authorization {
     }
 }
 
-/// The JSON form of an authorization, with hex numbers. Tools omit the signature when they estimate gas, and
-/// some also write the parity as `v`.
+/// The JSON form of an EIP-7702 authorization, with hex numbers. The signature fields are optional, because
+/// Ethereum tools omit them when they estimate gas. `v` is accepted as another name for `yParity`.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Json {

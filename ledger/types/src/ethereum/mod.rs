@@ -54,8 +54,8 @@ pub enum EthereumError {
 #[derive(Debug, Clone)]
 pub struct EthereumTransaction {
     sender: Address,
-    /// True if `sender` was recovered from the signature, and false if it is only claimed by the encoding
-    /// from a peer or file.
+    /// True if `sender` was recovered from the signature. False if `sender` was only read from the encoded
+    /// transaction, as received from a peer or loaded from disk.
     is_recovered: bool,
     raw: Bytes,
     request: EthereumRequest,

@@ -4,7 +4,8 @@ use alloy_primitives::U256;
 
 use super::{CHAIN_ID_LIMIT, DEFAULT_CODE_BYTES, Genesis, GenesisError, MAX_CODE_BYTES};
 
-/// The minimum value of the per-transaction gas cap. It leaves enough gas for a committee change.
+/// The lowest per-transaction gas cap that a genesis may set. It ensures that a transaction that changes the
+/// committee always fits under the cap.
 const LEAST_TRANSACTION_GAS: u64 = 1_000_000;
 
 impl Genesis {

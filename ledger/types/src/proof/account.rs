@@ -75,7 +75,8 @@ pub struct AccountProof {
 /// The reason why an account proof is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AccountProofError {
-    /// The commitment does not match its hash in the header.
+    /// The block fields supplied with the proof, which include the state root, do not match their hash in the
+    /// block header.
     #[error("the commitment does not match the header")]
     Commitment,
     /// The Merkle path is invalid.

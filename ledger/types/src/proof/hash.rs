@@ -16,14 +16,16 @@ use sha2::block_api::compress256;
 const INNER_TAG: &[u8] = b"synod/trie/inner/v1";
 const LEAF_TAG: &[u8] = b"synod/trie/leaf/v1";
 
-/// The precomputed SHA-256 midstates for inner trie nodes, one per split depth.
+/// The precomputed SHA-256 midstates for hashing inner trie nodes, one for each key bit at which a node can
+/// branch.
 static INNER: LazyLock<[[u32; 8]; 256]> =
     LazyLock::new(|| std::array::from_fn(|depth| midstate(INNER_TAG, depth as u8)));
 
 /// The precomputed SHA-256 midstate for trie leaves.
 static LEAF: LazyLock<[u32; 8]> = LazyLock::new(|| midstate(LEAF_TAG, 0));
 
-/// Returns the SHA-256 midstates for inner trie nodes, indexed by split depth.
+/// Returns the SHA-256 midstates for hashing inner trie nodes, indexed by the key bit at which the node
+/// branches.
 #[inline]
 pub fn inner_midstates() -> &'static [[u32; 8]; 256] {
     &INNER

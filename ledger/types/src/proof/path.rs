@@ -52,10 +52,11 @@ pub enum ProofError {
     /// The hashes do not match the root.
     #[error("the proof does not match this state root: it belongs to another block, or it was changed")]
     WrongRoot,
-    /// The depths of the steps do not increase.
+    /// The inner nodes in the proof do not branch at strictly increasing key bits, which is impossible in a
+    /// valid trie.
     #[error("the proof's depths do not increase, which is impossible in a state tree")]
     Depths,
-    /// The key's path would not end at the leaf in the proof.
+    /// The proof's leaf is not the leaf that a lookup of the requested key would reach.
     #[error("the proof's leaf is not on the key's path")]
     Astray,
     /// The proof has no leaf, which implies an empty tree, but it has inner nodes.

@@ -42,12 +42,14 @@ pub struct Terms {
 }
 
 impl Amendment {
-    /// The names of the amendments that are not a [`Setting`].
+    /// The keywords of the amendments that edit an allowlist or mint coins, instead of changing a
+    /// [`Setting`].
     const OTHER_KEYS: [&'static str; 6] =
         ["allow_node", "deny_node", "allow_account", "allow_deployer", "deny_account", "mint"];
 
-    /// Returns the name by which releases advertise support for this amendment. For a fork the name includes
-    /// the value, because each fork needs its own support.
+    /// Returns the name that a node advertises to show that it supports this kind of amendment, such as
+    /// `block_gas`. For a change of the EVM fork, the name includes the value, as in `fork=osaka`, because a
+    /// release may support only some forks.
     pub fn name(&self) -> String {
         match self {
             Self::Set(fork @ Setting::Fork(_)) => fork.to_string(),
@@ -55,8 +57,8 @@ impl Amendment {
         }
     }
 
-    /// Returns the names of all amendments that this release supports. The values in `settings` do not
-    /// matter.
+    /// Returns the names of all rule amendments that this release supports. `settings` is used only to list
+    /// the rule names, so its values do not affect the result.
     pub fn known_names(settings: &Settings) -> Vec<String> {
         let forks = crate::ForkName::ALL.map(Setting::Fork);
         let plain = settings.all().into_iter().filter(|setting| !matches!(setting, Setting::Fork(_)));

@@ -13,14 +13,15 @@ use crate::fork::ForkName;
 use crate::genesis::{DEFAULT_CODE_BYTES, Fees, Genesis, Limits, MAX_CODE_BYTES};
 use crate::number::Gas;
 
-/// The allowed range of the block and transaction gas limits. The minimum covers the largest committee
-/// change, and the maximum keeps a block's execution within minutes.
+/// The range within which a committee may set the block and transaction gas limits. At the minimum, a block
+/// still fits the largest committee change transaction, so the setting can be undone. The maximum keeps a
+/// block's execution within minutes.
 const GAS: RangeInclusive<u64> = 1_000_000..=1_000_000_000;
 /// The allowed range of the block size limit, in bytes. The minimum fits the largest transaction.
 const BYTES: RangeInclusive<u64> = 256 * 1024..=4 * 1024 * 1024;
 const TRANSACTIONS: RangeInclusive<u64> = 1..=10_000;
-/// The allowed range of the minimum base fee, in wei per gas. Even at the maximum of 10,000 gwei, a committee
-/// change costs less than 10 SYN.
+/// The range within which a committee may set the minimum base fee, in wei per gas. Even at the maximum of
+/// 10,000 gwei, the transaction that lowers the fee again costs less than 10 SYN.
 const FLOOR: RangeInclusive<u64> = 1..=10_000_000_000_000;
 const TARGET: RangeInclusive<u64> = 1_000_000..=1_000_000_000_000;
 const PERIOD_MS: RangeInclusive<u64> = 1..=3_600_000;
@@ -55,11 +56,11 @@ pub enum Setting {
     Senders(Who),
     /// The accounts that may deploy contracts ([`Settings::deployers`]).
     Deployers(Who),
-    /// [`Limits::code_bytes`].
+    /// The maximum size of a contract's code, in bytes ([`Limits::code_bytes`]).
     CodeBytes(u32),
 }
 
-/// The values of all single-valued chain rules that a committee can amend.
+/// The chain rules that a committee can amend, other than the allowlists of nodes and accounts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     /// The gas, size and transaction count limits of a block.
@@ -80,8 +81,8 @@ pub struct Settings {
     pub deployers: Who,
 }
 
-/// The reason why a rule amendment is not allowed. These messages never appear in receipts, so they are safe
-/// to reword.
+/// The reason why a rule amendment is not allowed. The messages are safe to reword, because they are not
+/// stored in receipts and so do not affect block hashes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RuleError {
@@ -120,8 +121,8 @@ pub enum RuleError {
     /// The node allowlist is full.
     #[error("at most 256 nodes can be listed")]
     TooManyNodes,
-    /// The peer id is already allowlisted under the given name. With two names, `deny node` would not remove
-    /// the node.
+    /// The peer id is already on the allowlist under the given name. A node may have only one name, because
+    /// nodes are removed by name, and a second entry would keep a removed node allowed.
     #[error("this peer id is listed as {0} already")]
     NodeIsListed(String),
     /// The code size limit is outside its allowed range.
@@ -193,10 +194,10 @@ impl Setting {
         })
     }
 
-    /// Checks that the value is within its allowed range, independently of other rules.
+    /// Checks that the rule's value is within its allowed range, independently of other rules.
     ///
     /// # Errors
-    /// [`RuleError::OutOfBounds`] or [`RuleError::CodeLimitOutOfBounds`].
+    /// Fails with [`RuleError::OutOfBounds`] or [`RuleError::CodeLimitOutOfBounds`] if it is not.
     pub fn check(self) -> Result<(), RuleError> {
         let (value, bounds) = match self {
             Self::BlockGas(gas) | Self::TransactionGas(Some(gas)) => (gas, GAS),
@@ -244,7 +245,10 @@ impl Settings {
         std::array::from_fn(|index| all[index])
     }
 
-    /// Returns every rule with its value. The state stores amended rules in this order, so a new rule goes last.
+    /// Returns every amendable chain rule with its value.
+    ///
+    /// Add new rules at the end of this list. Amended rules are written to the chain's state in this order,
+    /// so reordering them would change the state root.
     pub fn all(&self) -> Vec<Setting> {
         vec![
             Setting::Closed(self.closed),

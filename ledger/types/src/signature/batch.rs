@@ -28,8 +28,8 @@ const SINGLY: usize = 4;
 
 /// A thread-safe cache of recent signers' decompressed public keys, at about 200 bytes per key.
 ///
-/// The cache never affects results, so a flood of new keys only removes the speed-up. The default cache has
-/// no capacity.
+/// The cache affects only speed. An attacker who floods it with new keys cannot change a verification result.
+/// The `Default` value caches nothing.
 #[derive(Debug, Default)]
 pub struct KnownKeys(Box<[Mutex<Pair>]>);
 

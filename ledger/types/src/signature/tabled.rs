@@ -21,8 +21,8 @@ const BITS: usize = 6;
 const HALF: usize = 1 << (BITS - 1);
 /// The number of signed digits in a 253-bit scalar, with space in the last digit for a carry.
 const DIGITS: usize = 253 / BITS + 1;
-/// The number of verifications after which a key's table is precomputed. By then, they have cost twice as
-/// much as building the table.
+/// The number of ordinary signature verifications with one public key after which a lookup table is built to
+/// speed up the rest. This many verifications take about twice as long as building the table.
 const PLAIN_CHECKS: u32 = 16;
 
 static BASE: LazyLock<Multiples> = LazyLock::new(|| Multiples::of(ED25519_BASEPOINT_POINT));
@@ -39,7 +39,8 @@ pub struct TabledKey {
 }
 
 impl TabledKey {
-    /// Prepares `key` for verification, without building its table yet.
+    /// Prepares `key` for signature verification. The table of precomputed multiples is built later, if the
+    /// key is used often.
     pub fn new(key: &PublicKey) -> Self {
         Self { key: *key, plain: ReadyKey::new(key), checks: AtomicU32::new(0), table: OnceLock::new() }
     }

@@ -21,26 +21,29 @@ use alloy_primitives::U256;
 use std::ops::Range;
 pub(super) use translate::is_translated;
 
-/// The index of a virtual register: a stack slot or a scratch slot above the stack, counted from the deepest
-/// item that the segment uses.
+/// The index of a virtual register in translated EVM code. Registers overlay the EVM stack: register 0 is the
+/// deepest stack item that the code segment uses, and registers above the top of the stack are scratch space.
 type Register = u8;
 pub(super) const REGISTERS: usize = 1 << Register::BITS;
-/// The register that holds the current operation's constant operand.
+/// The reserved register into which each translated operation loads its constant operand before it runs.
 const CONSTANT: Register = Register::MAX;
-/// The opcode that represents a register-to-register copy in translated code.
+/// The opcode that stands for a register-to-register copy in bytecode translated into register operations.
+/// `DUP1` is free for this use, because translation removes all `DUP` instructions.
 const COPY: u8 = op::DUP1;
 
 pub(super) struct Segment {
-    /// The segment's cache key: the [`Code::cache_position`] of its code plus its starting program counter.
+    /// The key that identifies this translated code segment across all contracts: the contract's
+    /// [`Code::cache_position`] plus the segment's first program counter.
     position: u64,
     /// The range of initial stack heights for which no instruction in the segment underflows or overflows the
     /// stack.
     heights: Range<usize>,
-    /// The number of stack items that the segment leaves in place of the `heights.start` items that it
-    /// consumes.
+    /// The number of items that this code segment leaves on the stack. They replace its inputs, the top
+    /// `heights.start` items.
     outputs: usize,
     operations: Box<[Operation]>,
-    /// The base gas of the instructions that follow the segment's last operation.
+    /// The gas to charge at the end of the code segment. It pays for trailing instructions, such as `POP` or
+    /// `JUMP`, that produce no register operation.
     closing_gas: u16,
     end: End,
     end_operand: Register,
@@ -50,18 +53,20 @@ pub(super) struct Segment {
 
 struct Operation {
     opcode: u8,
-    /// The base gas of this operation's instruction, and of all instructions eliminated since the previous
-    /// operation.
+    /// The fixed gas to charge before this operation. It covers the operation's own instruction, and the
+    /// preceding instructions that translation optimised away, such as `PUSH` and `SWAP`.
     base_gas: u16,
     inputs: [Register; 3],
     output: Register,
     constant: U256,
 }
 
-/// The way in which control leaves a translated segment.
+/// What happens after a segment, a straight-line sequence of EVM instructions translated into register
+/// operations, has run.
 #[derive(Clone, Copy)]
 enum End {
-    /// The next instruction cannot be translated, so the interpreter takes over.
+    /// The next instruction cannot be translated into a register operation, so the bytecode interpreter takes
+    /// over.
     Interpret,
     /// The segment reached a size limit, and execution falls through to the next segment.
     Continue,
@@ -71,11 +76,12 @@ enum End {
     Branch { if_zero: bool, target: usize },
 }
 
-/// A direct-mapped cache of the translated code segments of all contracts. The cache is cleared when it is
-/// full.
+/// A direct-mapped cache of hot EVM code that has been translated into register operations, shared by all
+/// contracts. Each entry is one straight-line segment of code. The cache is cleared when it is full.
 #[derive(Default)]
 pub(crate) struct Segments {
-    /// True if code is translated on its first execution, instead of once it is hot.
+    /// True if bytecode is translated into register operations on its first execution. By default, only
+    /// frequently executed code is translated.
     pub(crate) is_eager: bool,
     lines: Vec<Line>,
     segments: Vec<Segment>,
@@ -91,12 +97,13 @@ struct Line {
 impl Segments {
     const LINES: usize = 1 << 15;
     const LIMIT_BYTES: usize = 4 << 20;
-    /// The number of consecutive misses on a cache line after which a segment is translated. The gas paid for
-    /// those executions covers the cost of translating.
+    /// The number of times that a code segment is interpreted before it is translated into faster register
+    /// operations, counted as consecutive misses of its cache entry. By then, the gas paid for those
+    /// executions covers the cost of translating.
     const HOT: u16 = 32;
 
-    /// Returns the translated segment that starts at `pc`, translating it if it has just become hot. Returns
-    /// `None` for cold code.
+    /// Returns the register operations for the code segment that starts at `pc`. Translates the segment if it
+    /// has now run often enough, and returns `None` if it should still be interpreted.
     #[inline(always)]
     pub(super) fn find(&mut self, code: &Code, pc: usize) -> Option<&Segment> {
         let position = code.cache_position? + pc as u64;
@@ -123,7 +130,8 @@ impl Segments {
         self.segments.get(usize::from(line.segment))
     }
 
-    /// Runs translated segments from the frame's program counter, until the interpreter must take over.
+    /// Executes the frame's code in its faster, register-based form, from the current program counter.
+    /// Returns when it reaches code that the bytecode interpreter must run.
     #[inline(never)]
     pub(super) fn run<T>(
         &mut self,

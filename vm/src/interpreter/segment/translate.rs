@@ -6,20 +6,24 @@ use crate::interpreter::STACK_LIMIT;
 use crate::opcode::{self as op, Opcode};
 use alloy_primitives::U256;
 
-/// The number of existing stack items that a translated segment can access. `SLOTS` also counts the items
-/// that it pushes.
+/// The maximum number of items, counted from the top of the EVM stack on entry, that a translated code
+/// segment can access. `SLOTS` limits these items plus those that the segment pushes.
 const DEPTH: usize = 48;
 const SLOTS: usize = 80;
 const INSTRUCTION_LIMIT: usize = 256;
-/// The maximum number of operations per segment. It leaves a register for each stack slot, for a copy of each
-/// slot, and for the three operations that the last instruction may add.
+/// The maximum number of register operations in one translated code segment.
+///
+/// Each operation needs a register for its result, and registers are numbered with one byte. The limit
+/// reserves two registers per stack slot (the slot and a copy), and three for the operations that the last
+/// instruction may add.
 const OPERATION_LIMIT: usize = CONSTANT as usize - 2 * SLOTS - 3;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Value {
     /// The value that the given stack slot held at the start of the segment.
     Slot(usize),
-    /// The result of the operation with this index.
+    /// The value computed by an earlier register operation, given by its index in the code segment being
+    /// translated.
     Result(usize),
     Constant(U256),
 }
@@ -39,19 +43,21 @@ struct Translator<'c> {
     pc: usize,
     stack: Vec<Value>,
     drafts: Vec<Draft>,
-    /// The accumulated base gas that has not yet been assigned to an operation.
+    /// The fixed gas of the instructions translated since the last register operation was emitted. The next
+    /// operation charges it.
     pending_gas: u16,
     end_operand: Option<Value>,
 }
 
-/// Returns true if the instruction can be translated without ending the segment.
+/// Returns true if this opcode can be translated into register operations as part of a straight-line code
+/// segment. Returns false for jumps, and for opcodes that only the interpreter supports.
 pub(in crate::interpreter) const fn is_translated(opcode: u8) -> bool {
     matches!(opcode, op::ADD..=op::MULMOD | op::SIGNEXTEND | op::LT..=op::SAR | op::KECCAK256 | op::JUMPDEST
         | op::CALLER..=op::CALLDATASIZE | op::POP..=op::MSTORE | op::SLOAD | op::SSTORE | op::PUSH0..=op::SWAP16)
 }
 
-/// Translates the segment of `code` that starts at `pc`, following unconditional jumps to constant
-/// destinations.
+/// Translates the straight-line EVM code that starts at `pc` into register operations. The translation
+/// continues across unconditional jumps to constant destinations.
 #[cold]
 pub(super) fn segment(code: &Code, pc: usize, position: u64) -> Segment {
     let stack = (0..DEPTH).map(Value::Slot).collect();
@@ -101,7 +107,8 @@ pub(super) fn segment(code: &Code, pc: usize, position: u64) -> Segment {
 }
 
 impl Translator<'_> {
-    /// Translates one instruction. If the instruction ends the segment, returns how control continues.
+    /// Translates one EVM instruction into register operations. If it is a jump that ends the code segment,
+    /// returns the kind of jump.
     fn instruction(&mut self, opcode: u8, row: Opcode) -> Option<End> {
         let data = &self.code.padded()[self.pc + 1..][..row.immediate.into()];
         self.pc += 1 + data.len();
@@ -160,7 +167,8 @@ impl Translator<'_> {
         End::Branch { if_zero, target }
     }
 
-    /// Ensures that `value` survives [`Self::write_back`], by copying it to a scratch register if necessary.
+    /// Returns a register value equal to `value` that stays valid after [`Self::write_back`] overwrites the
+    /// stack slots. Copies `value` to a scratch register if necessary.
     fn preserve(&mut self, value: Value) -> Value {
         match value {
             Value::Result(_) => value,

@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 /// The faults that the simulated disk injects. By default there are none.
 #[derive(Debug, Clone, Default)]
 pub struct Faults {
-    /// The sequence numbers of the syncs that fail with EIO, counted from 1 since the machine's creation
-    /// (S-D3).
+    /// Selects the syncs that fail with EIO, by number: 1 is the first sync since the simulated disk was
+    /// created (fault S-D3).
     pub failing_syncs: BTreeSet<u64>,
-    /// The sequence numbers (from 1) of the writes that fail with EIO after writing a random prefix.
+    /// Selects the writes that store only a random prefix of their bytes and then fail with EIO. Writes are
+    /// numbered from 1.
     pub failing_writes: BTreeSet<u64>,
-    /// The sequence numbers (from 1) of the writes that report a full disk after writing a random prefix
-    /// (S-D4).
+    /// Selects the writes that store only a random prefix of their bytes and then report a full disk (fault
+    /// S-D4). Writes are numbered from 1.
     pub short_writes: BTreeSet<u64>,
     /// The probability that a sync fails, in parts per million.
     pub sync_failures_per_million: u64,

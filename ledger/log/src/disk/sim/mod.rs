@@ -83,8 +83,8 @@ impl SimDisk {
         self.machine().kill();
     }
 
-    /// Returns a snapshot of the machine's durable state. [`SimDisk::restore`] can return to it, to simulate
-    /// a rollback (fault S-C5) or to branch a search.
+    /// Returns a snapshot of the simulated disk's durable content. Tests pass it to [`SimDisk::restore`] to
+    /// simulate a rollback (fault S-C5), or to try several scenarios from the same state.
     pub fn image(&self) -> Image {
         self.machine().image()
     }
