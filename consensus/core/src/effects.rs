@@ -29,7 +29,7 @@ pub enum Effect<P: Protocol> {
     /// Appends and rewinds are processed and acknowledged in order, except that a rejection may arrive early.
     /// Appends that follow a rejected block have the wrong parent, so they are dropped without a response.
     Append {
-        /// The block's position. Its parent is the block that was applied before it.
+        /// The block's epoch and slot in the chain. The block is built on the previously appended block.
         position: Position,
         /// The block's hash under proof of work. It is `None` under a committee, which decides payloads from
         /// which the ledger then builds blocks.
@@ -70,7 +70,8 @@ pub enum Effect<P: Protocol> {
     Tell(P::Event),
 }
 
-/// The context of a step: the time, the random generator, and the lists for its records and effects.
+/// The environment in which a consensus state machine handles one input. It supplies the time and randomness,
+/// and collects the journal records and effects that result.
 pub struct Context<'a, P: Protocol> {
     now: Time,
     wall: UnixMillis,
@@ -114,9 +115,9 @@ impl<'a, P: Protocol> Context<'a, P> {
         self.records.push(record);
     }
 
-    /// Compacts the journal by replacing its content with `records`. They must contain the entire durable
-    /// state, including this step's changes, because all earlier frames are dropped once they are durable
-    /// (GEN-13).
+    /// Compacts the vote journal by replacing its content with `records` (GEN-13). They must describe the
+    /// entire durable state, including the changes made for the current input, because all earlier records
+    /// are then deleted.
     pub fn restate(&mut self, records: Vec<P::Record>) {
         *self.records = records;
         *self.restates = true;

@@ -8,7 +8,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A frame's number. Frames are numbered from 1 without gaps; 0 means that there is none yet.
+/// The sequence number of a frame, which is a batch of journal records written together. Frames are numbered
+/// from 1 without gaps, and 0 means that none has been written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct FrameNumber(pub u64);
@@ -20,12 +21,13 @@ impl FrameNumber {
     }
 }
 
-/// The records of one or more whole steps, to be written and synced together.
+/// A batch of journal records that is written and synced as a unit. The records that result from one input to
+/// the state machine are never split between frames.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Frame<R> {
     /// The frame's sequence number.
     pub number: FrameNumber,
-    /// The steps' records, in order.
+    /// The journal records, in the order in which the state machine produced them.
     pub records: Vec<R>,
     /// Whether these records replace all earlier ones. Then the journal may drop all frames before this one,
     /// once this one is durable.
@@ -40,7 +42,7 @@ pub trait Journal {
     fn durable_through(&self) -> FrameNumber;
 }
 
-/// Proof that every frame up to a number is durable.
+/// Proof that the journal has synced all frames (batches of records) up to a given sequence number.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Durable {
     through: FrameNumber,

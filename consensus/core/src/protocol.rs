@@ -23,8 +23,8 @@ use synod_types::{BlockHash, Height, Position};
 use crate::effects::Context;
 use crate::time::Time;
 
-/// The ID that the driver assigns to another node: a connection number under proof of work, or a member index
-/// under a committee. Only the driver can map the ID to a network identity.
+/// The number by which the consensus protocol refers to another node: a connection number under proof of
+/// work, or a member index under a committee. The networking code maps it to a network identity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
 #[serde(transparent)]
 pub struct Peer(pub u64);
@@ -48,7 +48,8 @@ pub trait Protocol: Sized + Debug {
     type Record: Clone + Debug + PartialEq + Serialize + DeserializeOwned;
     /// The durable chain, as read from the block log at startup.
     type History;
-    /// An asynchronous task for the driver, for work that needs the ledger or takes too long for a step.
+    /// A background task that the protocol can ask the node to run. Used for work that needs the ledger, or
+    /// that would block the consensus state machine for too long.
     type Job: Clone + Debug;
     /// The result of an asynchronous job.
     type Outcome: Debug;
@@ -57,8 +58,8 @@ pub trait Protocol: Sized + Debug {
     /// Misbehaviour of a peer.
     type Fault: Clone + Debug + Display;
 
-    /// Performs all stateless checks of a message: bounds, signatures and proof of work. The checks run
-    /// outside the ordering thread, and each sender's messages stay in order.
+    /// Performs all stateless checks of a message: bounds, signatures and proof of work. The node runs these
+    /// checks outside the consensus thread, without reordering any sender's messages.
     ///
     /// # Errors
     /// Returns the sender's fault if the message is invalid. The caller must then drop the message.
@@ -75,8 +76,8 @@ pub trait Protocol: Sized + Debug {
         true
     }
 
-    /// True if `message` does not depend on state that a crash could lose. Such a message may be sent before
-    /// the journal records of its step are durable.
+    /// True if `message` does not depend on state that a crash could lose. Such a message may be sent at
+    /// once, without waiting for the journal to be synced.
     fn is_promise_free(message: &Self::Message) -> bool;
 
     /// Creates the state at startup from the journal records and the block log, both of which may be empty.
@@ -113,7 +114,7 @@ impl<M> Verified<M> {
     }
 }
 
-/// An input to a replica.
+/// An event that the node passes to its consensus state machine.
 #[derive(Debug)]
 pub enum Input<P: Protocol> {
     /// A message from a peer.
@@ -132,8 +133,8 @@ pub enum Input<P: Protocol> {
         /// The time since which the oldest transaction has been pending, or `None` if no transaction is
         /// pending.
         oldest_since: Option<Time>,
-        /// The time since which the next sender in the mempool's queue has been waiting to be served. The
-        /// queue advances when a block executes a transaction of that sender.
+        /// When the sender at the head of the mempool's round-robin queue began to wait. A sender leaves the
+        /// head of the queue when a block executes one of its transactions.
         turn_since: Option<Time>,
         /// The total size of the pending transactions, in bytes.
         bytes: u64,
@@ -159,7 +160,8 @@ pub enum Input<P: Protocol> {
         /// The encoded block, or `None` if the log does not have it.
         body: Option<Bytes>,
     },
-    /// A job has finished, or an external worker has submitted a result.
+    /// A background job has finished, or a result has arrived from outside the node, such as an external
+    /// miner's solution.
     Done(P::Outcome),
     /// The deadline of [`Protocol::wake_at`] has come.
     Wake,
@@ -174,7 +176,8 @@ pub struct Status {
     pub position: Position,
     /// The hash of the last executed block.
     pub block_hash: BlockHash,
-    /// The highest position that is not expected to be reverted.
+    /// The position of the last block that is not expected to be reverted: the last executed block under a
+    /// committee, or a sufficiently deep block under proof of work.
     pub settled: Position,
     /// The highest block that is known to exist. It is above the executed one while the replica catches up.
     pub best_height: Height,

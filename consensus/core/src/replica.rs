@@ -23,20 +23,22 @@ use crate::protocol::{Input, Protocol, Status};
 use crate::random::Random;
 use crate::time::Time;
 
-/// Effects that are held back until their journal frame is durable.
+/// Protocol actions, such as sending votes, that are held back until the journal records that they depend on
+/// are durable.
 #[derive(Clone)]
 struct Sealed<P: Protocol> {
     frame: FrameNumber,
     effects: Vec<Effect<P>>,
 }
 
-/// A protocol instance with its random number generator and its held-back effects. Clones are independent, so
-/// a test can explore several continuations.
+/// Runs one node's consensus state machine, and holds back its outgoing actions until the journal records
+/// that they depend on are durable. Clones are independent, so a test can explore several continuations.
 #[derive(Clone)]
 pub struct Replica<P: Protocol> {
     protocol: P,
     random: Random,
-    /// The records of all steps since the last frame was handed out.
+    /// The journal records that the state machine has produced and that have not yet been handed to the
+    /// journal writer.
     records: Vec<P::Record>,
     /// True if the buffered records replace all earlier journal frames (a compaction).
     restates: bool,
@@ -46,7 +48,8 @@ pub struct Replica<P: Protocol> {
     durable: FrameNumber,
     sealed: VecDeque<Sealed<P>>,
     released: VecDeque<Effect<P>>,
-    /// An effect buffer that every step reuses, so that a step without records allocates nothing.
+    /// A reusable buffer for the effects that one input produces. It avoids an allocation for inputs that
+    /// write no journal records.
     scratch: Vec<Effect<P>>,
     stopped: Option<String>,
 }
@@ -172,8 +175,8 @@ impl<P: Protocol> Replica<P> {
         self.stopped.as_deref()
     }
 
-    /// Returns the number of steps that are waiting for the journal. The driver applies backpressure when
-    /// this number exceeds its limit.
+    /// Returns the number of processed inputs whose effects are still waiting for a journal sync. The node
+    /// applies backpressure when this number is too high.
     pub fn sealed_steps(&self) -> usize {
         self.sealed.len()
     }

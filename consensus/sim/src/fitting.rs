@@ -11,7 +11,8 @@ use super::swarm::{Fault, Swarm};
 pub(crate) struct Ending {
     /// Whether to isolate the leader or partition the miners, which forces a view change or a reorganisation.
     pub(crate) cuts: bool,
-    /// Whether to stop all members except a quorum.
+    /// True if honest members are crashed permanently at the end of the simulation, until only a quorum is
+    /// left.
     pub(crate) crashes: bool,
     /// Whether to drop the announcement of the last mined block.
     pub(crate) loses: bool,
@@ -127,7 +128,7 @@ impl Options {
         })
     }
 
-    /// Whether `only` and `without` permit a class of faults.
+    /// True if the `--only` and `--without` options allow the simulator to inject this kind of fault.
     pub(crate) fn allows(&self, fault: Fault) -> bool {
         self.only.as_ref().is_none_or(|only| only.contains(&fault)) && !self.without.contains(&fault)
     }
@@ -143,7 +144,8 @@ impl Options {
         self.only.as_ref().map_or(drawn, |only| Swarm::only(only).without(&self.without))
     }
 
-    /// Returns the faults that the options allow at the end of the run.
+    /// Returns which of the closing faults, with which every simulation tests recovery, are allowed by these
+    /// options.
     pub(crate) fn ending(&self) -> Ending {
         Ending {
             cuts: self.allows(Fault::Partition) && self.timing != Some(Timing::Synchronous),
@@ -153,7 +155,8 @@ impl Options {
     }
 }
 
-/// Scales a time or event limit up for a run with more `blocks` than the default.
+/// Scales a simulation's time or event limit in proportion to `blocks`, if more blocks than the default were
+/// requested.
 pub(crate) fn stretched(limit: u64, blocks: u64) -> u64 {
     limit.max(limit.saturating_mul(blocks) / Options::BLOCKS)
 }

@@ -18,14 +18,13 @@ impl<R> Default for ModelJournal<R> {
 }
 
 impl<R: Clone> ModelJournal<R> {
-    /// Writes a frame; it is durable only after `sync`.
+    /// Appends a batch of records to the journal. The records are durable only after `sync`.
     pub fn write(&mut self, frame: Frame<R>) {
         self.frames.push(frame);
     }
 
-    /// Makes all frames durable.
-    ///
-    /// A compaction frame replaces all frames before it.
+    /// Makes all written batches of records durable. If one of them compacts the journal, the batches before
+    /// it are dropped.
     pub fn sync(&mut self) -> Durable {
         let first = self.frames.iter().rposition(|frame| frame.restates).unwrap_or(0);
         self.frames.drain(..first);
@@ -38,8 +37,8 @@ impl<R: Clone> ModelJournal<R> {
         self.frames.truncate(self.synced);
     }
 
-    /// Cuts the power. An unsynced frame survives completely or not at all, because a checksum reveals a
-    /// partial one.
+    /// Simulates a power failure. An unsynced batch of records survives completely or not at all, because a
+    /// real journal detects a partial write by its checksum and discards it.
     pub fn power_cut(&mut self, random: &mut Random) {
         if random.chance(800_000) {
             self.frames.truncate(self.synced);

@@ -19,7 +19,7 @@ use synod_consensus_core::pow::chain_position;
 use synod_consensus_core::random::Random;
 use synod_consensus_core::time::Time;
 
-/// The inputs of a new block.
+/// The parameters from which a simulated miner's ledger assembles a new block.
 #[derive(Debug, Clone, Copy)]
 pub struct Template {
     /// The hash of the parent block, which must be the executed tip.
@@ -34,13 +34,13 @@ pub struct Template {
     pub recipient: Address,
 }
 
-/// The state of the disk below a ledger.
+/// The health of a simulated node's disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum DiskState {
     /// Writes and syncs succeed.
     #[default]
     Good,
-    /// The disk is full: every write ends short (S-D4).
+    /// The disk is full, so writes store only part of their data (S-D4).
     Full,
     /// The next sync fails. Any part of the written bytes may have reached the disk (S-D3).
     Failing,
@@ -64,14 +64,15 @@ pub struct Complaint {
     pub message: String,
 }
 
-/// A ledger and its block log, for one node.
+/// A simulated proof-of-work node's ledger and block storage, with hooks for injecting disk faults.
 pub trait Ledger {
     /// True if the ledger simulates clients. If so, [`Ledger::client`] is called periodically.
     const HAS_CLIENTS: bool = false;
     /// True if the ledger's disk can simulate bit rot. If so, [`Ledger::rot`] is called occasionally.
     const ROTS: bool = false;
 
-    /// Returns the chain as the protocol reads it from the block log at startup.
+    /// Returns the headers of the stored chain and of reverted blocks, from which the consensus protocol
+    /// rebuilds its block tree at startup.
     fn history(&self) -> History;
     /// Assembles a block on the executed tip; `None` if the template has another parent.
     fn assemble(&mut self, template: &Template) -> Option<Block>;
@@ -97,7 +98,7 @@ pub trait Ledger {
     fn power_cut(&mut self, random: &mut Random);
     /// Returns the hash of the last executed block.
     fn tip(&self) -> BlockHash;
-    /// Sets the disk's state. A power cut makes the disk good again.
+    /// Makes the simulated disk healthy, full or failing. A power cut resets it to healthy.
     fn set_disk(&mut self, disk: DiskState);
     /// Saves a backup image of the durable data, replacing any earlier image.
     fn keep_image(&mut self);
@@ -107,8 +108,9 @@ pub trait Ledger {
     /// Deletes the backup image.
     fn drop_image(&mut self);
 
-    /// Flips a bit of the disk (S-D5), and starts the ledger again. Returns whether data was lost. The ledger
-    /// must notice a loss, and continue with the rest or with nothing. Called after a power cut.
+    /// Simulates bit rot after a power cut: flips one bit on the disk, and reopens the ledger (S-D5). The
+    /// ledger must detect any damage, and continue with the intact data or with an empty chain. Returns
+    /// whether data was lost.
     fn rot(&mut self, _random: &mut Random) -> bool {
         false
     }
@@ -123,13 +125,15 @@ pub trait Ledger {
     fn complaint(&mut self) -> Option<Complaint> {
         None
     }
-    /// Returns the names of the coverage events that have occurred since the last call (A15).
+    /// Returns the names of noteworthy situations that have occurred in this ledger since the last call. The
+    /// simulator counts them to check its own test coverage (A15).
     fn happened(&mut self) -> Vec<&'static str> {
         Vec::new()
     }
 }
 
-/// Decoded blocks, shared by all model ledgers of a run.
+/// A cache of decoded and validated blocks, shared by all simulated nodes so that each block is processed
+/// only once.
 #[derive(Default)]
 pub struct Archive {
     blocks: BTreeMap<BlockHash, Archived>,
@@ -155,7 +159,8 @@ enum Entry {
 pub struct ModelLedger {
     archive: SharedArchive,
     genesis: Header,
-    /// The root of the empty list of transactions, which all blocks of the model have.
+    /// The transactions root of an empty block. Every block of this simplified ledger has it, because none
+    /// contains transactions.
     no_transactions: B256,
     log: Vec<Entry>,
     synced: usize,
@@ -167,7 +172,7 @@ pub struct ModelLedger {
     chain: Vec<BlockHash>,
 }
 
-/// The state root of the genesis block of every model.
+/// The fixed state root that the simplified ledger assigns to the genesis block.
 const FIRST_ROOT: B256 = B256::repeat_byte(7);
 
 impl ModelLedger {
@@ -306,8 +311,8 @@ impl Ledger for ModelLedger {
         is_logged.then(|| self.archive.borrow().blocks[&block_hash].bytes.clone())
     }
 
-    /// Simulates a power failure. Only a prefix of the unsynced log entries survives, whatever order the disk
-    /// wrote them in, because the real log's frames are chained.
+    /// Simulates a power failure. Only a prefix of the unsynced log entries survives. This matches the real
+    /// block log, where each entry is chained to the previous one, so that recovery stops at the first gap.
     fn power_cut(&mut self, random: &mut Random) {
         let safe = self.lost.take().map_or(self.synced, |lost| self.synced.min(lost));
         let unsafe_entries = (self.log.len() - safe) as u64;

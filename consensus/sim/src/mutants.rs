@@ -23,12 +23,13 @@ pub struct Mutant {
     pub caught: Caught,
 }
 
-/// How a mutant is caught.
+/// The kind of test that detects a mutant (deliberate bug).
 #[derive(Debug, Clone, Copy)]
 pub enum Caught {
     /// A random simulation run violates an invariant.
     Running,
-    /// A seed that is run twice gives two different runs (A11).
+    /// The bug makes the code nondeterministic, so two simulations with the same seed produce different
+    /// traces (A11).
     RunTwice,
     /// A drill (a short test with a fixed scenario) finds that a rule does not hold.
     Drill {
@@ -105,8 +106,8 @@ pub struct MutantOutcome {
     pub shown_by: Option<String>,
 }
 
-/// Runs seeds from 0 on, with the options of `template`, until one catches the mutant or `keep_running` returns
-/// false.
+/// Tries to detect a mutant (deliberate bug). Runs its dedicated test if it has one. Otherwise simulates
+/// seeds 0, 1, 2, … with the options in `template`, until an invariant fails or `keep_running` returns false.
 pub fn hunt(
     prey: &Mutant,
     template: &Options,
@@ -144,7 +145,7 @@ pub fn hunt(
     outcome
 }
 
-/// Checks that a sum of work does not wrap around at 64 bits.
+/// Checks that a chain's cumulative proof of work does not wrap around at 64 bits.
 fn more_work_is_more() -> bool {
     let much = Work(U256::from(u64::MAX));
     much.plus(Work(U256::from(1))) > much

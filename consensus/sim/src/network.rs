@@ -30,7 +30,8 @@ pub struct Network {
     replay_ppm: u64,
     garble_ppm: u64,
     capacity: u32,
-    /// Each node's side while the network is split in two. Restored links do not end this split.
+    /// Which side of a network partition each node is on, or `None` if there is no partition. The partition
+    /// is independent of cuts to individual links, so restoring those does not end it.
     sides: Option<Vec<bool>>,
     /// Messages that are sent before this time are lost.
     silent_until: Time,
@@ -40,7 +41,7 @@ pub struct Network {
     us_per_byte: u64,
 }
 
-/// The arrival times of a message: none, one or two.
+/// The arrival times of a sent message: none if it is lost, normally one, and two if it is duplicated.
 pub type Arrivals = [Option<Time>; 2];
 
 impl Network {
@@ -92,7 +93,7 @@ impl Network {
         self.silent_until = until;
     }
 
-    /// Whether to damage a message in transit.
+    /// Decides at random whether the next message is corrupted in transit.
     pub fn garbles(&self, random: &mut Random) -> bool {
         random.chance(self.garble_ppm)
     }
@@ -123,8 +124,8 @@ impl Network {
         self.is_exact = true;
     }
 
-    /// Limits the bandwidth of links with exact delays: each payload byte takes `us_per_byte` microseconds to
-    /// transmit.
+    /// Limits the bandwidth of all links: each byte of a transaction batch takes `us_per_byte` microseconds
+    /// to transmit. Takes effect only if fixed delays were set with `take_exactly` or `take_each`.
     pub fn narrow(&mut self, us_per_byte: u64) {
         self.us_per_byte = us_per_byte;
     }

@@ -2,10 +2,11 @@
 
 use super::report::{Options, RangeReport, Report};
 
-/// Runs the seeds from `report.next_seed` to below `end`, and adds their results to the report. After each
-/// seed, `keep_running` tells whether to continue, because only the caller has a clock. With the report of an
-/// interrupted range, it continues where that range stopped. Workers share a range by taking every `stride`th
-/// seed.
+/// Simulates the seeds from `report.next_seed` up to but excluding `end`, and adds their results to `report`.
+///
+/// `keep_running` is called after each seed, so that the caller can enforce a time limit. Passing the same
+/// report again resumes an interrupted range. Only every `stride`th seed is run, so that parallel workers can
+/// share a range.
 pub fn run_range(
     report: &mut RangeReport,
     template: &Options,

@@ -101,7 +101,8 @@ pub struct Options {
     pub subject: Subject,
     /// The seed, which determines everything random.
     pub seed: u64,
-    /// The number of honest nodes under proof of work, or of members; drawn from the seed if absent.
+    /// The number of committee members, or of honest nodes under proof of work. If `None`, the seed selects
+    /// it.
     pub nodes: Option<usize>,
     /// The number of Byzantine members. If `None`, the seed selects a number that the committee tolerates.
     #[serde(default)]
@@ -109,7 +110,8 @@ pub struct Options {
     /// The timing model. If `None`, the seed selects it.
     #[serde(default)]
     pub timing: Option<Timing>,
-    /// The heaviest chain's height at which faults end and healing begins.
+    /// The chain height at which the simulator stops injecting faults, and starts to check that the network
+    /// recovers.
     pub blocks: u64,
     /// The kinds of faults that must not be injected.
     pub without: Vec<Fault>,
@@ -117,7 +119,8 @@ pub struct Options {
     pub only: Option<Vec<Fault>>,
     /// Whether to keep a readable trace.
     pub trace: bool,
-    /// Whether to run whole nodes instead of the model ledger.
+    /// True if the simulated nodes use the production ledger and storage code instead of a simplified
+    /// in-memory model.
     #[serde(default)]
     pub real: bool,
     /// The mutant (deliberate bug) to enable. Requires a build with the `mutants` feature.
@@ -125,7 +128,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// The height at which the faults of an ordinary run end.
+    /// The default chain height at which a simulation stops injecting faults.
     pub const BLOCKS: u64 = 24;
 
     /// Returns the default options for a proof-of-work run with the given seed.
@@ -202,7 +205,7 @@ pub struct Violation {
     pub at_ms: u64,
 }
 
-/// The results of one run.
+/// The results of one simulation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     /// The options with which the simulation ran.
@@ -211,7 +214,8 @@ pub struct Report {
     pub nodes: usize,
     /// The classes of faults that could happen in the run.
     pub faults: Vec<Fault>,
-    /// SHA-256 over all events.
+    /// The SHA-256 hash of all simulation events. Simulations with the same seed and options must give the
+    /// same hash.
     pub trace_hash: String,
     /// The number of events.
     pub events: u64,
@@ -220,10 +224,11 @@ pub struct Report {
     /// The final chain height: the lowest tip under proof of work, or the highest honest tip under a
     /// committee.
     pub blocks: u64,
-    /// The height at which the faults ended; `None` if the run ended before.
+    /// The chain height at which fault injection stopped, or `None` if the simulation ended before that.
     #[serde(default)]
     pub healed_height: Option<u64>,
-    /// How often each named event happened (A15).
+    /// How often each noteworthy situation, such as a crash or a view change, occurred in the simulation.
+    /// Used to check test coverage (A15).
     pub coverage: BTreeMap<String, u64>,
     /// The invariant that the run violated, if any.
     pub violation: Option<Violation>,
@@ -234,8 +239,9 @@ pub struct Report {
 }
 
 impl Report {
-    /// True if the run tested little: it produced fewer than 20 blocks, or lacked a view change (for proof of
-    /// work, a reorganisation or healing).
+    /// True if the simulation was too uneventful to be a meaningful test. That is the case with fewer than 20
+    /// blocks, or without a leader change. Under proof of work, a reorganisation and a recovery from the
+    /// faults are required instead of the leader change.
     pub fn is_short(&self) -> bool {
         let saw = |name| self.coverage.contains_key(name);
         let is_without_story = match self.options.subject {
@@ -255,17 +261,18 @@ pub struct RangeReport {
     pub runs: u64,
     /// The total number of events in the completed runs.
     pub events: u64,
-    /// Successful runs that decided fewer than twenty blocks, or saw no reorganisation, healing or view
-    /// change.
+    /// The number of simulations that passed but tested little: they produced fewer than 20 blocks, or lacked
+    /// a leader change (under proof of work, a reorganisation or a recovery).
     pub short_runs: u64,
-    /// In how many runs each named event happened (A15).
+    /// For each noteworthy situation, such as a crash or a view change, the number of simulations in which it
+    /// occurred (A15).
     pub coverage: BTreeMap<String, u64>,
-    /// The runs that broke a rule, at most [`RangeReport::VIOLATIONS`].
+    /// The reports of the simulations that violated an invariant, up to [`RangeReport::VIOLATIONS`] of them.
     pub violations: Vec<Report>,
 }
 
 impl RangeReport {
-    /// How many violations are kept.
+    /// The maximum number of failed simulations whose full reports are kept.
     pub const VIOLATIONS: usize = 16;
 
     /// Creates an empty report for a range that begins at `seed`.

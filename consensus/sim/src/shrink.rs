@@ -3,7 +3,8 @@
 
 use super::report::{Options, Report};
 
-/// Shortens a failing run, with at most `budget` further runs. The result breaks the same rule.
+/// Minimises a failing simulation: searches for fewer blocks, faults or nodes with which the same invariant
+/// is still violated. Tries at most `budget` simulations.
 pub fn shrink(failing: &Report, run: &dyn Fn(&Options) -> Report, budget: usize) -> Report {
     let mut best = failing.clone();
     let mut left = budget;
@@ -25,7 +26,8 @@ fn oracle(report: &Report) -> Option<&str> {
     report.violation.as_ref().map(|violation| violation.oracle.as_str())
 }
 
-/// Returns variants of the run's options that are one step smaller, with the largest reductions first.
+/// Returns simpler variants of a failing simulation's options to try next: fewer blocks, one kind of fault
+/// fewer, or one node fewer. The largest reductions come first.
 fn candidates(report: &Report) -> Vec<Options> {
     let now = report.options.clone();
     let mut smaller = Vec::new();

@@ -35,7 +35,7 @@ faults! {
     Loss = "loss",
     /// S-N3: messages come twice, some of them much later.
     Duplicate = "duplicate",
-    /// S-N4: frames are damaged, cut short, stretched or replaced by garbage on their way.
+    /// S-N4: network messages are corrupted, truncated, extended or replaced with garbage in transit.
     Garble = "garble",
     /// S-N5: the network is split into two parts.
     Partition = "partition",
@@ -43,7 +43,7 @@ faults! {
     OneWay = "one-way",
     /// S-N6: a link stalls, and then delivers everything at once.
     Clog = "clog",
-    /// S-N7: a link holds few messages and drops the newest.
+    /// S-N7: a link has a small queue, and drops new messages when the queue is full.
     Capacity = "capacity",
     /// S-C1, S-D1, S-D2: a node loses power. Its unsynced writes are lost completely or in part.
     Crash = "crash",
@@ -51,17 +51,19 @@ faults! {
     PowerCut = "power-cut",
     /// S-C3: a node is paused for a while.
     Pause = "pause",
-    /// S-C6: a slow disk. Under a committee and from seed 200 on, it also makes a member's ledger hang for a while.
+    /// S-C6: disk syncs are slow. In committee simulations with a seed of 200 or more, a member's block
+    /// execution may also hang for a while.
     SlowDisk = "slow-disk",
     /// S-D3: a sync fails; the node must stop, and starts again.
     SyncError = "sync-error",
-    /// S-D4: a disk is full for a while: writes end short, and nothing becomes durable.
+    /// S-D4: a disk is full for a while, so writes are incomplete and nothing becomes durable.
     DiskFull = "disk-full",
     /// S-C4: a node comes back with an empty disk, as the same peer.
     Wipe = "wipe",
     /// S-C5: a node comes back with an older state of its disk, as from a restored snapshot.
     Rollback = "rollback",
-    /// S-D5: a bit of a disk flips while its node is off (on real ledgers).
+    /// S-D5: a bit on a node's disk flips while the node is down. Simulated only with the production ledger
+    /// (`--ledger real`).
     Rot = "rot",
     /// S-T1: clocks are wrong, drift, jump and stand still.
     Clock = "clock",
@@ -69,13 +71,13 @@ faults! {
     Selfish = "selfish",
     /// S-P1: the attacker's block times are as low or as high as they can be.
     Timewarp = "timewarp",
-    /// S-P1: floods of orphans, and of headers with little work.
+    /// S-P1: the attacker floods nodes with headers that have unknown parents or little proof of work.
     Flood = "flood",
     /// S-P1: the attacker publishes blocks that have valid headers but fail execution.
     InvalidBlock = "invalid-block",
     /// S-P1, S-B1: the attacker sends a valid header with a body that does not match it.
     WrongBody = "wrong-body",
-    /// S-B4: headers whose bodies are withheld.
+    /// S-B4: the attacker announces block headers, but withholds the bodies.
     Withhold = "withhold",
     /// S-B9: a peer claims a chain with much work, and does not have it.
     Liar = "liar",
@@ -83,17 +85,18 @@ faults! {
     Eclipse = "eclipse",
     /// S-B1: a member sends conflicting messages to different members.
     Equivocate = "equivocate",
-    /// S-B2: a member runs twice, and each copy is connected to different members.
+    /// S-B2: two copies of one member run with the same key, and each is connected to different members.
     Twins = "twins",
     /// S-B3: a member sends nothing to some others.
     Silence = "silence",
     /// S-B4: a member sends proposals without their payloads.
     WithholdBody = "withhold-body",
-    /// S-B5: invalid certificates, and new views with wrong proposals.
+    /// S-B5: a member sends certificates with invalid signatures, or starts a new view with proposals that
+    /// the protocol does not allow.
     BadCertificate = "bad-certificate",
     /// S-B6: a member votes for every proposal that it receives, in every view.
     DoubleVote = "double-vote",
-    /// S-B7: floods of view changes to distant views.
+    /// S-B7: a member floods the others with requests to change to arbitrary views.
     ViewSpam = "view-spam",
     /// S-B8: old messages are sent again.
     StaleReplay = "stale-replay",
@@ -104,7 +107,7 @@ faults! {
     SlowPrimary = "slow-primary",
     /// S-B11: a member that forgets its votes when it restarts.
     Amnesia = "amnesia",
-    /// S-B12: a message with one slightly changed field, signed again.
+    /// S-B12: a member slightly changes one field of its message, and signs the result.
     Mutation = "mutation",
     /// S-B13: a member sends statements in another member's name.
     Impersonation = "impersonation",
@@ -151,8 +154,8 @@ impl Fault {
 pub struct Swarm(Vec<Fault>);
 
 impl Swarm {
-    /// Draws a random subset of the classes that can happen, each with a probability of 40 %, and without
-    /// those of `without`.
+    /// Selects the kinds of faults for one simulation at random. Each kind that `can_happen` allows is
+    /// enabled with a probability of 40 %, unless it is listed in `without`.
     pub fn draw(random: &mut Random, without: &[Fault], can_happen: fn(Fault) -> bool) -> Self {
         let classes = Fault::ALL.iter().copied().filter(|fault| can_happen(*fault));
         let drawn: Vec<Fault> = classes.filter(|_| random.chance(400_000)).collect();

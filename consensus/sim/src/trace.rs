@@ -13,7 +13,8 @@ use synod_consensus_core::time::Time;
 
 use crate::words::{Names, Words, list};
 
-/// A rolling SHA-256 over all events, fed in batches.
+/// The record of a simulation's events: a running SHA-256 hash for checking determinism and, optionally, a
+/// readable log.
 pub struct Trace {
     hasher: Sha256,
     batch: Vec<u8>,
@@ -41,7 +42,8 @@ impl Trace {
         }
     }
 
-    /// Adds an event: its time, its kind, its node, and a detail that distinguishes it from others.
+    /// Adds an event to the trace's hash. `detail` is any number that distinguishes it from similar events,
+    /// such as the sender of a message.
     pub fn event(&mut self, at: Time, kind: u8, node: usize, detail: u64) {
         self.events += 1;
         self.batch.extend_from_slice(&at.0.to_be_bytes());

@@ -122,8 +122,8 @@ pub enum Record {
 #[error("the committee orders by {0:?}, which this version of synod does not know: update synod")]
 pub struct UnknownOrdering(pub String);
 
-/// Evaluates the expression for the active protocol. In the second form, the expression can name the
-/// protocol's type.
+/// Matches on an enum with one variant per consensus protocol, and evaluates the expression with the
+/// variant's content. The second form of the macro also gives the expression a type alias for the protocol.
 macro_rules! each {
     ($kind:ident: $value:expr, $own:ident => $answer:expr) => {
         match $value {
@@ -169,8 +169,8 @@ macro_rules! each {
 mod simulated;
 
 impl Config {
-    /// Creates the configuration for the protocol that the committee's record names. Uses the default limits,
-    /// lowered so that a payload fits into a block.
+    /// Creates the configuration for the committee's consensus protocol. Uses the default limits, lowered so
+    /// that a proposed transaction batch fits into a block.
     pub fn new(
         committee: Committee,
         signer: Option<Signer>,
@@ -196,8 +196,8 @@ impl Config {
         Self::of(committee::Config { committee, signer, validity, limits, horizon: Arc::default() })
     }
 
-    /// Creates the configuration for the protocol that the committee's record names, without lowering the
-    /// limits to fit a block.
+    /// Creates the configuration for the committee's consensus protocol. Unlike `new`, does not lower the
+    /// limits on transaction batches to fit a block.
     pub fn of(config: committee::Config) -> Result<Self, UnknownOrdering> {
         let ordering = config.committee.record().ordering.clone();
         match ordering.as_str() {
@@ -233,11 +233,11 @@ impl Config {
 }
 
 impl Message {
-    /// Wraps a certificate in a message for a receiver that may still be in the certificate's epoch, whose
-    /// protocol is `ordering`.
+    /// Wraps a finality certificate in a message that a member running the consensus protocol `ordering` can
+    /// read.
     ///
-    /// Releases before Fast Paxos accept a certificate only in a message of their active protocol, and cannot
-    /// decode the messages of newer protocols.
+    /// The choice of message matters for releases before Fast Paxos. They accept a certificate only in a
+    /// message of their active protocol, and cannot decode the messages of newer protocols.
     pub fn certified(ordering: &str, certificate: Certificate) -> Self {
         match ordering {
             Paxos::NAME => Self::Paxos(CommitteeMessage::certified(certificate)),
@@ -251,7 +251,7 @@ impl Message {
         each!(Message: self, message => message.as_certified())
     }
 
-    /// Returns the last slot that is durable at the sender, if the message reports that slot.
+    /// Returns the last log slot that the sender has executed and stored durably, if the message reports it.
     pub fn executed(&self) -> Option<Slot> {
         each!(Message: self, message => CommitteeMessage::executed(message))
     }
@@ -262,7 +262,8 @@ impl Message {
         matches!(self, Self::Pbft(pbft::Message::Complaint(_)) | Self::Bpcon(bpcon::Message::Complaint(_)))
     }
 
-    /// Whether the message carries a payload. A full queue drops such messages before votes.
+    /// True if the message carries a transaction batch. A full message queue drops such messages before it
+    /// drops votes.
     pub fn has_body(&self) -> bool {
         each!(Message: self, message => message.payload().is_some())
     }
@@ -286,7 +287,8 @@ impl Agreement {
     }
 }
 
-/// Converts one protocol's machine, messages and records to and from the shared types.
+/// Converts one consensus protocol's state machine, messages and journal records to and from the enums that
+/// cover all protocols.
 trait Member: CommitteeProtocol {
     fn machine(self) -> Agreement;
     fn wrap(message: Self::Message) -> Message;
@@ -543,7 +545,8 @@ mod tests {
         assert_eq!(Agreement::check(&config, Peer(1), vote).unwrap_err(), Fault::OtherProtocol);
     }
 
-    /// Releases before Fast Paxos can decode only the first three variants.
+    /// Releases before Fast Paxos can decode only PBFT, Multi-Paxos and Zab messages, so certificates must be
+    /// sent in one of these.
     #[test]
     fn a_certificate_is_sent_in_what_every_release_reads() {
         let (_, certificate) = under(ORDERINGS[3]);

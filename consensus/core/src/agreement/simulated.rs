@@ -7,8 +7,8 @@ use crate::committee::{
     self, Attestation, Certificate, CommitteeMessage, CommitteeProtocol, Common, FaultModel, Payload,
 };
 
-/// Only the simulator calls these constructors, to send certificates. The state machines build messages with
-/// their own protocol's types.
+/// Lets the simulator build protocol-independent messages, which it needs to send finality certificates. The
+/// consensus state machines do not use these constructors, because each has its own message type.
 impl CommitteeMessage for Message {
     fn ask_body(digest: B256) -> Self {
         Self::Pbft(CommitteeMessage::ask_body(digest))

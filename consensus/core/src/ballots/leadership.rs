@@ -20,7 +20,8 @@ use crate::committee::{Common, Event, MemberIndex};
 use crate::effects::Context;
 use crate::time::Time;
 
-/// A member's role. `V` is the type of the accepted values that promises report.
+/// A member's role in leader election. `V` is the type of the accepted values that members report in Paxos
+/// phase 1.
 #[derive(Debug, Clone)]
 pub(crate) enum Role<V> {
     /// The member follows a leader, or waits for a leader to appear.
@@ -45,7 +46,7 @@ pub(crate) struct Leadership<V> {
     pub(crate) role: Role<V>,
     /// The ballot of the last known leader.
     leader: Option<Ballot>,
-    /// When the leader's last message arrived, or a ballot was promised.
+    /// When this member last received a message from the leader, or last sent a promise to a candidate.
     heard_at: Option<Time>,
     timers: Timers,
 }
@@ -53,7 +54,7 @@ pub(crate) struct Leadership<V> {
 /// The action that the protocol must take when an election timer expires.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Turn {
-    /// A quorum lost its leader: phase 1 may begin.
+    /// Start Paxos phase 1 with this ballot, because a quorum has lost contact with the leader.
     Prepare(Ballot),
     /// The leader still has a quorum of followers, and must send a heartbeat.
     Lead(Ballot),
@@ -113,8 +114,9 @@ impl<V> Leadership<V> {
         Ballot { round: self.promised.round.max(self.seen_round).saturating_add(1), member }
     }
 
-    /// Starts a pre-vote to find out whether a quorum has lost the leader. Returns the ballot if phase 1 may
-    /// begin immediately. A member that lacks certified blocks catches up first.
+    /// Starts a pre-vote to find out whether a quorum has lost contact with the leader. Returns the ballot if
+    /// Paxos phase 1 may begin immediately. A member that is missing final blocks starts no pre-vote until it
+    /// has caught up.
     pub(crate) fn probe<P: ByBallots>(&mut self, common: &Common, cx: &mut Context<'_, P>) -> Option<Ballot> {
         let may_lead = common.fetching.is_none()
             && common.certified() <= common.executed
@@ -324,7 +326,7 @@ impl<V> Leadership<V> {
         self.step_down(common, cx);
     }
 
-    /// Counts a failed ballot.
+    /// Counts a failed attempt to become leader, which lengthens the election timeout.
     pub(crate) fn note_failure(&mut self, common: &Common, now: Time) {
         self.timers.attempt_failed(common.limits(), now);
     }
@@ -355,7 +357,8 @@ impl<V> Leadership<V> {
         self.timers.timeout_ms(common.limits())
     }
 
-    /// Resets the back-off after a slot has been delivered to the ledger or executed.
+    /// Resets the election timeout's back-off. Called when a decided log slot has been passed to the ledger
+    /// or executed.
     pub(crate) fn made_progress(&mut self) {
         self.timers.made_progress();
     }
@@ -398,7 +401,7 @@ impl<V> Leadership<V> {
     }
 
     /// Returns this member's ballot if it remains the leader. A leader steps down if no quorum follows it, or
-    /// if its ledger is stuck.
+    /// if its own block execution or storage has stalled.
     pub(crate) fn still_leads<P: ByBallots>(
         &mut self,
         common: &Common,

@@ -25,7 +25,8 @@ use crate::committee::{Committee, Common, Fault, MemberIndex, SyncStatus};
 use crate::effects::Context;
 use crate::protocol::Peer;
 
-/// The highest valid round number. It is too large to be reached by incrementing.
+/// The highest valid round number of a ballot. Real elections never reach it, because each raises the round
+/// by only one.
 pub const ROUND_LIMIT: u64 = 1 << 62;
 
 /// A leader's ballot. Ballots are ordered by (round, member). Round 0 is before all ballots.
@@ -64,13 +65,14 @@ impl Ballot {
 pub(crate) enum Election<V> {
     /// A pre-vote request: asks whether the receiver has also lost the leader. The response is not a promise.
     Probe(Ballot),
-    /// The sender has lost its leader, and would promise this ballot.
+    /// A positive pre-vote response: the sender has also lost contact with the leader, and would promise this
+    /// ballot.
     Willing(Ballot),
     /// Phase 1a: requests a promise for all slots starting at `from`.
     Prepare { ballot: Ballot, from: Slot },
     /// Phase 1b: one part of the sender's promise.
     Promise(Promise<V>),
-    /// The sender has promised a higher ballot.
+    /// Rejects `ballot`, because the sender has already promised the higher ballot `promised`.
     Refused { ballot: Ballot, promised: Ballot },
     /// The leader is alive.
     Heartbeat(Ballot),
@@ -84,7 +86,7 @@ const CHOSEN: u64 = 8;
 /// A protocol with ballot-based leaders. The trait provides leader election, phase 1, and catch-up for
 /// lagging members.
 pub(crate) trait ByBallots: Rules {
-    /// An accepted value of a slot, as promises report it.
+    /// The type with which a phase 1 promise reports the value that its sender accepted for one log slot.
     type Vote: Accepted;
 
     fn election(said: Election<Self::Vote>) -> Self::Message;
@@ -197,7 +199,8 @@ pub(crate) trait ByBallots: Rules {
         Some(Self::election(Election::Prepare { ballot: *ballot, from: phase1.from }))
     }
 
-    /// Handles a chosen value, which this member has counted itself or another member has reported.
+    /// Records the value that was chosen (decided) for a log slot. This member either counted a quorum of
+    /// votes itself, or learned the decision from another member.
     fn choose(&mut self, slot: Slot, digest: Option<B256>, cx: &mut Context<'_, Self>) {
         if !self.common().is_within_reach(slot) {
             return;
@@ -208,7 +211,7 @@ pub(crate) trait ByBallots: Rules {
         self.deliver(cx);
     }
 
-    /// Passes chosen slots to the ledger.
+    /// Passes the decided log slots to the ledger for execution.
     fn deliver(&mut self, cx: &mut Context<'_, Self>) {
         let (leadership, common) = self.leadership();
         if common.deliver(cx) {
@@ -266,7 +269,7 @@ macro_rules! usual_ballots {
 pub(crate) use usual_ballots;
 
 impl Common {
-    /// True if the slot is in the range for which this member keeps messages.
+    /// True if this member keeps messages about the log slot: the slot is neither pruned nor too far ahead.
     pub(crate) fn is_within_reach(&self, slot: Slot) -> bool {
         let above = self.limits().window.saturating_mul(2);
         let high = self.certified().max(self.executed).0.saturating_add(above);

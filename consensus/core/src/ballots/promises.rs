@@ -27,7 +27,8 @@ pub trait Accepted: Copy {
     fn ballot(&self) -> Ballot;
 }
 
-/// A part of a promise. The promise counts once all its parts have arrived.
+/// One part of a Paxos phase 1b response (promise). Large promises are split into several messages, and count
+/// only when all parts have arrived.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Promise<V> {
     /// The promised ballot. The sender rejects all lower ballots from now on.
@@ -131,7 +132,8 @@ impl<V> Phase1<V> {
         Self { from, by: BTreeMap::new() }
     }
 
-    /// Stores a part, and returns the number of complete promises.
+    /// Stores one part of a member's promise, and returns the number of members whose promises are now
+    /// complete.
     pub(crate) fn take(&mut self, member: MemberIndex, promise: Promise<V>) -> usize {
         if promise.from == self.from {
             let none = || Parts { of: 0, trimmed: None, came: BTreeMap::new() };
@@ -140,13 +142,13 @@ impl<V> Phase1<V> {
         self.by.values().filter(|parts| parts.is_whole()).count()
     }
 
-    /// The number of members that have sent at least one part.
+    /// Returns the number of members that have sent at least one part of their promise.
     pub(crate) fn began(&self) -> usize {
         self.by.len()
     }
 
-    /// Returns the contents of the complete promises: each member's accepted values, and the certificates for
-    /// trimmed slots.
+    /// Returns the contents of all fully received promises: each member's accepted values, and the finality
+    /// certificates that stand in for log slots that the members have pruned.
     pub(crate) fn whole(self) -> (BTreeMap<MemberIndex, Vec<V>>, Vec<Certificate>) {
         let mut trimmed = Vec::new();
         let whole = self.by.into_iter().filter(|(_, parts)| parts.is_whole());

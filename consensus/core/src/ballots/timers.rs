@@ -10,7 +10,7 @@ use crate::effects::Context;
 use crate::protocol::Protocol;
 use crate::time::Time;
 
-/// The next deadline of a member's role, and the state of the back-off.
+/// A member's leader election timer: the next deadline, and the state of the exponential back-off.
 #[derive(Debug, Clone)]
 pub(crate) struct Timers {
     /// The next deadline: a follower's leader timeout, a candidate's election timeout, or a leader's next
@@ -31,11 +31,11 @@ impl Timers {
         limits.timeout_ms(self.failed)
     }
 
-    /// Returns how long a Zab leader may be silent before it is considered lost.
+    /// Returns how long a Zab leader may be silent before its followers give up on it.
     ///
-    /// The duration doubles with each failed attempt, because a slow disk can make a leader silent. It is
-    /// limited to a quarter of the timeout cap, because members do not vote while they wait for a lost
-    /// leader, and the liveness bound (A6) is derived from the cap.
+    /// The duration doubles with each failed election, because the silence may come from a slow disk. Members
+    /// do not vote during this wait, and the guaranteed recovery time (A6) is derived from the maximum
+    /// timeout. The duration is therefore limited to a quarter of that maximum.
     pub(crate) fn silence_ms(&self, limits: &Limits) -> u64 {
         let timeout = self.timeout_ms(limits);
         if mutant!("zab-silence-like-attempts") {
@@ -55,8 +55,8 @@ impl Timers {
         self.due_at = cx.now().plus_ms(wait);
     }
 
-    /// Counts a failed election attempt, at most once per timeout. An attempt that another member ended early
-    /// does not show that the timeout is too short.
+    /// Counts a failed election attempt, which doubles the timeout. At most one failure counts per timeout
+    /// period, because an attempt that a rival cut short is no sign that the timeout is too short.
     pub(crate) fn attempt_failed(&mut self, limits: &Limits, now: Time) {
         let timeout = self.timeout_ms(limits);
         let is_due = self.failed_at.is_none_or(|at| now.ms_since(at) >= timeout);
@@ -70,7 +70,7 @@ impl Timers {
         self.due_at = now.plus_ms((limits.pulse_ms() / 4).max(1));
     }
 
-    /// Notes progress, which resets the back-off.
+    /// Resets the election timeout's back-off, because consensus has made progress.
     pub(crate) fn made_progress(&mut self) {
         self.failed = 0;
         self.failed_at = None;

@@ -68,7 +68,7 @@ impl Bpcon {
         }
     }
 
-    /// Resumes voting on the slots that were waiting for a payload.
+    /// Resumes voting on the log slots in `waited`, whose missing transaction batch has now arrived.
     pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_vote(slot, cx);
@@ -85,7 +85,8 @@ impl Bpcon {
         }
     }
 
-    /// Echoes the ballot's first proposal for a slot once its payload is available (BPX-1).
+    /// Sends ECHO, the first-round vote, for the first proposal received for the slot in this ballot. Waits
+    /// until the proposed transaction batch is available (BPX-1).
     fn try_echo(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let Some(state) = self.slots.get(&slot) else { return };
         let Some(vote) = state.in_ballot(self.ballot) else { return };
@@ -121,8 +122,8 @@ impl Bpcon {
         self.common.bodies.get(digest).is_some_and(|body| body.is_ahead_of(cx.wall()))
     }
 
-    /// Echoes a proposal, which commits this member to echoing no other proposal in the same ballot and slot.
-    /// The proposal and its payload are durable before the echo is sent.
+    /// Sends ECHO, the first-round vote, for a proposal. This member may then echo no other proposal in the
+    /// same ballot and slot. The proposal and its transaction batch are made durable before the vote is sent.
     pub(super) fn echo(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         let slot = vote.choice.slot;
         let Some(echo) = self.sign(Phase::Echo, vote.choice) else { return };
@@ -138,7 +139,8 @@ impl Bpcon {
         self.check_proven(slot, cx);
     }
 
-    /// Journals the payload that a vote is for, and the certificate that a later promise needs.
+    /// Writes the transaction batch that this member votes for to the vote journal. Also writes the newest
+    /// finality certificate if a PROMISE after a restart would need it to report the vote.
     fn keep_body(&mut self, choice: Choice, cx: &mut Cx<'_>) {
         let Choice { slot, digest, .. } = choice;
         self.anchor(slot, cx);
@@ -154,7 +156,7 @@ impl Bpcon {
         }
     }
 
-    /// Counts an echo of this member's proposal.
+    /// As primary, counts another member's ECHO (first-round vote) for a proposal.
     pub(super) fn on_echo(&mut self, vote: Vote, cx: &mut Cx<'_>) {
         if vote.choice.view < self.ballot {
             self.show_ballot(vote.member.peer(), cx);
@@ -184,7 +186,8 @@ impl Bpcon {
         }
     }
 
-    /// As primary, sends the proof to all once a quorum has echoed the proposal (PREPARE).
+    /// As primary, broadcasts PREPARE once a quorum has sent ECHO votes for the slot's proposal. The PREPARE
+    /// carries those votes as proof.
     fn check_proven(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let ballot = self.ballot;
         let quorum = self.common.quorum();
@@ -220,8 +223,9 @@ impl Bpcon {
         self.try_vote(slot, cx);
     }
 
-    /// Accepts the proposal that a quorum echoed in this ballot once its payload is available, even if this
-    /// member echoed a different proposal (BPX-3).
+    /// Sends ACCEPTED, the second-round vote, for the proposal that got a quorum of ECHO votes in this
+    /// ballot. Waits until the proposal's transaction batch is available. The vote is cast even if this
+    /// member's own ECHO was for a different proposal (BPX-3).
     fn try_accept(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let ballot = self.ballot;
         let Some(state) = self.slots.get(&slot).filter(|state| state.accepted_in(ballot).is_none()) else {

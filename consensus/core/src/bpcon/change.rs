@@ -20,8 +20,9 @@ use crate::views::complaints::Verdict;
 use crate::views::plan::{Plan, plan};
 
 impl Bpcon {
-    /// Checks the timeout and the complaints received, and then complains about the current ballot or leaves
-    /// it if necessary.
+    /// Decides whether the primary should be replaced. Broadcasts a complaint (a request for a new primary)
+    /// if the timeout or other members' complaints call for one, and leaves the ballot once a quorum has
+    /// complained.
     pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
             self.common.progress.open_since = self.open_since();
@@ -95,9 +96,9 @@ impl Bpcon {
         self.consider_promises(cx);
     }
 
-    /// Looks for contradictions in a promise. The promise contains the proposals that its sender got from
-    /// earlier primaries, and those that the sender accepted. Both may contradict messages that this member
-    /// received.
+    /// Searches a PROMISE for evidence of Byzantine behaviour. A PROMISE lists the proposals that its sender
+    /// received or accepted in earlier ballots, and these may contradict signed messages that this member
+    /// holds.
     pub(super) fn look_for_lies(&mut self, promise: &Promise, cx: &mut Cx<'_>) {
         let accepted = self.slots.values().filter_map(|state| state.acceptances.get(&promise.member));
         let forgotten = accepted.copied().find(|vote| evidence::is_forgotten(&promise.content, vote));
@@ -186,8 +187,8 @@ impl Bpcon {
         }
     }
 
-    /// Enters a ballot. The proposals in the NEW-BALLOT replace all earlier proposals above the stable
-    /// certificate.
+    /// Enters the ballot that a NEW-BALLOT message starts. For all log slots after the newest finality
+    /// certificate, the message's proposals replace earlier ones.
     fn enter_ballot(&mut self, new_ballot: NewBallot, cx: &mut Cx<'_>) {
         if !mutant!("bpx-6-forget-begun") {
             self.persist(Record::NewBallot(new_ballot.clone()), cx);
@@ -229,7 +230,8 @@ impl Bpcon {
         }
     }
 
-    /// Gives up this member's proposals that the ballot does not carry over.
+    /// Abandons this member's pending proposals that were neither decided nor proposed again in the new
+    /// ballot.
     pub(super) fn abandon_proposals(&mut self, cx: &mut Cx<'_>) {
         let slots = &self.slots;
         let ballot = self.ballot;

@@ -12,8 +12,9 @@ use crate::committee::{Committee, Config, Fault, MemberIndex, Signer};
 use crate::views::messages::{Carried as _, Phase as _};
 use crate::views::plan::plan;
 
-/// True if the message may be useful to this member and is worth verifying. Only the primary needs echoes.
-/// Votes, proofs and decisions are needed only for slots in the buffered range. All other messages pass.
+/// True if the message may be useful to this member and is worth verifying. Only the primary needs ECHO
+/// votes. Votes, proofs and decisions are skipped if their log slot is too old or too far ahead. All other
+/// messages pass.
 pub(super) fn awaits(config: &Config, message: &Message) -> bool {
     let leads = |choice: Choice| {
         let me = config.signer.as_ref().map(Signer::index);
@@ -135,8 +136,9 @@ fn check_promise(config: &Config, promise: &Promise) -> Result<(), Fault> {
     })
 }
 
-/// True if the proposals in a promise are from lower ballots, have strictly increasing slots, and lie within
-/// the window above the stable certificate. The window size therefore bounds their number.
+/// True if the proposals listed in a PROMISE are from lower ballots, have strictly increasing slots, and are
+/// at most `window` slots past the PROMISE's finality certificate. A valid list therefore has at most
+/// `window` entries.
 fn are_in_place(choices: impl Iterator<Item = Choice>, content: &CarriedOver, window: u64) -> bool {
     let low = content.stable_slot();
     let mut last = low;

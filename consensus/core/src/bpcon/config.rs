@@ -2,8 +2,8 @@
 
 use super::messages::MESSAGE_LIMIT;
 
-/// Returns the largest window, in slots, for which a NEW-BALLOT fits into a message even if all members have
-/// full windows.
+/// Returns the maximum number of log slots that may be open for voting at once. A NEW-BALLOT reports votes
+/// for every open slot, and must still fit into one message.
 pub(super) fn window(quorum: usize) -> u64 {
     // Bytes for one slot: a proof and an echoed proposal in each of q promises, and the new proposal.
     let of_slot = quorum * (64 * quorum + 256) + 128;
@@ -26,8 +26,8 @@ mod tests {
     use super::MESSAGE_LIMIT;
     use crate::committee::{Attested, Certificate, Config, Limits, MemberIndex, Signatures};
 
-    /// The largest NEW-BALLOT that honest members send. Each member of its quorum accepted a proposal in
-    /// every slot of the window, and echoed another one.
+    /// Builds the largest NEW-BALLOT message that an honest primary can send. In every open log slot, each
+    /// member of the quorum reports one accepted proposal and an ECHO vote for another.
     fn largest_new_ballot(config: &Config) -> Message {
         let quorum = config.committee.quorum() as u8;
         let signature = Signature([7; 64]);

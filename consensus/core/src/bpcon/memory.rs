@@ -77,9 +77,12 @@ impl Bpcon {
         self.common.persist(record, cx);
     }
 
-    /// Journals the newest certificate before a vote that is more than a window above the last journalled
-    /// certificate. Otherwise a promise sent after a restart could not include the vote. Other certificates
-    /// are stored only with the block log, which may lag.
+    /// Writes the newest finality certificate to the vote journal if `slot` is more than `window` slots past
+    /// the last certificate written there.
+    ///
+    /// A PROMISE can report only votes within `window` slots of its certificate. Without this write, a
+    /// restarted member might be unable to report its vote, because certificates are otherwise stored only
+    /// with the block log, which may lag.
     pub(super) fn anchor(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let reach = self.anchored.0.saturating_add(self.common.limits().window);
         if slot.0 <= reach || mutant!("bpx-4-no-anchor") {

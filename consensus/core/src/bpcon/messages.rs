@@ -55,7 +55,8 @@ impl fmt::Display for Phase {
 pub type Vote = messages::Vote<Phase>;
 /// PROMISE (phase 1b): the sender stops voting in lower ballots, and reports its earlier votes.
 pub type Promise = messages::ViewChange<CarriedOver>;
-/// NEW-BALLOT: a quorum's promises, and the proposals that follow from them (BPX-4).
+/// NEW-BALLOT: the message with which a new primary starts its ballot. It holds a quorum's PROMISE messages,
+/// and proposes again the values that they report as accepted (BPX-4).
 pub type NewBallot = messages::NewView<Phase, CarriedOver>;
 
 /// Proof that a quorum echoed a proposal, so that no other proposal can be accepted in the same ballot and
@@ -76,7 +77,8 @@ impl Proof {
     }
 }
 
-/// The content of a promise.
+/// The content of a PROMISE message: the sender's earlier votes, which the primary of the new ballot must
+/// respect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CarriedOver {
     /// The ballot that the sender moves to.
@@ -86,8 +88,9 @@ pub struct CarriedOver {
     /// For each slot above `stable`, the proof of the proposal that the sender accepted in the highest
     /// ballot. Sorted by slot.
     pub accepted: Vec<Proof>,
-    /// The latest proposals that the sender echoed but has not accepted, sorted by slot. They do not affect
-    /// decisions, and serve only as evidence against a primary that equivocated.
+    /// The latest proposals that got the sender's first-round vote (ECHO) but not its second (ACCEPTED),
+    /// sorted by slot. They do not affect decisions, and serve only as evidence against a primary that
+    /// equivocated.
     pub echoed: Vec<Vote>,
 }
 
@@ -175,15 +178,18 @@ pub enum Record {
         /// The proposed batch of transactions.
         payload: Payload,
     },
-    /// A proposal that this member echoed. A primary echoes its own.
+    /// A proposal for which this member cast its first-round vote (ECHO). A primary also votes for its own
+    /// proposals.
     Echoed(Vote),
-    /// A proposal that this member accepted, with its proof.
+    /// A proposal for which this member cast its second-round vote (ACCEPTED), with the quorum of ECHO
+    /// signatures that justified the vote.
     Accepted(Proof),
     /// This member left its ballot for a higher one.
     Promised(Promise),
     /// This member entered a new ballot.
     NewBallot(NewBallot),
-    /// The newest certificate when the journal was last rewritten.
+    /// The newest finality certificate that this member knew when it wrote the record, for example during
+    /// journal compaction.
     Stable(Certificate),
 }
 

@@ -91,7 +91,8 @@ pub struct Bpcon {
     is_active: bool,
     /// The NEW-BALLOT of the last ballot that this member entered. Ballot 0 has no NEW-BALLOT.
     begun: Option<NewBallot>,
-    /// The last slot that the latest NEW-BALLOT proposed again.
+    /// The last log slot that the latest NEW-BALLOT message carried over from earlier ballots. Higher slots
+    /// hold new proposals.
     replanned: Slot,
     slots: BTreeMap<Slot, SlotState>,
     /// Each member's promise for its highest ballot (GEN-9).
@@ -103,8 +104,8 @@ pub struct Bpcon {
     settled_at: Time,
     /// When this member last sent its ballot to each other member.
     shown: BTreeMap<Peer, Time>,
-    /// The slot of the highest certificate that is guaranteed to survive a restart. All of this member's
-    /// votes are within one window above this slot.
+    /// The slot of the highest finality certificate that is guaranteed to survive a restart. This member
+    /// never votes more than `Limits::window` slots past it.
     anchored: Slot,
 }
 

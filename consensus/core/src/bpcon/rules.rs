@@ -144,8 +144,9 @@ impl Rules for Bpcon {
         }
     }
 
-    /// Broadcasts a PRE-PREPARE for the next slot. Many slots can be in flight. The ballot survives a
-    /// restart, so a proposal must be durable like any other vote.
+    /// Broadcasts a PRE-PREPARE for the next log slot, even if earlier slots are undecided. The proposal is
+    /// journalled first: a primary keeps its ballot across a restart, and must not then propose a different
+    /// value for the slot.
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = self.common.proposing.next;
         let digest = payload.digest();
@@ -175,7 +176,8 @@ impl Rules for Bpcon {
         self.deliver(cx);
     }
 
-    /// Advances the window of slots after a new block certificate.
+    /// Handles a new finality certificate: prunes old log slots, and votes on proposals that were too far
+    /// ahead until now.
     fn on_settled(&mut self, cx: &mut Cx<'_>) {
         self.settled_at = cx.now();
         self.timers.certificate_came(cx.now());

@@ -22,8 +22,8 @@ impl Bpcon {
         }
     }
 
-    /// Retries the votes that were delayed by the window limit, a missing payload, or a payload timestamp in
-    /// the future.
+    /// Retries the votes that were postponed because a proposal's slot was too far ahead, its transaction
+    /// batch was missing, or its timestamp was in the future.
     pub(super) fn vote_for_all(&mut self, cx: &mut Cx<'_>) {
         let ballot = self.ballot;
         let open = self.slots.range(Slot(self.common.certified().0 + 1)..);

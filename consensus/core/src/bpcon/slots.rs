@@ -14,12 +14,14 @@ pub(super) struct SlotState {
     pub(super) pre_prepare: Option<Vote>,
     /// A proposal that arrived before this member entered its ballot.
     pub(super) early: Option<Vote>,
-    /// The proposal that this member echoed last. It is durable, with its payload.
+    /// The proposal that last got this member's ECHO vote in this slot. The proposal and its transaction
+    /// batch are in the vote journal.
     pub(super) echoed: Option<Vote>,
-    /// A proof that this member has not accepted yet, because the payload is missing or the slot is above the
-    /// window.
+    /// A quorum's ECHO votes for a proposal that this member cannot accept yet, because the transaction batch
+    /// is missing or the slot is too far ahead.
     pub(super) proof: Option<Proof>,
-    /// The proof that this member accepted last. It is durable, with its payload.
+    /// The proposal that this member last accepted in this slot, with its quorum of ECHO votes. The proposal
+    /// and its transaction batch are in the vote journal.
     pub(super) accepted: Option<Proof>,
     /// The ECHO votes. The primary collects all of them, while any other member holds only its own.
     pub(super) echoes: Votes<Phase>,
@@ -53,7 +55,7 @@ impl SlotState {
         self.echoed.is_some_and(|vote| vote.choice.view == ballot)
     }
 
-    /// Returns the proof that this member accepted in `ballot`.
+    /// Returns the proposal that this member accepted in `ballot`, with its quorum of ECHO votes.
     pub(super) fn accepted_in(&self, ballot: Ballot) -> Option<&Proof> {
         self.accepted.as_ref().filter(|proof| proof.choice().view == ballot)
     }
@@ -63,7 +65,9 @@ impl SlotState {
         self.accepted_in(ballot).or(self.proof.as_ref().filter(|proof| proof.choice().view == ballot))
     }
 
-    /// Returns the echoed proposal, unless it equals the accepted proposal, which a promise already includes.
+    /// Returns the proposal that this member last voted for with ECHO, to be reported in a PROMISE. Returns
+    /// `None` if the member also accepted that proposal, because the PROMISE lists accepted proposals
+    /// separately.
     pub(super) fn echoed_besides(&self) -> Option<Vote> {
         let accepted = self.accepted.as_ref().map(|proof| proof.pre_prepare);
         self.echoed.filter(|vote| Some(*vote) != accepted)

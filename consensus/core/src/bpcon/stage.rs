@@ -24,7 +24,8 @@ impl Stage {
         Self::of(4, me, limits)
     }
 
-    /// Delivers a message, unless the member's `awaits` filter would drop it.
+    /// Delivers a message to the member under test, unless the member would discard it as irrelevant before
+    /// verification.
     pub(crate) fn hear_if_awaited(&mut self, from: u8, message: Message) {
         if Bpcon::awaits(&self.config, &message) {
             self.hear(from, message);

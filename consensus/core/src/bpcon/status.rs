@@ -43,8 +43,8 @@ impl Bpcon {
         choice.digest.is_none_or(|digest| self.common.bodies.get(digest).is_some())
     }
 
-    /// True if the payload of a proposal that this member voted for is still held, or its slot is already
-    /// executed or certified.
+    /// Checks that this member has not lost a transaction batch that it voted for. True if it still holds the
+    /// batch, or no longer needs it because the slot is executed or final.
     pub fn stands_on_body(&self, choice: Choice) -> bool {
         choice.slot <= self.common.executed.max(self.common.certified()) || self.has_body(choice)
     }

@@ -18,10 +18,12 @@ use super::{
 use crate::effects::Context;
 use crate::protocol::Peer;
 
-/// How far below the newest certificate a slot can still get a certificate of its own.
+/// The number of slots below the newest finality certificate for which late block signatures are still
+/// counted, so that those blocks can get their own certificates.
 const LATE: u64 = 16;
 
-/// The attestations of one epoch, as one member knows them.
+/// The attestations (members' signatures on stored blocks) that this member has collected in the current
+/// epoch.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Attestations {
     pub(super) said: BTreeMap<Slot, BTreeMap<MemberIndex, Attestation>>,
@@ -50,7 +52,8 @@ impl Attestations {
         is_newer
     }
 
-    /// Returns this member's attestations that no certificate covers yet, oldest first.
+    /// Returns this member's attestations (signatures on stored blocks) for blocks that are not final yet,
+    /// oldest first.
     pub(crate) fn uncertified_by(&self, me: MemberIndex) -> impl Iterator<Item = Attestation> {
         let above = self.said.range(Slot(self.certified().0 + 1)..);
         above.filter_map(move |(_, said)| said.get(&me).copied())
@@ -65,7 +68,8 @@ impl Attestations {
 }
 
 impl Common {
-    /// Notes the block of a slot, and compares it with the newest certificate.
+    /// Records the hash of this member's block for a slot. Halts the member if the newest finality
+    /// certificate names a different block for that slot.
     pub(super) fn note_block<P: CommitteeProtocol>(
         &mut self,
         slot: Slot,
@@ -110,8 +114,9 @@ impl Common {
         Some(Attestation::new(&self.config.committee, signer, statement))
     }
 
-    /// Attests that a block is locally durable. Sends the attestation to the collector if there is one, and
-    /// otherwise to all members. Returns whether the attestation completed a newer certificate.
+    /// Signs and sends an attestation, which states that this member has stored the block durably. The
+    /// recipient is the member that assembles finality certificates if the protocol has one, and otherwise
+    /// every member. Returns whether the attestation completed a newer certificate.
     pub(super) fn attest<P: CommitteeProtocol>(
         &mut self,
         slot: Slot,
@@ -129,11 +134,12 @@ impl Common {
         self.count(attestation, cx)
     }
 
-    /// Marks a slot as the last of a group of blocks that are certified together. Returns whether this
-    /// completed a newer certificate.
+    /// Marks a slot as the last of a group of blocks that share one finality certificate. Returns whether
+    /// this completed a newer certificate.
     ///
-    /// If the slot's block is already locally durable, this member attests it now, because a power failure
-    /// may have destroyed every copy of the certificate that the block arrived with.
+    /// If this member has already stored the slot's block but knows no certificate for it, the member signs
+    /// the block now. The block may have been fetched with a certificate, of which a power failure has since
+    /// destroyed every copy.
     pub(crate) fn end_group<P: CommitteeProtocol>(&mut self, slot: Slot, cx: &mut Context<'_, P>) -> bool {
         if let Some(ends) = &mut self.group_ends {
             ends.insert(slot);
@@ -172,9 +178,9 @@ impl Common {
         has_settled
     }
 
-    /// Counts a verified attestation from any member, and returns whether it completed a newer certificate.
-    /// Ignores slots far below the newest certificate, and slots more than two windows above the last
-    /// certified or locally executed slot.
+    /// Counts a member's verified attestation (signature on a stored block), and returns whether it completed
+    /// a newer finality certificate. Ignores slots far below the newest certificate, and slots more than
+    /// twice `Limits::window` above the last certified or locally executed slot.
     pub(crate) fn count<P: CommitteeProtocol>(
         &mut self,
         attestation: Attestation,

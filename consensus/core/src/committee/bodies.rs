@@ -15,7 +15,8 @@ use crate::effects::Context;
 use crate::protocol::Peer;
 use crate::time::Time;
 
-/// The maximum number of payloads that this member holds without having voted for them.
+/// The maximum number of proposed transaction batches that this member keeps in memory without having voted
+/// for them.
 const LOOSE: usize = 64;
 
 #[derive(Debug, Clone)]
@@ -47,7 +48,8 @@ struct Share {
     bodies: BTreeSet<B256>,
 }
 
-/// The payloads that this member holds or is missing, by digest.
+/// The payloads (proposed transaction batches) that this member holds or still has to fetch, indexed by
+/// digest.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Bodies {
     held: BTreeMap<B256, Held>,
@@ -89,14 +91,16 @@ impl Bodies {
         self.held.get(&digest).map(|held| &held.payload)
     }
 
-    /// Extends the retention of a payload to cover `slot`.
+    /// Records that log slot `slot` also needs the transaction batch with this digest, so that the batch is
+    /// not pruned before that slot.
     pub(crate) fn extend_to(&mut self, digest: B256, slot: Slot) {
         if let Some(held) = self.held.get_mut(&digest) {
             held.slot = held.slot.max(slot);
         }
     }
 
-    /// Assigns `slot` to a payload that was proposed without a slot.
+    /// Records the log slot of a transaction batch whose position was still unknown when it was proposed, as
+    /// under EPaxos.
     pub(crate) fn place(&mut self, digest: B256, slot: Slot) {
         if let Some(held) = self.held.get_mut(&digest) {
             held.slot = slot;
@@ -131,8 +135,8 @@ impl Bodies {
         needed.map(|held| (held.slot, held.payload.clone()))
     }
 
-    /// Drops all payloads of slots up to `floor`. Then drops the oldest payloads of slots up to `executed`,
-    /// until at most `retained` bytes of them remain.
+    /// Prunes the stored transaction batches. Batches of slots up to `floor` are always dropped. Batches of
+    /// slots up to `executed` are dropped, oldest first, until at most `retained` bytes of them remain.
     pub(crate) fn forget(&mut self, executed: Slot, floor: Slot, retained: usize) {
         self.held.retain(|_, held| held.slot > floor);
         // Members drop the bodies of slots up to the floor. These slots are fetched as blocks.
@@ -221,9 +225,11 @@ impl Common {
         wanted.asked += 1;
     }
 
-    /// Sends a requested payload, subject to a rate limit (PBFT-17). Within one timeout, a member gets each
-    /// payload at most once, and nothing more after a full pipeline's worth of bytes. The limit is needed
-    /// because a request of a few bytes can cause a response of megabytes.
+    /// Sends a transaction batch to the member that requested it, subject to a rate limit (PBFT-17).
+    ///
+    /// Within one leader timeout, a member gets each batch at most once, and nothing more after it has
+    /// received as many bytes as a leader may have in flight. The limit is needed because a request of a few
+    /// bytes can cause a response of megabytes.
     pub(crate) fn serve_body<P: CommitteeProtocol>(
         &mut self,
         digest: B256,

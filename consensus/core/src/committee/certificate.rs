@@ -39,7 +39,7 @@ pub struct Attestation {
 }
 
 impl Attestation {
-    /// Signs a statement.
+    /// Signs the statement that this member has stored a block durably.
     pub fn new(committee: &Committee, signer: &Signer, statement: Attested) -> Self {
         let signature = signer.sign(committee, ATTESTATION_TAG, &codec::encode(&statement));
         Self { statement, member: signer.index(), signature }
@@ -212,8 +212,9 @@ impl Certificate {
         self.signatures.iter().any(|(_, signature)| synod_types::signature::verify(key, &signed, signature))
     }
 
-    /// Verifies that a quorum of the committee signed the certificate. No other offline check is needed,
-    /// provided that the committee comes from the genesis or from a certified block's record.
+    /// Verifies that a quorum of `committee` signed the certificate. This proves that the block is final,
+    /// provided that `committee` itself is authentic: it must come from the genesis or from an earlier final
+    /// block.
     ///
     /// # Errors
     /// Fails if the statement does not belong to the committee's epoch, or if the signatures are invalid or

@@ -52,19 +52,19 @@ pub struct Common {
     pub(crate) executed: Slot,
     /// The last slot that was passed to the ledger.
     pub(crate) delivered: Slot,
-    /// The decided digests, by slot; `None` for an empty block.
+    /// The digest of the transaction batch that was decided for each log slot, or `None` for an empty block.
     pub(super) decided: BTreeMap<Slot, Option<B256>>,
-    /// Blocks up to this slot are being fetched.
+    /// The last slot of the blocks that are being downloaded from peers, or `None` if no download is running.
     pub(crate) fetching: Option<Slot>,
     /// The epoch's last slot, once it is known.
     pub(crate) ended_at: Option<Slot>,
-    /// The last slot of each group, if the protocol decides blocks in groups (EPaxos). Only these slots and
-    /// the epoch's last slot are attested.
+    /// The last slot of each group of blocks, if the protocol decides several blocks at once (EPaxos).
+    /// Members then form finality certificates only for these slots and for the epoch's last slot.
     pub(crate) group_ends: Option<BTreeSet<Slot>>,
     /// When this member last responded to each peer's progress report, for rate limiting.
     helped: BTreeMap<Peer, Time>,
-    /// The weighted size in bytes of the journal records read at startup and written since. Compaction resets
-    /// the count to 0.
+    /// The bytes of vote journal records read at startup and written since, used to trigger compaction. Short
+    /// records count with a minimum size. Compaction resets the count to 0.
     pub(super) journalled: usize,
     /// The reason why this member halted.
     pub(super) halted: Option<String>,
@@ -99,14 +99,15 @@ impl Common {
         common
     }
 
-    /// Brings the timeouts in this member's limits up to date.
+    /// Copies the current values of the adaptive leader timeout into `config.limits`, from where the protocol
+    /// reads them.
     pub(super) fn adapt_limits(&mut self, now: Time) {
         self.config.limits.base_timeout_ms = self.timeout.timeout_ms(now);
         self.config.limits.shortest_timeout_ms = self.timeout.shortest_ms(self.config.committee.len());
     }
 
-    /// Returns how long a payload that other members have may still be in transit to this member. Requesting
-    /// the payload earlier would transfer it twice (GEN-15).
+    /// Returns how long to wait before requesting a missing transaction batch, because the proposer's copy
+    /// may still be in transit. An earlier request could transfer the batch twice (GEN-15).
     pub(crate) fn transit_ms(&self, now: Time) -> u64 {
         if mutant!("gen-15-asks-at-once") { 0 } else { self.timeout.slack_ms(now) / 2 }
     }
@@ -176,7 +177,8 @@ impl Common {
         self.halted.as_deref()
     }
 
-    /// Whether members attest this slot's block.
+    /// True if members sign this slot's block to form a finality certificate. Where blocks are decided in
+    /// groups, only the last block of a group or of the epoch is signed.
     pub(super) fn is_attested(&self, slot: Slot) -> bool {
         self.ended_at == Some(slot) || self.group_ends.as_ref().is_none_or(|ends| ends.contains(&slot))
     }
@@ -209,8 +211,10 @@ impl Common {
         self.executed.min(self.certified())
     }
 
-    /// Returns the slot up to which all state is dropped. A member whose ledger lags by more than a window
-    /// fetches the missing slots as blocks, so its memory use stays bounded (A7).
+    /// Returns the log slot up to which all consensus state is discarded.
+    ///
+    /// If the local ledger lags by more than `Limits::window` slots, even unexecuted slots are discarded, and
+    /// their blocks are downloaded from peers instead. Memory use therefore stays bounded (A7).
     pub(crate) fn floor(&self) -> Slot {
         let certified = self.certified();
         let limits = &self.config.limits;
@@ -219,8 +223,8 @@ impl Common {
         Slot(if mutant!("gen-9-keep-all") { done } else { done.max(far) })
     }
 
-    /// Drops all state up to `floor`. Payloads up to `done` are also dropped once they exceed the byte budget
-    /// retained for lagging members.
+    /// Discards the consensus state of log slots up to `floor`. The transaction batches of slots up to `done`
+    /// are kept only for lagging members, and are also discarded once they exceed `Limits::retained_bytes`.
     pub(crate) fn forget(&mut self, done: Slot, floor: Slot) {
         self.decided = self.decided.split_off(&Slot(floor.0 + 1));
         if let Some(ends) = &mut self.group_ends {
@@ -262,8 +266,8 @@ impl Common {
         is_long
     }
 
-    /// Describes what this member is waiting for, for the status report. Returns `None` if the reason is
-    /// protocol-specific. `attempt` describes an unfinished attempt to lead or to follow.
+    /// Describes what this member is waiting for, for the status report. Returns `None` if only the specific
+    /// protocol knows the reason. `attempt` describes the leader change in progress, if any.
     pub(crate) fn waits_for(&self, attempt: Option<String>) -> Option<String> {
         if let Some(reason) = &self.halted {
             return Some(format!("a person: {reason}"));
@@ -288,8 +292,9 @@ impl Common {
             .then(|| format!("the ledger to execute slot {}", self.executed.0 + 1))
     }
 
-    /// Builds the member's status report. The protocol-specific entries in `own` follow the epoch, and the
-    /// `back_off` entries come last.
+    /// Builds the member's status report. Its name-value entries are, in order: the epoch, the
+    /// protocol-specific entries in `own`, the entries common to all protocols, and the timeout figures in
+    /// `back_off`.
     pub(crate) fn status<P: CommitteeProtocol>(
         &self,
         waits_for: String,

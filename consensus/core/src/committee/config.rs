@@ -19,8 +19,8 @@ pub struct Config {
     pub validity: Arc<dyn Validity>,
     /// This node's size limits and timeouts.
     pub limits: Limits,
-    /// The state that Byzantine protocols share with the message checks that run outside the ordering thread.
-    /// It is created afresh at each startup.
+    /// State that PBFT and BPCon share with the threads that verify incoming messages: which slots are of
+    /// interest, and what has already been verified. It is created afresh at each startup.
     pub horizon: Arc<Horizon>,
 }
 
@@ -54,20 +54,20 @@ pub struct Limits {
     pub timeout_cap_ms: u64,
     /// The maximum number of undecided consensus instances that a leader has in flight.
     pub in_flight: u64,
-    /// How far above the newest certificate a slot may lie (PBFT-5).
+    /// The maximum number of log slots by which voting may run ahead of the last final block (PBFT-5).
     pub window: u64,
     /// The maximum size of a payload, in bytes.
     pub batch_bytes: usize,
-    /// The payload size in bytes that is always allowed, however slow the links are. The largest transaction
-    /// must fit (GEN-15).
+    /// The lower bound, in bytes, of the batch size limit, which shrinks on slow links. It must be large
+    /// enough for the largest transaction (GEN-15).
     pub least_batch_bytes: usize,
     /// The maximum number of transactions in a payload.
     pub batch_transactions: usize,
-    /// The number of pending bytes needed to start another instance while earlier instances are in flight.
-    /// The threshold lets batches fill up.
+    /// The bytes of pending transactions that justify a new proposal while earlier proposals are still
+    /// undecided. Below this threshold, the proposer waits for the batch to fill up.
     pub eager_bytes: u64,
-    /// The payload size in bytes from which the leader waits briefly before its next proposal, so that the
-    /// next batch fills up.
+    /// After proposing a transaction batch of at least this many bytes, the leader waits briefly so that its
+    /// next batch can fill up.
     pub linger_after_bytes: usize,
     /// The number of executed slots that are retained for lagging members. Older slots must be fetched as
     /// blocks.
@@ -85,7 +85,8 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The default base timeout. Releases in which the timeout is not configurable also use this value.
+    /// The default leader timeout, before any back-off. Older releases, which have no timeout setting, always
+    /// use this value.
     pub const USUAL_TIMEOUT_MS: u64 = 400;
     /// The lowest base timeout that a member may configure.
     pub const LEAST_TIMEOUT_MS: u64 = 100;
@@ -107,7 +108,8 @@ impl Limits {
     /// to the startup time, however short it is.
     pub const JOURNAL_RECORDS: usize = 65_536;
 
-    /// Returns the number of bytes that a record counts towards `journal_bytes`.
+    /// Returns the size with which a record counts towards the vote journal's compaction threshold,
+    /// `journal_bytes`. Short records count with a minimum size.
     pub(crate) fn journal_weight(&self, record: &impl serde::Serialize) -> usize {
         synod_types::codec::encoded_length(record).max(self.journal_bytes / Self::JOURNAL_RECORDS)
     }

@@ -61,8 +61,9 @@ fn delays<P: CommitteeProtocol>(stages: &mut [Stage<P>], proposer: usize) -> Del
     Delays { decided, certified }
 }
 
-/// Prints and returns the message delays until the leader decides, the other members decide, and the other
-/// members have the certificate. All members except the leader must have equal delays.
+/// Prints and returns three counts of message delays: until the leader decides, until the other members
+/// decide, and until those members have the finality certificate. Asserts that the counts are the same for
+/// all members except the leader.
 fn table_line(name: &str, leader: usize, found: &Delays) -> [u64; 3] {
     let others = |of: &[Option<u64>]| {
         let mut of: Vec<u64> =

@@ -37,7 +37,8 @@ impl Common {
         self.decided.get(&slot).copied()
     }
 
-    /// Whether a decided slot cannot be passed to the ledger yet.
+    /// True if some log slot is decided but has not been passed to the ledger, for example because an earlier
+    /// slot is still undecided.
     pub(crate) fn holds_back(&self) -> bool {
         let mut later = self.decided.range(Slot(self.delivered.0 + 1)..);
         later.next().is_some_and(|(slot, _)| !self.is_past_end(*slot))
@@ -80,8 +81,8 @@ impl Common {
         }
     }
 
-    /// Attests a block that has become locally durable. Returns whether the attestation completed a newer
-    /// certificate.
+    /// Handles a block that the ledger has executed and stored durably, and signs an attestation for it.
+    /// Returns whether that signature completed a newer finality certificate.
     pub(super) fn on_executed<P: CommitteeProtocol>(
         &mut self,
         position: Position,
@@ -104,7 +105,8 @@ impl Common {
         self.is_attested(slot) && self.attest(slot, block_hash, cx)
     }
 
-    /// Advances the state after blocks up to `position` have been fetched from other members.
+    /// Records that the blocks up to `position` were downloaded from other members, so that consensus
+    /// continues after them.
     pub(super) fn on_installed<P: CommitteeProtocol>(
         &mut self,
         position: Position,

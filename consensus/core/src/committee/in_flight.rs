@@ -12,8 +12,8 @@ use synod_types::mutant;
 use super::{Limits, Payload};
 use crate::time::Time;
 
-/// The number of payloads into which the in-flight budget is split, so that the link stays busy while members
-/// vote on earlier payloads.
+/// The number of transaction batches among which a proposer divides its limit on undecided bytes. With
+/// several batches, the link can carry the next one while members vote on earlier ones.
 const PIECES: usize = 4;
 
 /// A payload that this member has proposed and that is not yet decided.
@@ -25,7 +25,8 @@ struct Sent {
     queued: usize,
 }
 
-/// Tracks this member's undecided payloads, and the byte budget for them.
+/// Flow control for proposals: tracks this member's undecided transaction batches, and limits their total
+/// size to what the links can carry.
 #[derive(Debug, Clone)]
 pub(crate) struct InFlightWindow {
     sent: BTreeMap<B256, Sent>,
@@ -69,8 +70,8 @@ impl InFlightWindow {
         self.sent.values().map(|sent| sent.at).max()
     }
 
-    /// Adjusts the byte budget when a payload is decided. A fast decision raises the budget, and a slow
-    /// decision lowers it by at most half.
+    /// Adjusts the limit on this member's undecided bytes when one of its proposals is decided. A decision
+    /// within `target_ms` may raise the limit, and a slower one lowers it by at most half.
     pub(crate) fn decided(&mut self, digest: B256, target_ms: u64, limits: &Limits, now: Time) {
         let Some(sent) = self.sent.remove(&digest) else { return };
         let took_ms = now.ms_since(sent.at).max(target_ms / 8).max(1);
@@ -87,7 +88,7 @@ impl InFlightWindow {
         self.sent.remove(&digest);
     }
 
-    /// Forgets all in-flight payloads, once this member has no undecided instance.
+    /// Forgets all tracked transaction batches. Called when this member has no undecided proposal left.
     pub(crate) fn clear(&mut self) {
         self.sent.clear();
     }

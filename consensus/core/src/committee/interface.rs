@@ -157,14 +157,16 @@ pub trait Validity: Debug + Send + Sync {
     /// Returns the reason why the payload is invalid.
     fn check(&self, payload: &Payload) -> Result<(), String>;
 
-    /// Returns the accounts that a payload touches, computed from the payload alone. EPaxos uses them to
-    /// detect conflicts. Extra accounts only cost time, and missing accounts never break agreement.
+    /// Returns the accounts that a transaction batch touches, computed without access to the state. EPaxos
+    /// uses them to detect conflicts. The result may be inexact: listing too many accounts only slows
+    /// consensus down, and listing too few never breaks agreement.
     fn footprint(&self, _payload: &Payload) -> Footprint {
         Footprint::everywhere()
     }
 }
 
-/// A summary of the block log at startup. The slots belong to the epoch for which the protocol is started.
+/// A summary of the locally stored blocks, which a consensus protocol receives at startup. Its slots count
+/// blocks from the start of the protocol's epoch.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct History {
     /// The last slot whose block is durable; 0 for the block that the epoch starts from.
@@ -173,7 +175,8 @@ pub struct History {
     pub block_hash: BlockHash,
     /// The newest stored certificate of this epoch.
     pub certificate: Option<Certificate>,
-    /// The hashes of the blocks above the newest certificate, in slot order. The member attests them again.
+    /// The hashes of the stored blocks that have no finality certificate yet, in order. The member signs them
+    /// again at startup, so that a certificate can form.
     pub uncertified: Vec<BlockHash>,
     /// True if the last executed block ends the epoch.
     pub has_ended: bool,
@@ -200,13 +203,14 @@ pub enum Job {
     Heartbeat,
 }
 
-/// The result of a job, or a notification from the driver or the ledger.
+/// The result of a `Job` that the consensus protocol requested, or a notification to the protocol from the
+/// node or its ledger.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
     /// The payload built from the mempool, or `None` if no transaction is pending.
     Assembled(Option<Payload>),
-    /// A fetch has finished, and the block log is durable up to the given block. The block is below the
-    /// target if no peer had the remaining blocks.
+    /// A download of missing blocks has finished, and the chain is stored durably up to the given block. That
+    /// block is below the requested one if no peer had the remaining blocks.
     Installed {
         /// The last block's position.
         position: Position,
@@ -219,8 +223,8 @@ pub enum Outcome {
         /// The position of the epoch's last block.
         position: Position,
     },
-    /// The driver's latest latency measurements. Without measurements, the timeout stays near its configured
-    /// minimum.
+    /// The node's latest measurements of network and disk latency, from which the leader timeout is
+    /// calculated. Without measurements, the timeout stays near its configured minimum.
     Measured(Measurements),
 }
 
@@ -242,11 +246,12 @@ pub enum Pickup {
 }
 
 impl Pickup {
-    /// Returns the minimum delay and the range of the random jitter, in milliseconds.
+    /// Returns how long to wait before proposing a transaction that was submitted to another node, as a
+    /// minimum and a range of random jitter in milliseconds.
     ///
-    /// `round_trip_ms` is the longest round-trip time to any member. The member that received a transaction
-    /// gets two round trips to propose it. If it has already proposed the transaction (`is_proposed`), it
-    /// gets six round trips to reach a block.
+    /// The wait gives the other node two round trips to propose the transaction itself. If that node has
+    /// already done so (`is_proposed`), the wait allows six round trips for the block to appear.
+    /// `round_trip_ms` is the longest round-trip time to any member.
     pub fn wait_ms(self, round_trip_ms: u64, is_proposed: bool) -> (u64, u64) {
         let round_trip_ms = round_trip_ms.min(Limits::USUAL_TIMEOUT_MS);
         let far_ms = round_trip_ms * if is_proposed { 6 } else { 2 };
@@ -279,8 +284,8 @@ pub enum Event {
     /// Changes how long this member waits before it proposes transactions that were submitted to other nodes.
     /// There is no delay until the first such event.
     Pickup(Pickup),
-    /// The next sender in this member's mempool queue has waited too long. The driver forwards that sender's
-    /// next transaction to the leader, whose mempool then prioritises it (GEN-16).
+    /// The longest-waiting sender in this member's mempool may be being censored. The node must forward that
+    /// sender's next transaction to the leader, whose mempool then prioritises it (GEN-16).
     Urge {
         /// The leader to which the transaction is forwarded.
         leader: MemberIndex,
@@ -291,7 +296,7 @@ pub enum Event {
     /// Either more members are faulty than the committee tolerates, or this machine has computed a wrong
     /// result.
     Diverged {
-        /// The position of the disagreement.
+        /// The epoch and slot at which this member's chain differs from that of the other members.
         position: Position,
         /// The block hash or decision that this member has.
         ours: String,

@@ -101,9 +101,11 @@ impl<P: CommitteeProtocol> Members<P> {
     }
 }
 
-/// Returns whether the surviving members obtain a certificate within ten seconds, or `None` if none of them
-/// had the block. The power fails `moment` message delays after the first execution. The member `distance`
-/// places after the proposer never returns.
+/// Simulates a power failure `moment` message delays after the first member has executed a block. All members
+/// restart, except the one whose index is `distance` above the proposer's.
+///
+/// Returns whether the block becomes final within ten seconds, or `None` if none of the restarted members had
+/// the block.
 fn becomes_final<P: CommitteeProtocol>(ends: bool, moment: u64, distance: usize) -> Option<bool> {
     let mut members = Members::<P>::new(ends);
     let proposer = members.propose();

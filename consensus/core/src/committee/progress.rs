@@ -19,7 +19,8 @@ use super::MemberIndex;
 use super::common::Common;
 use crate::time::Time;
 
-/// The number of timeouts for which an elected leader may be alive without making progress.
+/// The number of leader timeouts after which members replace a leader that still responds but decides
+/// nothing.
 const TIMEOUT_FACTOR: u64 = 8;
 
 /// The timestamps used to detect a stalled leader or a stuck ledger.
@@ -29,9 +30,11 @@ pub(crate) struct Progress {
     leader_began: Time,
     /// The time since which a proposal of the current leader has been undecided at this member.
     pub(crate) open_since: Option<Time>,
-    /// When each member last reported that it has all of this member's blocks.
+    /// When each other member last sent a progress report that showed it to be at least as far along the
+    /// chain as this member.
     answered_at: BTreeMap<MemberIndex, Time>,
-    /// When the ledger counts as stuck, unless it finishes a block first.
+    /// The deadline for the local ledger to finish its next block. After the deadline, the ledger is assumed
+    /// to have hung.
     pub(super) stuck_at: Option<Time>,
     is_stuck: bool,
 }
@@ -68,9 +71,12 @@ impl Progress {
 }
 
 impl Common {
-    /// Returns the time from which progress is expected from the leader. For a heartbeat block, that time may
-    /// be in the future. A proposal restarts the wait, because its transactions may have reached the leader
-    /// late.
+    /// Returns when this member began to wait for the leader to produce a block, or `None` if no block is
+    /// expected. On an idle chain, this is the time at which the next empty heartbeat block becomes overdue,
+    /// and may be in the future.
+    ///
+    /// The wait restarts when a proposal arrives, because the leader may have received the transactions later
+    /// than this member.
     pub(crate) fn owed_since(&self) -> Option<Time> {
         let waiting = self.progress.open_since.or(self.proposing.demand.oldest_since);
         let waiting = waiting.or_else(|| self.heartbeat_owed_since(self.watch.leader()?));
@@ -79,8 +85,9 @@ impl Common {
         Some(waiting.max(self.progress_at()))
     }
 
-    /// Returns the time at which expected progress will be `ms` overdue. After expensive blocks, the deadline
-    /// includes extra time for the leader's ledger.
+    /// Returns the time at which this member will have waited `ms` for a block that it expects from the
+    /// leader. If recent blocks were slow to execute, the deadline is extended so that the leader can execute
+    /// them too.
     pub(crate) fn progress_deadline(&self, ms: u64) -> Option<Time> {
         Some(self.owed_since()?.plus_ms(ms).plus_ms(self.execution_ms() / 2))
     }
@@ -103,8 +110,9 @@ impl Common {
         self.votes() && self.certified() <= self.executed && self.ended_at.is_none()
     }
 
-    /// Returns the time at which a heartbeat block is overdue and its proposer has also missed two progress
-    /// reports.
+    /// Returns when `proposer` can be blamed for a missing heartbeat block (the periodic empty block of an
+    /// idle chain). The block must be overdue, and `proposer` must also have missed two of its periodic
+    /// progress reports.
     pub(super) fn heartbeat_owed_since(&self, proposer: MemberIndex) -> Option<Time> {
         let idle_ms = self.limits().idle_block_ms.filter(|_| !mutant!("gen-18-no-heartbeat-owed"))?;
         let answered_at = self.progress.answered_at.get(&proposer).copied().unwrap_or_default();
@@ -121,8 +129,8 @@ impl Common {
         }
     }
 
-    /// Checks whether the local ledger is stuck. The ledger may take three times as long as the quorum did,
-    /// plus two timeouts.
+    /// Checks whether the local ledger has hung on blocks that a quorum has already finished. The ledger may
+    /// take three times as long as the quorum needed for those blocks, plus two leader timeouts.
     pub(super) fn watch_ledger(&mut self, now: Time) {
         // The ledger may sync all of its blocks together, so the quorum must have finished them all.
         let last = self.delivered.min(Slot(self.executed.0.saturating_add(self.limits().in_flight)));

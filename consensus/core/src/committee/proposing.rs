@@ -24,8 +24,9 @@ use crate::time::Time;
 
 /// The number of small payloads that may be proposed per round trip on a high-latency network.
 const SMALL_PAYLOADS: u64 = 6;
-/// After a large payload, the leader delays its next proposal by this multiple of the time that the payload
-/// took to be decided, up to `LONGEST_LINGER_MS`.
+/// Sets the leader's pause after a large transaction batch, which lets the next batch fill up. The interval
+/// between the two proposals is the first batch's decision time multiplied by this factor, up to
+/// `LONGEST_LINGER_MS`.
 const LINGER_FACTOR: u64 = 2;
 const LONGEST_LINGER_MS: u64 = 150;
 
@@ -38,8 +39,8 @@ pub(crate) struct Demand {
     pub(crate) turn_since: Option<Time>,
     /// The size in bytes of the pending transactions that are not in an open proposal of this member.
     pub(crate) bytes: u64,
-    /// True if this report arrived after the last payload request. The report then may or may not count the
-    /// payload that the mempool returns.
+    /// True if this mempool report arrived after the proposer last requested a transaction batch. It is then
+    /// unknown whether `bytes` still includes that batch.
     pub(super) is_newer: bool,
 }
 
@@ -57,7 +58,8 @@ pub(crate) struct Proposing {
     proposed_at: Option<Time>,
     /// When this member last received a payload of at least `linger_after_bytes` from the mempool.
     large_at: Option<Time>,
-    /// The end of the batching delay after the last large payload. It is set once that payload is decided.
+    /// When the leader's pause after its last large transaction batch ends. The pause lets the next batch
+    /// fill up, and its end is set once the large batch is decided.
     lingers_until: Option<Time>,
     /// When the last block became durable, or this member started.
     pub(super) block_at: Time,
@@ -136,7 +138,8 @@ impl Proposing {
 }
 
 impl Common {
-    /// True if the in-flight limit and the window allow a proposal in slot `next` (PBFT-5, PBFT-22).
+    /// True if log slot `next` may be proposed: it is neither too far ahead of the last executed block nor
+    /// too far ahead of the last final block (PBFT-5, PBFT-22).
     pub(crate) fn has_room_at(&self, next: Slot) -> bool {
         let limits = &self.config.limits;
         next.0 <= self.executed.0.saturating_add(limits.in_flight)
@@ -210,8 +213,9 @@ impl Common {
         }
     }
 
-    /// Proposes the heartbeat block that `proposer` has failed to produce, in protocols where every member
-    /// may propose (GEN-18). Members use staggered delays, so that only one block is produced.
+    /// Proposes the heartbeat block (the periodic empty block of an idle chain) if `proposer` has failed to
+    /// do so. Used in protocols where every member may propose (GEN-18). Each member waits for a different
+    /// time, so that only one of them steps in.
     pub(crate) fn keep_time_for<P: CommitteeProtocol>(
         &mut self,
         proposer: MemberIndex,
@@ -225,9 +229,9 @@ impl Common {
         }
     }
 
-    /// Requests the next payload when this member is the only proposer. The request waits until the slots
-    /// inherited from an earlier leader are executed, because the mempool does not know that their
-    /// transactions are in flight.
+    /// Requests the leader's next transaction batch from the mempool. The request waits until the proposals
+    /// inherited from an earlier leader are executed, because the mempool would otherwise return their
+    /// transactions a second time.
     pub(crate) fn ask_pool_as_leader<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
         let open = next.0.saturating_sub(self.executed.0 + 1);
         if open <= self.proposing.own.len() as u64 || mutant!("gen-15-proposes-beside-carried") {

@@ -23,19 +23,21 @@ use synod_types::{Epoch, Height, mutant};
 
 use super::{Committee, MemberIndex};
 
-/// A member's response to a quorum read: its state after the request arrived.
+/// A member's response to the height query of a linearisable read. It describes the member's state at some
+/// moment after the query arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stand {
     /// The responding member's current epoch.
     pub epoch: Epoch,
     /// True if the member votes in its current epoch, and therefore remembers everything that it has signed.
     pub votes: bool,
-    /// The member has signed no block above this height. It may not have this block itself yet.
+    /// An upper bound on the heights of all blocks that the member has signed. The member's own chain may
+    /// still be shorter.
     pub height: Height,
 }
 
-/// Collects the responses to one quorum read request. The request must be sent after all the reads that it
-/// serves have begun.
+/// Collects the members' block heights for a linearisable read. Several client reads can share one round,
+/// provided that all of them began before the members were queried.
 #[derive(Debug)]
 pub struct ReadRound {
     committee: Committee,
@@ -106,9 +108,9 @@ mod tests {
         (0_u32..1 << members).map(move |bits| (0..members).filter(|one| bits & (1 << one) != 0).collect())
     }
 
-    /// Tests every quorum of signers, every set of responding members, and every set of Byzantine members,
-    /// which report each height in `lies`. Honest signers report the signed height. Returns the number of
-    /// cases.
+    /// Checks that a linearisable read never misses a final block. Tries every combination of members that
+    /// signed the block, members that respond, and Byzantine members, which report each height in `lies` in
+    /// turn. Returns the number of combinations.
     fn every_case(members: u8, model: FaultModel, lies: &[u64]) -> u64 {
         let committee = committee(members, model);
         let quorum = committee.quorum();

@@ -16,7 +16,8 @@ pub(crate) struct Repeats {
     tick_at: Time,
     /// The current retransmission interval in milliseconds, or 0 if no retransmission is scheduled.
     pause_ms: u64,
-    /// When certified blocks are fetched, if they have not arrived by then.
+    /// The time at which this member starts to download missing final blocks, unless they arrive through
+    /// consensus first.
     fetch_at: Option<Time>,
     /// The number of consecutive fetches that returned no block.
     failed_fetches: u32,

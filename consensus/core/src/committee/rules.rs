@@ -32,7 +32,7 @@ pub trait Rules: Sized + Debug {
     type Message: CommitteeMessage + Clone + Debug + PartialEq + Serialize + DeserializeOwned;
     type Record: Clone + Debug + PartialEq + Serialize + DeserializeOwned;
 
-    /// Adapts the limits to the committee.
+    /// Adapts the configured limits to the size of the committee.
     fn configure(config: Config) -> Config {
         config
     }
@@ -70,8 +70,8 @@ pub trait Rules: Sized + Debug {
     fn hear(&mut self, from: MemberIndex, message: Self::Message, cx: &mut Context<'_, Self>);
     /// Proposes a payload built from the mempool.
     fn propose(&mut self, payload: Payload, cx: &mut Context<'_, Self>);
-    /// Handles blocks that have become locally durable. `has_settled` is true if attesting them completed a
-    /// newer certificate.
+    /// Handles blocks that this member has just stored durably. `has_settled` is true if this member's
+    /// signature on them completed a new finality certificate.
     fn on_moved(&mut self, has_settled: bool, cx: &mut Context<'_, Self>);
     /// Handles a block certificate that is higher than any known before.
     fn on_settled(&mut self, cx: &mut Context<'_, Self>);
@@ -107,8 +107,8 @@ pub trait Rules: Sized + Debug {
         Vec::new()
     }
 
-    /// Retransmits the unacknowledged messages and this member's uncertified attestations to `to`, or to all
-    /// members.
+    /// Retransmits the unacknowledged messages, and this member's signatures on blocks that are not final
+    /// yet. The recipient is `to`, or every member if `to` is `None`.
     fn retransmit(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) {
         for (slot, digest) in self.common().lacking() {
             self.want_body(digest, slot, cx);

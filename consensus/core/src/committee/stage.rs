@@ -30,7 +30,7 @@ impl Validity for AnyBytes {
     }
 }
 
-/// A journal in which every frame is durable at once.
+/// A vote journal for tests, which reports every write as durable immediately.
 pub(crate) struct InstantJournal(FrameNumber);
 
 impl Journal for InstantJournal {

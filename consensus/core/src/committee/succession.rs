@@ -22,11 +22,12 @@ pub const SUCCESSION_LIMIT: usize = synod_types::committee::RECORD_LIMIT + CERTI
 pub struct Succession {
     /// The header of the epoch's last block.
     pub header: Header,
-    /// The header's commitment, which contains the hash of `next`.
+    /// The block data that the header includes only by digest. It contains the hash of the next committee's
+    /// record, `next`.
     pub commitment: Commitment,
     /// The outgoing committee's certificate for the epoch's last block.
     pub certificate: Certificate,
-    /// The next epoch's record.
+    /// The record that defines the next epoch's members and consensus protocol.
     pub next: EpochRecord,
 }
 
@@ -47,7 +48,7 @@ pub enum SuccessionError {
     /// The certificate is for a different block than the header.
     #[error("the certificate of the last block of epoch {0} is of another block")]
     OtherBlock(Epoch),
-    /// The commitment does not match the digest in the header.
+    /// The proof's `commitment` field does not hash to the digest in the block header.
     #[error("the header of the last block of epoch {0} binds another commitment")]
     Commitment(Epoch),
     /// The next epoch's record does not match the block's commitment, epoch or height.

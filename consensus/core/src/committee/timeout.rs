@@ -12,14 +12,15 @@ use crate::time::Time;
 
 /// The time in which a recorded peak latency decays to zero, in milliseconds.
 const FADING_MS: u64 = 60_000;
-/// The number of round trips that the timeout allows for. A decision takes up to three round trips and five
-/// syncs, and a sync may have to wait for an earlier sync.
+/// The number of network round trips that the leader timeout allows for. A consensus decision takes up to
+/// three round trips, plus five disk syncs. `SYNCS` allows for more than five, because a sync may queue
+/// behind an earlier one.
 const ROUND_TRIPS: u64 = 4;
 const SYNCS: u64 = 8;
 /// The round-trip time from which a network counts as high-latency, in milliseconds.
 const FAR_MS: u64 = 20;
 
-/// The network and disk latencies of a committee, as measured by one member's driver.
+/// The network and disk latencies of a committee, as measured by one member's node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Measurements {
     /// How long a sync of this member's journal takes, in milliseconds.
@@ -28,8 +29,8 @@ pub struct Measurements {
     pub members: Vec<Reach>,
 }
 
-/// What is known about a connected member. All values except the round-trip time and `is_old` are
-/// self-reported.
+/// The latencies and settings of a connected committee member. The local node determines `round_trip_ms` and
+/// `is_old`, while the member reports the other values about itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reach {
     /// The index of the connected member.
@@ -42,7 +43,8 @@ pub struct Reach {
     pub timeout_ms: u64,
     /// True if the member is connected to a quorum.
     pub has_quorum: bool,
-    /// True if the member runs an old release that does not support complaint messages (PBFT-25).
+    /// True if the member runs an old release that does not support complaints, the messages that request a
+    /// new primary (PBFT-25).
     pub is_old: bool,
 }
 
@@ -77,11 +79,13 @@ impl Peak {
 /// Computes a member's timeout from measured latencies and recent decision times.
 #[derive(Debug, Clone)]
 pub(crate) struct AdaptiveTimeout {
-    /// The configured minimum timeout. `ceiling_ms` is the maximum before any back-off.
+    /// The configured lower bound of the leader timeout. The next field, `ceiling_ms`, is its upper bound
+    /// before exponential back-off.
     floor_ms: u64,
     ceiling_ms: u64,
     measurements: Measurements,
-    /// The time that the links and disks of a quorum need for a decision.
+    /// The recent peak of the time that a consensus decision needs, as estimated from the round-trip and disk
+    /// sync times of the fastest quorum.
     needed: Peak,
     /// The round-trip time within which a quorum responds, in milliseconds.
     round_trip_ms: u64,
@@ -101,8 +105,8 @@ impl AdaptiveTimeout {
         }
     }
 
-    /// Records the driver's measurements. Only the fastest quorum counts, so f faulty members cannot inflate
-    /// the timeout.
+    /// Records new network and disk latencies. Only the fastest quorum of members counts, so f faulty members
+    /// cannot inflate the timeout.
     pub(crate) fn measured(&mut self, measurements: Measurements, quorum: usize, now: Time) {
         let of_quorum = |of: fn(&Reach) -> u64| {
             let mut all: Vec<u64> = measurements.members.iter().map(of).chain([0]).collect();
@@ -117,7 +121,8 @@ impl AdaptiveTimeout {
         self.measurements = measurements;
     }
 
-    /// Notes how long a transaction has waited for the next decision.
+    /// Records how long a pending transaction waited for the latest consensus decision. Long waits raise the
+    /// timeout.
     pub(crate) fn decided_after(&mut self, waited_ms: u64, now: Time) {
         self.taken.note(waited_ms.min(self.ceiling_ms).min(self.stretched_ms(now) / 2), now);
     }

@@ -12,18 +12,19 @@ use super::{CommitteeProtocol, Event, MemberIndex};
 use crate::effects::Context;
 use crate::time::Time;
 
-/// The timing of local block execution, and of the overdue transactions that this member forwards to the
-/// leader.
+/// The timers of censorship detection. They determine when this member forwards an overdue transaction to the
+/// leader, and exclude time spent executing slow blocks.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Watch {
     /// When a slot was last passed to the ledger, or executed.
     pub(super) moved_at: Time,
     /// When the ledger began executing its current blocks.
     pub(super) busy_since: Time,
-    /// How long the ledger took to execute its last blocks, in milliseconds, or 0 if they were cheap.
+    /// How long the ledger took to execute its last blocks, in milliseconds, or 0 if that was less than a
+    /// quarter of the leader timeout.
     busy_ms: u64,
-    /// The earliest time from which a sender's wait is counted. Executing an expensive block moves this time
-    /// forward.
+    /// The earliest time from which a pending transaction's wait counts against the leader. Each slow block
+    /// moves this time forward, so that execution time is not mistaken for censorship.
     excused_until: Time,
     /// The current leader, and when this member learned of it.
     leader: Option<(MemberIndex, Time)>,
@@ -33,14 +34,14 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// Returns the leader, if another member is the only proposer.
+    /// Returns the current leader, or `None` if this member leads or there is no single proposer.
     pub(super) fn leader(&self) -> Option<MemberIndex> {
         self.leader.map(|(leader, _)| leader)
     }
 }
 
 impl Common {
-    /// Whether the ledger has slots that are not durable yet.
+    /// True if the ledger has been given decided blocks that it has not yet executed and stored durably.
     pub(crate) fn is_executing(&self) -> bool {
         self.delivered > self.executed && !mutant!("gen-14-timers-run-on")
     }
@@ -51,7 +52,7 @@ impl Common {
         self.watch.busy_ms
     }
 
-    /// Notes that a slot is passed to the ledger.
+    /// Updates the progress timers when a decided block is passed to the ledger for execution.
     pub(super) fn watch_delivery(&mut self, now: Time) {
         if self.delivered == self.executed {
             self.watch.busy_since = now;
@@ -63,7 +64,7 @@ impl Common {
         self.watch.moved_at = now;
     }
 
-    /// Notes that a delivered slot is durable.
+    /// Updates the progress timers when the ledger has executed a block and stored it durably.
     pub(super) fn watch_execution(&mut self, now: Time) {
         let took_ms = now.ms_since(self.watch.busy_since);
         if took_ms >= self.heavy_ms() && !mutant!("gen-14-timers-run-on") {
@@ -75,8 +76,9 @@ impl Common {
         self.watch.moved_at = now;
     }
 
-    /// Returns the execution time from which a block counts as expensive. Cheaper blocks do not extend the
-    /// leader's deadline, because a Byzantine leader can produce empty blocks for free.
+    /// Returns the execution time from which a block extends the leader's deadline for including pending
+    /// transactions. Faster blocks do not extend it, or a Byzantine leader could postpone the deadline for
+    /// free with empty blocks.
     fn heavy_ms(&self) -> u64 {
         (self.limits().base_timeout_ms / 4).max(1)
     }
@@ -85,17 +87,19 @@ impl Common {
         self.proposing.demand.turn_since.map(|since| since.max(self.watch.excused_until))
     }
 
-    /// Returns the time at which the next sender in the mempool queue will have waited `ms` under a leader
-    /// that took over at `began`. Returns `None` if no sender is waiting, or if an expensive block pauses the
-    /// wait before then.
+    /// Returns when the longest-waiting sender in the mempool will have waited `ms`, counted from no earlier
+    /// than `began`, the time at which the leader took over.
+    ///
+    /// Returns `None` if no sender is waiting, or if the timer is paused because this member is executing a
+    /// slow block.
     pub(crate) fn turn_has_waited(&self, ms: u64, began: Time) -> Option<Time> {
         let due = self.turn_since()?.max(began).plus_ms(ms);
         let is_paused = self.is_executing() && self.watch.busy_since.plus_ms(self.heavy_ms()) <= due;
         (!is_paused).then_some(due)
     }
 
-    /// Asks the driver to forward the overdue transaction to the leader, first after half a timeout and then
-    /// once per timeout.
+    /// Asks the node to forward the longest-waiting sender's transaction to the leader, so that the leader
+    /// has no excuse to omit it. This happens after half a timeout of waiting, and then once per timeout.
     pub(super) fn urge<P: CommitteeProtocol>(
         &mut self,
         leader: Option<MemberIndex>,

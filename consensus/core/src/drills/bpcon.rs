@@ -114,8 +114,8 @@ pub fn forged_proofs_are_not_carried_over() -> bool {
     stage.is_refused(2, Message::Promise(stage.promise(2, 1, vec![forged])))
 }
 
-/// Checks that a member that restarts without its newest certificate still reports the values that it
-/// accepted above that certificate.
+/// Checks that a member's PROMISE still reports an accepted proposal after a restart in which the block log
+/// lost the newest finality certificate.
 pub fn a_lost_certificate_loses_no_vote() -> bool {
     let mut stage = Stage::new(1);
     stage.hear(2, Message::Certified(stage.certificate(10)));
@@ -172,8 +172,8 @@ pub fn f_plus_one_take_one_along() -> bool {
         && stage.said.iter().filter(|(_, said)| matches!(said, Message::Promise(_))).count() == 1
 }
 
-/// Checks that a member that leaves a ballot alone waits for a quorum in the next ballot, and does not
-/// complain about that ballot.
+/// Checks that a member that is the only one to move to the next ballot waits there for a quorum, instead of
+/// timing out and requesting yet another ballot.
 pub fn a_lone_wish_goes_no_further() -> bool {
     let mut stage = Stage::new(2);
     for member in [0, 3] {
@@ -192,8 +192,8 @@ pub fn whoever_is_behind_is_shown_the_ballot() -> bool {
     stage.has_said(|said| matches!(said, Message::NewBallot(_)))
 }
 
-/// Checks that a member requests a ballot change only if the last block gets no certificate, whether or not
-/// that block ends the epoch.
+/// Checks that an idle member requests a new primary if, and only if, its last executed block gets no
+/// finality certificate. Covers both an ordinary block and the last block of an epoch.
 pub fn a_ballot_without_certificates_is_left() -> bool {
     let leaves = |has_ended: bool, is_certified: bool| {
         let mut stage = Stage::new(1);

@@ -61,8 +61,9 @@ pub fn rounds_do_not_add_up() -> bool {
     stage.appended.is_empty()
 }
 
-/// Checks that uncoordinated recovery waits for all members' votes (FPX-8). Three different votes already
-/// show a collision, but a member that saw another three could pick a different value.
+/// Checks that after a collision, a member waits for the votes of all four members before it picks a value
+/// (uncoordinated recovery, FPX-8). Three votes are not enough, because members that saw different sets of
+/// three could pick different values.
 pub fn members_pick_from_all_votes() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);
@@ -78,8 +79,9 @@ pub fn members_pick_from_all_votes() -> bool {
     !is_early && stage.votes().last() == Some(&classic(first, 1, &body("two")))
 }
 
-/// Checks that a member votes for a no-op when a slot's payload is missing, but not when it holds a payload
-/// that is waiting for the round to open (FPX-12).
+/// Checks how a member responds when the leader proposes a no-op to fill a stalled slot (FPX-12). The member
+/// must vote for the no-op if it lacks the transaction batch proposed for that slot, and for the batch if it
+/// has it.
 pub fn the_no_op_replaces_a_missing_payload() -> bool {
     let mut stage = Stage::new(1);
     let first = ballot(1, 0);

@@ -72,8 +72,8 @@ pub fn a_payload_in_transit_is_not_asked_for() -> bool {
     (asked_within(400), asked_within(400)) == (0, 1)
 }
 
-/// Checks that a new primary takes nothing from its mempool until the slot carried over from the previous
-/// view is executed.
+/// Checks that a new primary proposes no new transactions until the proposal that it inherited from the
+/// previous view has been executed.
 pub fn carried_slots_come_first() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
@@ -148,8 +148,8 @@ pub fn f_plus_one_complaints_are_joined() -> bool {
     is_calm && stage.fact("view") == "1"
 }
 
-/// Checks that members whose release cannot send complaints count towards another member's complaint, but
-/// never cause a view change by themselves.
+/// Checks the handling of members whose old release cannot send complaints (requests for a new primary). They
+/// count as supporting another member's complaint, but never cause a view change by themselves.
 pub fn old_members_count_as_complaining() -> bool {
     let mut stage = among([near, old, old]);
     stage.pass_ms(5_000);

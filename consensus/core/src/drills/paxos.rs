@@ -66,7 +66,8 @@ pub fn a_promise_reports_everything() -> bool {
     promised.sum::<usize>() == 5
 }
 
-/// Checks that a promise includes the certificate for the slots that its sender has trimmed (MPX-4).
+/// Checks that a phase 1 promise includes a finality certificate in place of the log slots that its sender
+/// has pruned (MPX-4).
 pub fn trimming_is_told() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");
@@ -97,7 +98,8 @@ pub fn gaps_are_filled() -> bool {
     stage.has_said(is_noop)
 }
 
-/// Checks that a leader that cannot obtain a reported payload retries with a higher ballot (MPX-5).
+/// Checks that a new leader starts again with a higher ballot if it cannot obtain a transaction batch that an
+/// acceptor reported in phase 1 (MPX-5).
 pub fn a_lost_body_stops_no_leader() -> bool {
     let mut stage = leading_over(vec![vote(1, 1, 1, &body("lost"))]);
     let Some(first) = stage.preparing() else { return false };
@@ -141,7 +143,8 @@ pub fn an_index_counts_within_its_ballot() -> bool {
     stage.appended.is_empty()
 }
 
-/// Checks that slots after the epoch's last block are not delivered (MPX-10).
+/// Checks that log slots decided after the last block of a committee epoch are not passed to the ledger
+/// (MPX-10).
 pub fn slots_after_the_last_are_void() -> bool {
     let mut stage = Stage::new(1);
     stage.hear(0, Message::Chosen { slot: Slot(1), digest: None });

@@ -36,8 +36,9 @@ fn sign(committee: &Committee, signer: &Signer, content: &[u8]) -> (MemberIndex,
     (signer.index(), signer.sign(committee, b"synod/drill/v1", content))
 }
 
-/// Returns the height of a quorum read in a committee of three, after two members signed a block at height 5.
-/// Member 2 lacks the block, and member 1 responds with `third`. The result must not be below height 5.
+/// Returns the height that a linearisable read selects in a committee of three, where members 0 and 1 have
+/// signed block 5. Member 2 reports height 2, and member 1 responds with `third`. A result below 5 would be a
+/// stale read.
 fn reads_at(third: Stand) -> Option<Height> {
     let (committee, _) = committee::<Paxos>(3);
     let mut round = ReadRound::new(committee);
@@ -82,7 +83,8 @@ pub fn one_proposal_for_each_slot() -> bool {
     stage.said.iter().filter(|(_, said)| matches!(said, Message::Prepare(_))).count() == 1
 }
 
-/// A proposal above the window is accepted once the checkpoint comes.
+/// Checks that a proposal too far ahead of the last stable checkpoint is buffered, and gets a vote once a
+/// newer checkpoint arrives.
 pub fn proposals_above_the_window_wait() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("far");
@@ -92,7 +94,8 @@ pub fn proposals_above_the_window_wait() -> bool {
     stage.has_said(|said| matches!(said, Message::Prepare(vote) if vote.choice == far))
 }
 
-/// A member whose ledger lags keeps no more than a window of slots below the newest certificate.
+/// Checks that a member's memory stays bounded while its ledger lags, because it discards log slots far below
+/// the newest finality certificate.
 pub fn a_laggard_keeps_little() -> bool {
     let mut stage = Stage::new(1);
     for slot in 1..=60 {
@@ -203,8 +206,8 @@ fn beginning_with(prepared: Option<Choice>) -> Message {
     begun.expect("f + 1 take the primary along, and three are a quorum")
 }
 
-/// After a restart from a compacted journal, a member still knows which proposals its view must begin with,
-/// and accepts no others.
+/// Checks that a member that restarts from a compacted vote journal still knows the proposals in its view's
+/// NEW-VIEW, and rejects a conflicting proposal.
 pub fn a_restart_keeps_what_a_view_proposes() -> bool {
     let mut stage = Stage::with(3, Limits { journal_bytes: 1, ..Limits::default() });
     stage.propose(choice(0, 1, &body("first")), body("first"));
@@ -245,7 +248,8 @@ pub fn what_is_pending_is_said_again() -> bool {
     (2..=20).contains(&again.count())
 }
 
-/// A view begins even if a payload's body is missing, and the member requests the body.
+/// Checks that a member enters a new view even if it lacks a transaction batch that the NEW-VIEW proposes,
+/// and that it requests the batch.
 pub fn a_missing_body_holds_no_view_up() -> bool {
     let mut stage = Stage::new(3);
     stage.hear(1, beginning_with(Some(choice(0, 1, &body("missing")))));
@@ -276,8 +280,8 @@ fn execute(stage: &mut Stage, choice: Choice, payload: Payload, voters: [u8; 3])
     stage.step(Input::Executed { position, block_hash: hash(choice.slot.0) });
 }
 
-/// A member keeps an executed block's body until a certificate shows that a quorum has it, even if the
-/// journal was compacted meanwhile.
+/// Checks that a member keeps the transaction batch of an executed block that is not final yet, even across a
+/// journal compaction and a restart. Other members may still need to fetch the batch.
 pub fn the_last_copy_of_a_body_is_kept() -> bool {
     let mut stage = Stage::with(1, Limits { journal_bytes: 1, ..Limits::default() });
     let payload = body("one");
@@ -323,8 +327,9 @@ pub fn a_body_that_comes_after_the_commits_is_delivered() -> bool {
     !is_early && stage.appended.len() == 1
 }
 
-/// Checks that a payload's size is not subtracted from a count of pending bytes that the mempool reported
-/// while the payload was being assembled.
+/// Checks that a primary does not overlook transactions that arrive while the mempool is building a batch. If
+/// the mempool reports its pending bytes during that time, the primary must not subtract the batch's size
+/// from the new figure.
 pub fn a_word_of_the_pool_stands() -> bool {
     let mut stage = Stage::new(0);
     let payload = body("one");
@@ -340,8 +345,8 @@ pub fn a_word_of_the_pool_stands() -> bool {
     stage.appended.len() == 1 && stage.jobs.len() == 2
 }
 
-/// Checks that a member that leaves a view alone waits for a quorum in the next view, and does not complain
-/// about that view.
+/// Checks that a member that is the only one to move to the next view waits there for a quorum, instead of
+/// timing out and requesting yet another view.
 pub fn a_lone_wish_goes_no_further() -> bool {
     let mut stage = Stage::new(2);
     for member in [0, 3] {
@@ -374,8 +379,8 @@ pub fn lulls_are_excused() -> bool {
     !stage.has_said(|said| matches!(said, Message::Complaint(_)))
 }
 
-/// Checks that a member requests a view change only if the last block gets no certificate, whether or not
-/// that block ends the epoch.
+/// Checks that an idle member requests a view change if, and only if, its last executed block gets no
+/// finality certificate. Covers both an ordinary block and the last block of an epoch.
 pub fn a_view_without_certificates_is_left() -> bool {
     let leaves = |has_ended: bool, is_certified: bool| {
         let mut stage = Stage::new(1);
@@ -398,7 +403,8 @@ pub fn progress_ends_the_back_off() -> bool {
     doubled == "800" && stage.fact("timeout_ms") == "400"
 }
 
-/// Votes for slots far above the window are dropped before their signatures are checked.
+/// Checks that votes for log slots far ahead of the last stable checkpoint are dropped before their
+/// signatures are verified.
 pub fn what_comes_to_nothing_costs_nothing() -> bool {
     let mut stage = Stage::new(1);
     let far = Message::Commit(stage.vote(2, Phase::Commit, choice(0, 1_000_000, &body("far"))));
@@ -419,7 +425,8 @@ pub fn a_repeated_vote_costs_nothing() -> bool {
     is_forged && stage.config.horizon.checked() == 2
 }
 
-/// A member that requests the same body repeatedly gets it only once within a timeout.
+/// Checks that a peer that repeatedly requests the same transaction batch receives it only once per leader
+/// timeout.
 pub fn bodies_are_sent_within_a_share() -> bool {
     let mut stage = Stage::new(1);
     let payload = body("one");

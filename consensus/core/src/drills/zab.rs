@@ -134,7 +134,8 @@ pub fn who_was_sent_the_history_is_sent_what_follows() -> bool {
         || stage.said.iter().any(|(to, said)| *to == Some(late) && matches!(said, Message::Propose { .. }))
 }
 
-/// ZAB-6: COMMIT-LD names the leader's newest committed slot, not only the end of its initial history.
+/// Checks that a follower that joins late learns of all commits: COMMIT-LD must name the leader's newest
+/// committed slot, not just the end of the history with which the leader started (ZAB-6).
 pub fn who_joins_late_is_told_how_far_the_leader_is() -> bool {
     let mut stage = Stage::new(2);
     let epoch = stage.lead(&[0]);
@@ -207,8 +208,8 @@ pub fn half_a_history_is_dropped() -> bool {
     voted_by(&mut stage).is_some_and(|state| state.last == point(1, 1, 1)) && stage.records == kept
 }
 
-/// ZAB-9, ZOOKEEPER-4712: if a proposal still waits for its body when the leader is lost, it is not logged
-/// when the body arrives.
+/// Checks that a follower discards a proposal whose transaction batch is still missing when the leader is
+/// lost. The proposal must not be logged when the batch arrives later (ZAB-9, ZOOKEEPER-4712).
 pub fn a_role_that_was_left_logs_nothing() -> bool {
     let mut stage = with_one_committed();
     let two = body("two");
@@ -235,8 +236,9 @@ pub fn a_leader_without_followers_steps_down() -> bool {
     did_lead && !stage.replica.protocol().is_leading()
 }
 
-/// Checks that a member that joins an election late follows a prospective leader that is already in
-/// discovery. That leader's other supporters no longer send votes.
+/// Checks that a member that joins an election late follows a candidate that has already moved on to Zab's
+/// discovery phase. The member could not count a quorum itself, because the candidate's supporters have
+/// stopped sending votes.
 pub fn whoever_looks_late_follows_who_gathers() -> bool {
     let mut stage = Stage::of(5, 3, Limits::default());
     let supports = Some(MemberIndex(4));
@@ -266,8 +268,8 @@ pub fn a_silent_leader_is_given_up_soon() -> bool {
     is_patient && stage.fact("phase") == "election"
 }
 
-/// Checks that attempts which fail immediately, because the leader offers an old epoch, do not keep doubling
-/// the timeout.
+/// Checks that a follower's timeout does not keep doubling when its attempts to join a leader fail
+/// immediately, here because the leader offers an outdated Zab epoch.
 pub fn what_ends_early_doubles_nothing() -> bool {
     let mut stage = Stage::new(1);
     stage.follow(0, 9);
@@ -320,7 +322,7 @@ pub fn whoever_is_left_behind_fetches() -> bool {
     is_patient && stage.jobs.iter().any(|job| matches!(job, Job::Fetch { .. }))
 }
 
-/// Checks that slots after the epoch's last block are not delivered.
+/// Checks that log slots decided after the last block of a committee epoch are not passed to the ledger.
 pub fn slots_after_the_last_are_void() -> bool {
     let mut stage = with_one_committed();
     let two = body("two");

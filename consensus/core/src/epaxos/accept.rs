@@ -9,7 +9,7 @@ use super::messages::{Ballot, Command, Id, Message, Phase, Record, State, Value}
 use super::{Cx, EPaxos, Instance, Lead, Touched};
 use crate::committee::{Footprint, MemberIndex, Payload};
 
-/// The placeholder slot for payloads that have not been assigned a slot yet.
+/// The placeholder log slot for transaction batches whose position in the chain is not decided yet.
 pub(super) const NO_SLOT: Slot = Slot(u64::MAX);
 
 impl EPaxos {
@@ -38,8 +38,8 @@ impl EPaxos {
         true
     }
 
-    /// Creates the local state for an instance, unless the instance is more than a window ahead. Returns
-    /// whether the state exists.
+    /// Starts tracking an EPaxos instance, unless it is more than `Limits::window` ahead of its proposer's
+    /// last executed instance. Returns whether the instance is now tracked.
     pub(super) fn hear_of(&mut self, id: Id, cx: &mut Cx<'_>) -> bool {
         let reach = self.covered(id.kind).of(id.at.member).saturating_add(self.common.limits().window);
         if id.at.number > reach {
@@ -56,7 +56,8 @@ impl EPaxos {
         true
     }
 
-    /// Changes the state of an instance, and journals it after the payload that it refers to.
+    /// Changes the state of an EPaxos instance, and writes the new state to the vote journal. If the
+    /// instance's transaction batch is not in the journal yet, the batch is written first.
     pub(super) fn change(&mut self, id: Id, cx: &mut Cx<'_>, change: impl FnOnce(&mut State)) {
         let Some(instance) = self.open.get_mut(&id) else { return };
         change(&mut instance.state);

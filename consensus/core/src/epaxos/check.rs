@@ -9,8 +9,8 @@ use crate::committee::{Committee, Fault, MemberIndex, Payload};
 
 /// The highest valid instance or slot number. It is too large to be reached by incrementing.
 const NUMBER_LIMIT: u64 = 1 << 62;
-/// The maximum number of payloads in a cut, which allows for a full window from each member of the largest
-/// committee.
+/// The maximum number of transaction batches in a cut (a group of batches that are ordered together). It
+/// allows every member of the largest committee to contribute as many batches as it may have outstanding.
 const PAYLOADS: usize = 1 << 14;
 
 /// Validates a message received from member `from`.

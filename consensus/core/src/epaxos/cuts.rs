@@ -20,8 +20,7 @@ impl EPaxos {
         self.cuts.last_key_value().map(|(_, cut)| cut).expect("there is always one")
     }
 
-    /// Returns, for each member, the highest instance of the given kind that has been executed as part of a
-    /// cut.
+    /// Returns, for each member, the number of its highest executed EPaxos instance of the given kind.
     pub(super) fn covered(&self, kind: Kind) -> &Vector {
         match kind {
             Kind::Payload => &self.newest().covered,
@@ -29,8 +28,9 @@ impl EPaxos {
         }
     }
 
-    /// True if this member has fetched blocks beyond its newest cut, and so does not know which instances
-    /// those blocks executed. A non-voting node does not need to know.
+    /// True if this member does not know which EPaxos instances have been executed. This happens when it has
+    /// downloaded blocks, but has not yet received the cut (list of ordered instances) that produced them.
+    /// Always false on a non-voting node, which tracks no instances.
     pub(super) fn is_lost(&self) -> bool {
         self.common.votes() && self.newest().last() < self.common.delivered
     }
@@ -54,8 +54,9 @@ impl EPaxos {
         }
     }
 
-    /// Stores a cut, and drops the state of the instances that it includes. Returns the digests of this
-    /// member's payloads among those instances, except payloads that were replaced by no-ops.
+    /// Stores a cut (an agreed group of instances to execute next), and drops those instances' voting state.
+    /// Returns the digests of the transaction batches that this member proposed in them, except batches that
+    /// were replaced by no-ops.
     pub(super) fn take_in(&mut self, mut cut: Cut) -> Vec<B256> {
         let last = cut.last();
         for (slot, digest) in cut.slots() {
@@ -91,8 +92,9 @@ impl EPaxos {
         own
     }
 
-    /// Tracks this member's payloads in a cut until they are executed. If a payload's block was fetched from
-    /// peers instead, its transactions return to the mempool, which knows which of them have been executed.
+    /// Tracks this member's own transaction batches from the moment that a cut orders them until they are
+    /// executed. If a batch's block has already been downloaded from peers, its transactions are released to
+    /// the mempool instead, which drops the executed ones.
     fn claim(&mut self, own: Vec<B256>, cut: &Cut, cx: &mut Cx<'_>) {
         for digest in own {
             let slot =
@@ -104,7 +106,8 @@ impl EPaxos {
         }
     }
 
-    /// Assigns slots to the payloads of all undelivered cuts, and requests the missing payloads.
+    /// Assigns log slots to all transaction batches that are ordered but not yet passed to the ledger, and
+    /// requests the missing batches from peers.
     pub(super) fn give_all_slots(&mut self, cx: &mut Cx<'_>) {
         let waiting = self.cuts.range(Slot(self.common.delivered.0 + 1)..).map(|(_, cut)| cut.clone());
         for cut in waiting.collect::<Vec<Cut>>() {
@@ -112,7 +115,8 @@ impl EPaxos {
         }
     }
 
-    /// Assigns a slot to each undelivered payload of the cut, and requests the missing payloads.
+    /// Assigns log slots to the transaction batches in a cut (an agreed group of batches), and requests the
+    /// missing batches from peers. Skips batches that the ledger already has.
     fn give_slots(&mut self, cut: &Cut, cx: &mut Cx<'_>) {
         let delivered = self.common.delivered;
         for (slot, digest) in cut.slots().filter(|(slot, _)| *slot > delivered) {
@@ -141,9 +145,9 @@ impl EPaxos {
         }
     }
 
-    /// Sends a lagging member the cuts from its last slot, `here`, onwards. If those cuts are no longer
-    /// retained, sends the newest certificate and the cut that ends there, so that the member can fetch the
-    /// blocks.
+    /// Sends a lagging member the cuts (agreed groups of transaction batches) from its last slot, `here`,
+    /// onwards. If those cuts have been pruned, sends the newest finality certificate and the cut that ends
+    /// at its block, so that the member can download the blocks instead.
     pub(super) fn show_cuts(&self, to: Peer, here: Slot, cx: &mut Cx<'_>) {
         let mut later = self.cuts.range(here..).map(|(_, cut)| cut).peekable();
         if later.peek().is_some_and(|next| next.first.0 <= here.0.saturating_add(1)) {

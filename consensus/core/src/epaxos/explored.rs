@@ -43,7 +43,8 @@ struct Bounds {
 }
 
 impl Bounds {
-    /// True if the model uses the tighter restrictions for committees of five.
+    /// True if the committee has more than three members. The model checker then explores fewer behaviours,
+    /// because the full state space is too large.
     fn are_narrow(self) -> bool {
         self.members > 3
     }
@@ -65,7 +66,7 @@ enum Action {
     Deliver(u32),
     /// A proposer stops waiting for the remaining PreAccept responses.
     Hurry(u8),
-    /// The first member starts recovery of the second member's instance.
+    /// `Recover(a, b)`: member `a` starts recovery of the instance that member `b` proposed.
     Recover(u8, u8),
     Restart(u8),
 }
@@ -251,8 +252,8 @@ impl Tables {
 }
 
 impl Tables {
-    /// Whether a message can have no effect on its receiver any more. This is exact only if the receiver
-    /// never loses state.
+    /// True if delivering the message can no longer change its receiver's state, so the model checker may
+    /// discard it. Valid only in models without restarts.
     fn is_void(&self, members: &[u32], letter: u32) -> bool {
         let Letter { to, message, .. } = &self.letters[letter as usize];
         let machine = &self.members[members[usize::from(*to)] as usize].machine;

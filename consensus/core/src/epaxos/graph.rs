@@ -41,9 +41,9 @@ fn first_open<'a>(
     })
 }
 
-/// Returns the strongly connected components of the instances between two cuts, in execution order. Each
-/// component follows all components that it depends on, and ties go to the smallest instance ID. Within a
-/// component, instances are sorted by ID.
+/// Returns the strongly connected components of the dependency graph, in execution order, for the instances
+/// that `to` includes but `from` does not. Each component follows all components that it depends on, and ties
+/// go to the smallest instance ID. Within a component, instances are sorted by ID.
 pub(crate) fn components<'a>(
     from: &Vector,
     to: &Vector,

@@ -23,8 +23,9 @@ impl EPaxos {
         }
     }
 
-    /// Resumes open instances after a restart. A coordinator has lost the responses that it received, so it
-    /// repeats its requests. Ordered payloads whose blocks are not durable get their slots again.
+    /// Resumes the unfinished EPaxos instances after a restart. For its own instances, this member collects
+    /// responses again, because they are not journalled. Transaction batches that were ordered but not yet
+    /// stored as blocks are queued for execution again.
     pub(super) fn go_on_after_start(&mut self, cx: &mut Cx<'_>) {
         for id in self.open.keys().copied().collect::<Vec<Id>>() {
             let Some(state) = self.state(id).cloned() else { continue };
@@ -53,7 +54,8 @@ impl EPaxos {
         }
     }
 
-    /// Stores a payload. Unless this member votes for the payload, it is kept for only one window of slots.
+    /// Stores a received transaction batch. Unless this member votes for the batch, it expires once the chain
+    /// has advanced by about `Limits::window` slots.
     pub(super) fn hold(&mut self, body: Payload, cx: &mut Cx<'_>) {
         let slot = Slot(self.common.delivered.0.saturating_add(self.common.limits().window));
         // The cuts of a member that lags may reach further than its window.

@@ -14,7 +14,8 @@ use crate::committee::{Attestation, Certificate, Payload, SyncStatus, committee_
 /// The maximum size of an encoded message, in bytes. The largest message is a proposal with its payload.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
 
-/// The kind of an instance. Instances depend only on instances of the same kind.
+/// What an EPaxos instance decides: a transaction batch, or which batches become the next blocks. Instances
+/// depend only on instances of the same kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Kind {
     /// An instance that decides a payload (a batch of transactions).
@@ -27,7 +28,7 @@ pub enum Kind {
 /// never reuses an ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Id {
-    /// Whether the instance decides a payload or a cut of the dependency graph.
+    /// Whether the instance decides a transaction batch, or decides which batches become the next blocks.
     pub kind: Kind,
     /// The instance's coordinator and sequence number.
     pub at: Vertex,
@@ -47,8 +48,8 @@ pub enum Command {
     Nop,
     /// The payload with this digest.
     Payload(#[serde(with = "fixed")] B256),
-    /// A cut of the dependency graph: all payloads that the vector covers are committed, and none of them
-    /// depends on a payload outside the cut.
+    /// Selects the transaction batches that become the next blocks, by giving each member's highest included
+    /// instance. All included batches are committed, and none depends on a batch that is left out.
     Seal(Vector),
 }
 
@@ -98,18 +99,20 @@ pub struct State {
     pub initial: Option<Value>,
 }
 
-/// An agreed cut of the dependency graph, with the payloads that it releases for execution. The payloads get
-/// consecutive slots.
+/// An agreed group of committed transaction batches that become the next blocks, one block per batch. It is a
+/// cut through the dependency graph: no batch in it depends on a batch of a later group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cut {
-    /// The slot of the first payload.
+    /// The log slot of the first transaction batch in this group.
     pub first: Slot,
     /// The digests of the payloads to execute, in slot order.
     #[serde(with = "fixed::list")]
     pub payloads: Vec<B256>,
-    /// For each member, the highest payload instance that this cut or an earlier cut includes.
+    /// For each member, the number of its last transaction batch instance that is ordered once this cut
+    /// (group of batches) is applied.
     pub covered: Vector,
-    /// For each member, the highest seal (an instance that decides a cut) executed up to this cut.
+    /// For each member, the number of its last executed seal. A seal is an EPaxos instance that decides which
+    /// transaction batches become the next blocks.
     pub seals: Vector,
 }
 
@@ -120,12 +123,13 @@ impl Cut {
         Self { first: Slot(1), payloads: Vec::new(), covered: none.clone(), seals: none }
     }
 
-    /// Returns the slot of the cut's last payload, or the preceding slot if the cut has no payloads.
+    /// Returns the log slot of the last transaction batch in this group, or the slot before `first` if the
+    /// group is empty.
     pub fn last(&self) -> Slot {
         Slot(self.first.0.saturating_add(self.payloads.len() as u64).saturating_sub(1))
     }
 
-    /// Returns the slot and digest of each payload in the cut.
+    /// Returns the log slot and digest of each transaction batch in this group.
     pub fn slots(&self) -> impl Iterator<Item = (Slot, B256)> + '_ {
         (self.first.0..).map(Slot).zip(self.payloads.iter().copied())
     }
@@ -214,7 +218,8 @@ pub enum Message {
     },
     /// A payload that the receiver is missing.
     Body(Payload),
-    /// The sender's signed statement that it has stored the last block of a cut durably.
+    /// The sender's signed statement that it has stored a block durably. EPaxos decides blocks in groups, and
+    /// members sign only the last block of each group.
     Attestation(Attestation),
     /// A block certificate, sent to a lagging member.
     Certified(Certificate),

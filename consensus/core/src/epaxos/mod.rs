@@ -104,14 +104,15 @@ use crate::time::Time;
 
 type Cx<'a> = Context<'a, EPaxos>;
 
-/// This member's state for an instance that has not yet been executed as part of a cut.
+/// This member's state for one EPaxos instance (one proposed command) that has not been executed yet.
 #[derive(Debug, Clone)]
 struct Instance {
     /// The part of the instance's state that is stored in the vote journal.
     state: State,
     /// The accounts that the instance's command may touch.
     touched: Touched,
-    /// This member's own attempt to finish the instance.
+    /// The responses collected so far, if this member is driving the instance to a commit as its proposer or
+    /// through recovery.
     lead: Option<Lead>,
     /// The highest ballot reported by a member that rejected one of this member's requests.
     seen: Ballot,
@@ -156,7 +157,8 @@ impl Touched {
     }
 }
 
-/// A member's attempt to finish an instance.
+/// The phase and collected responses of a member that drives an EPaxos instance to a commit, as its proposer
+/// or through recovery.
 #[derive(Debug, Clone)]
 enum Lead {
     /// This member coordinates the PreAccept phase, and collects the dependencies in the responses.
@@ -172,7 +174,7 @@ enum Lead {
 pub struct EPaxos {
     common: Common,
     quorums: Quorums,
-    /// The instances that have not yet been executed as part of a cut.
+    /// The known EPaxos instances that have not been executed yet.
     open: BTreeMap<Id, Instance>,
     /// The decided cuts (batches of instances to execute), keyed by their last slot. The map always contains
     /// the newest cut, and retains older cuts for lagging members.
@@ -185,19 +187,20 @@ pub struct EPaxos {
     started: Time,
     /// The time of the last step.
     now: Time,
-    /// The delay for proposing other nodes' transactions that was last reported to the driver.
+    /// How long this member waits before it proposes transactions that were submitted to other nodes. Stored
+    /// so that the node is notified only of changes.
     pickup: Pickup,
     /// When a connection last broke.
     broken_at: Option<Time>,
-    /// The member that proposed the last cut that this member computed locally. Members take turns to propose
-    /// cuts.
+    /// The member that proposed the last cut (group of transaction batches that become blocks), ignoring cuts
+    /// received during catch-up. It determines whose turn it is to propose the next cut.
     last_sealer: Option<MemberIndex>,
-    /// The time since which committed payloads have been waiting for inclusion in a cut.
+    /// The time since which committed transaction batches have been waiting to get a position in the chain.
     unsealed_since: Option<Time>,
     /// True if the state has changed, so that this member must check again for executable instances.
     has_news: bool,
-    /// The exponent of the recovery back-off. Each round of recoveries increments it, and each applied cut
-    /// decrements it.
+    /// The number of times that the timeout for recovering stalled instances is doubled. It rises with each
+    /// round of recoveries, and falls by one whenever a group of blocks is decided.
     failed: u32,
     /// The earliest time at which a recovery doubles the timeout again.
     doubles_from: Time,

@@ -11,22 +11,23 @@ use super::{Cx, EPaxos, Lead};
 use crate::committee::{Event, MemberIndex, Payload, Pickup};
 
 impl EPaxos {
-    /// Returns the number of this member's instances of the given kind that are not yet part of a cut.
+    /// Returns the number of unexecuted instances of the given kind that this member has proposed.
     pub(super) fn own_open(&self, kind: Kind) -> usize {
         let me = self.common.me();
         self.open.keys().filter(|id| id.kind == kind && Some(id.at.member) == me).count()
     }
 
-    /// Whether this member may propose a payload. Its share of the window limits its open payloads, so every
-    /// chain of dependencies ends (EPX-9).
+    /// True if this member may propose another transaction batch. Each member may have only a limited number
+    /// of unexecuted batches, so that a chain of dependencies cannot grow for ever (EPX-9).
     pub(super) fn may_propose(&self) -> bool {
         let limits = self.common.limits();
         let share = (limits.window / self.quorums.members as u64).clamp(1, limits.in_flight.max(1));
         self.takes_part() && (self.own_open(Kind::Payload) as u64) < share
     }
 
-    /// True if this member may start instances and recoveries. A member without a quorum could not finish
-    /// them, and they would delay the members that have a quorum (EPX-36).
+    /// True if this member may propose or recover EPaxos instances, which requires connections to a quorum.
+    /// Without a quorum it could not finish the instances, and other members would have to wait for them
+    /// (EPX-36).
     pub(super) fn takes_part(&self) -> bool {
         self.common.votes() && self.common.ended_at.is_none() && !self.is_lost() && self.has_quorum()
     }
@@ -82,10 +83,12 @@ impl EPaxos {
         self.count_pre_accepted(id, false, cx);
     }
 
-    /// Extends the `known` dependencies with each member's last interfering instance that is known locally.
+    /// Computes the dependencies of instance `id` by adding each member's last interfering instance to
+    /// `known`.
     ///
-    /// Payloads that a cut covers are omitted, because the new payload will be in a later cut. Executed seals
-    /// are included, because seals are ordered only by their dependencies.
+    /// Transaction batches that already have a position in the chain are omitted, because the new batch comes
+    /// after them anyway. Executed seals (instances that select the next blocks) are included, because only
+    /// dependencies order one seal after another.
     fn dependencies(&self, id: Id, known: Vector) -> Vector {
         let mut deps = known;
         if id.kind == Kind::Seal && !mutant!("epx-33-executed-seals-are-left-out") {

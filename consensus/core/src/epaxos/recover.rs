@@ -22,13 +22,16 @@ pub(crate) enum Verdict {
     Accept(Value),
 }
 
-/// Decides from a quorum's reports how to finish an instance.
+/// Decides which value to use when recovering an instance, given the states that a quorum has reported.
 ///
-/// If the coordinator reports an uncommitted state, it has not committed on the fast path, and never will. A
-/// coordinator that does not report may have committed its proposal. In that case, all but one of the
-/// reporting members have exactly its dependencies. That value is then safe to propose even if it was not
-/// committed: those members and the coordinator form a quorum, so every interfering instance outside the
-/// value's dependencies depends on this instance.
+/// The hard case is a fast-path commit known only to the instance's original proposer. If the proposer itself
+/// reports the instance as uncommitted, no such commit has happened or can happen. If the proposer has not
+/// reported, such a commit is possible only if all but at most one of the reports have exactly the proposed
+/// dependencies.
+///
+/// The proposed value is then safe even if it was never committed. The matching members and the proposer form
+/// a quorum, so any interfering instance that the value does not depend on must itself depend on this
+/// instance.
 pub(crate) fn conclude(id: Id, reports: &BTreeMap<MemberIndex, State>, quorums: Quorums) -> Verdict {
     let of = |phase| reports.values().filter(move |state| state.phase == phase);
     if let Some(value) = of(Phase::Committed).find_map(|state| state.value.clone()) {
@@ -62,8 +65,8 @@ impl EPaxos {
         self.after_timeout(cx)
     }
 
-    /// Returns the time one timeout from now, plus random jitter. Every repeated recovery waits this long.
-    /// Otherwise two members that both expect to recover first could pre-empt each other for ever.
+    /// Returns when to retry the recovery of an instance: one timeout from now, plus random jitter. Without
+    /// this wait, two members that recover the same instance could pre-empt each other for ever.
     fn after_timeout(&self, cx: &mut Cx<'_>) -> Time {
         // An instance may wait for the most distant member, and then need the slow path.
         let timeout_ms = self
@@ -74,7 +77,8 @@ impl EPaxos {
         cx.now().plus_ms(timeout_ms.saturating_add(cx.random().below(timeout_ms / 2 + 1)))
     }
 
-    /// Whether a member's connection is broken. After a start, the members have one timeout to connect.
+    /// True if `member` is disconnected. During the first timeout after this node starts, members that have
+    /// not connected yet are assumed to be present.
     pub(super) fn is_gone(&self, member: MemberIndex, now: Time) -> bool {
         let is_late = now >= self.started.plus_ms(self.common.limits().base_timeout_ms);
         let is_there = self.links.get(&member).copied().unwrap_or(!is_late);
@@ -114,11 +118,12 @@ impl EPaxos {
         }
     }
 
-    /// Starts tracking all instances that a committed instance depends on, or that a committed cut covers.
-    /// Instances that do not commit in time are recovered.
+    /// Starts tracking all instances that must be committed before the already committed ones can be
+    /// executed. Tracked instances that do not commit in time are recovered.
     ///
-    /// Instances known only as dependencies are not journalled, so this function must also run after a
-    /// restart. It also runs when a cut advances the window.
+    /// This function must also run after a restart, because instances known only as dependencies are not
+    /// journalled. It runs again as execution advances, because only instances within `Limits::window` of the
+    /// executed ones are tracked.
     pub(super) fn expect_dependencies(&mut self, cx: &mut Cx<'_>) {
         let mut payloads = self.covered(Kind::Payload).clone();
         let mut seals = self.covered(Kind::Seal).clone();
@@ -236,7 +241,8 @@ impl EPaxos {
         }
     }
 
-    /// Continues recoveries that may have waited for a payload.
+    /// Resumes the instance recoveries in progress after a transaction batch has arrived, in case they were
+    /// waiting for it.
     pub(super) fn go_on_recovering(&mut self, cx: &mut Cx<'_>) {
         let is_recovering = |instance: &Instance| matches!(instance.lead, Some(Lead::Recovering { .. }));
         let waiting = self.open.iter().filter(|(_, instance)| is_recovering(instance));

@@ -75,7 +75,8 @@ impl Rules for EPaxos {
         machine
     }
 
-    /// Returns the records for a compacted journal. Payloads come before the cuts that assign slots to them.
+    /// Returns the records for a compacted vote journal. Transaction batches come first, because replaying a
+    /// later `Cut` record assigns log slots to batches that must already be loaded.
     fn compacted_records(&mut self) -> Vec<Record> {
         let stable = self.common.attestations.newest().cloned().map(Record::Stable);
         let bodies = self.common.bodies.begin_anew_above(self.common.done());
@@ -94,8 +95,9 @@ impl Rules for EPaxos {
         &mut self.common
     }
 
-    /// Returns the largest number of open instances of one member and kind, or the number of retained cuts if
-    /// that is larger.
+    /// Returns a measure of this member's memory use, which must stay bounded. It is the larger of two
+    /// counts: the most unexecuted instances of one proposer and kind, and the retained cuts (decided groups
+    /// of blocks).
     fn slots(&self) -> usize {
         let mut rows: BTreeMap<_, usize> = BTreeMap::new();
         for id in self.open.keys() {
@@ -151,7 +153,8 @@ impl Rules for EPaxos {
         self.has_news = true;
     }
 
-    /// Drops cuts and payloads that no member needs any more.
+    /// Prunes old transaction batches and the records of their order, once their blocks are final and no
+    /// longer retained for lagging members.
     fn on_settled(&mut self, _: &mut Cx<'_>) {
         let floor = self.common.floor();
         let newest = self.newest().last();
@@ -182,7 +185,8 @@ impl Rules for EPaxos {
         recoveries.chain(self.seal_waits_until(self.now)).min().filter(|_| self.takes_part())
     }
 
-    /// Starts overdue recoveries, and triggers a check for whether to propose the next cut.
+    /// Starts recovery of overdue instances, and schedules a check of whether this member should propose the
+    /// next group of blocks.
     fn on_wake(&mut self, cx: &mut Cx<'_>) {
         self.has_news = true;
         self.recover_late(cx);

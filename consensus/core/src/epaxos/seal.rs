@@ -36,8 +36,9 @@ impl EPaxos {
         self.common.deliver(cx);
     }
 
-    /// Derives the next cut (batch of payloads to execute) from the committed seal instances, in dependency
-    /// order. Seals in a dependency cycle produce a single cut, the union of their proposals.
+    /// Returns the next cut (group of transaction batches that become blocks), if it is decided. Cuts are
+    /// proposed in instances called seals, which are executed in dependency order. Seals in a dependency
+    /// cycle produce one cut, the union of their proposals.
     fn next_cut(&mut self) -> Option<Cut> {
         let newest = self.newest();
         let first = Slot(newest.last().0 + 1);
@@ -65,7 +66,8 @@ impl EPaxos {
         None
     }
 
-    /// Drops the executed seal instances that added no new payloads to the chain.
+    /// Discards executed seals (proposals for the next group of blocks) that added no new transaction batch
+    /// to the chain.
     fn drop_seals(&mut self, seals: Vector) {
         self.open.retain(|id, _| id.kind != Kind::Seal || !seals.covers(id.at));
         if let Some(mut newest) = self.cuts.last_entry() {
@@ -73,8 +75,8 @@ impl EPaxos {
         }
     }
 
-    /// Returns the payloads between two cuts in execution order, or `None` if an instance between the cuts is
-    /// not yet committed locally.
+    /// Returns the transaction batches of the instances that `to` includes but `from` does not, in execution
+    /// order. Returns `None` if one of those instances is not yet committed locally.
     fn released(&self, from: &Vector, to: &Vector) -> Option<Vec<B256>> {
         let deps_of = |at| self.deps_of(Kind::Payload, at);
         let is_here = |(member, low)| {
@@ -91,8 +93,9 @@ impl EPaxos {
         Some(order.filter_map(payload).collect())
     }
 
-    /// Proposes the largest dependency-closed set of committed payloads as the next cut. Does so only on this
-    /// member's turn, or if no other member has proposed a cut for a while.
+    /// Proposes which transaction batches become the next blocks: all committed batches whose direct and
+    /// indirect dependencies are committed too. Members take turns, so this member proposes only on its turn,
+    /// or after the batches have waited for a while.
     fn seal(&mut self, cx: &mut Cx<'_>) {
         let covered = self.covered(Kind::Payload);
         let cut = largest_cut(covered, |at| self.deps_of(Kind::Payload, at));
@@ -111,11 +114,12 @@ impl EPaxos {
         }
     }
 
-    /// Returns until when this member delays proposing a cut, so that the cut can include its uncommitted
-    /// payloads.
+    /// Returns the time until which this member delays proposing the next group of blocks, so that the group
+    /// can include its own nearly committed transaction batches.
     ///
-    /// The member waits only if all those payloads should commit within half a round trip, which is sooner
-    /// than the following cut. Under steady load, it therefore never waits.
+    /// The member waits only if all its uncommitted batches should commit within half a round trip, which is
+    /// sooner than another group could be decided. Under steady load there is always a newer batch, so it
+    /// never waits.
     pub(super) fn seal_waits_until(&self, now: Time) -> Option<Time> {
         let since = self.unsealed_since?;
         let half_ms = self.common.timeout.distance_ms()? / 2;
@@ -124,16 +128,17 @@ impl EPaxos {
             .filter(|until| is_close && now < *until && !mutant!("gen-15-seal-never-waits"))
     }
 
-    /// Returns the members in round-robin order, starting after the member that proposed the last cut.
+    /// Returns the members in the order in which they may propose the next group of blocks: round-robin,
+    /// starting after the last group's proposer.
     fn turns(&self) -> impl Iterator<Item = MemberIndex> + use<> {
         let members = self.quorums.members as u8;
         let first = self.last_sealer.map_or(0, |last| last.0 + 1);
         (0..members).map(move |turn| MemberIndex((first + turn) % members))
     }
 
-    /// True if it is this member's turn to propose a cut, and no connected member has such a proposal open.
-    /// The turn goes to the next connected member with open payloads, or otherwise to the lowest-numbered
-    /// connected member.
+    /// True if it is this member's turn to propose the next group of blocks, and no connected member has such
+    /// a proposal pending. The turn goes to the next connected member that has unexecuted transaction
+    /// batches, or otherwise to the lowest-numbered connected member.
     fn is_next(&self, now: Time) -> bool {
         let has_open = |member: &MemberIndex| {
             let mut payloads = self.open.keys().filter(|id| id.kind == Kind::Payload);

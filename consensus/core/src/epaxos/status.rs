@@ -10,9 +10,11 @@ use crate::protocol::Status;
 pub(super) struct Figures {
     /// The fast-path and slow-path counts for this member's payloads.
     payloads: Exchanges,
-    /// The fast-path and slow-path counts for the cuts that this member proposed.
+    /// How many of this member's proposals for the next group of blocks (cuts) took the fast path, and how
+    /// many the slow path.
     cuts: Exchanges,
-    /// The number of this member's payloads that depended on open payloads of other members.
+    /// The number of this member's transaction batches that conflicted with, and so depended on, another
+    /// member's unexecuted batch.
     interfering: u64,
     /// The number of recoveries that this member has started.
     pub(super) recovered: u64,
@@ -26,7 +28,8 @@ struct Exchanges {
 }
 
 impl Figures {
-    /// Counts an instance of this member when its dependencies are known.
+    /// Adds one of this member's proposals to the statistics, once it is known whether the proposal takes the
+    /// fast or the slow path.
     pub(super) fn count(&mut self, kind: Kind, is_fast: bool, meets_others: bool) {
         let exchanges = if kind == Kind::Payload { &mut self.payloads } else { &mut self.cuts };
         *(if is_fast { &mut exchanges.one } else { &mut exchanges.two }) += 1;
@@ -40,7 +43,7 @@ impl EPaxos {
         self.state(id)
     }
 
-    /// True if the instance has been executed as part of a cut, and its state has been dropped.
+    /// True if the EPaxos instance has been executed, and its voting state has therefore been dropped.
     pub fn is_covered(&self, id: Id) -> bool {
         self.covered(id.kind).covers(id.at)
     }
@@ -50,7 +53,8 @@ impl EPaxos {
         self.cuts.values()
     }
 
-    /// Returns the member that proposed the last cut that this member computed locally.
+    /// Returns the member that proposed the last group of blocks (cut), ignoring groups that this member
+    /// received during catch-up.
     pub fn last_sealer(&self) -> Option<MemberIndex> {
         self.last_sealer
     }

@@ -20,7 +20,7 @@ pub struct Vertex {
 pub struct Vector(Vec<u64>);
 
 impl Vector {
-    /// Returns the vector that covers no instance.
+    /// Returns the empty set of instances for a committee of the given size.
     pub fn none(members: usize) -> Self {
         Self(vec![0; members])
     }
@@ -30,12 +30,12 @@ impl Vector {
         self.0.len()
     }
 
-    /// Returns the highest instance number of `member` that the vector covers.
+    /// Returns the number of the last instance of `member` in this set, or 0 if the set has none.
     pub fn of(&self, member: MemberIndex) -> u64 {
         self.0.get(usize::from(member.0)).copied().unwrap_or(0)
     }
 
-    /// Returns each member with its highest covered instance number.
+    /// Returns each member with the number of its last instance in this set.
     pub fn iter(&self) -> impl Iterator<Item = (MemberIndex, u64)> + '_ {
         (0..).map(MemberIndex).zip(self.0.iter().copied())
     }
@@ -50,14 +50,14 @@ impl Vector {
         self.0.iter().zip(&other.0).all(|(ours, theirs)| ours <= theirs)
     }
 
-    /// Sets the highest covered instance number of `member`.
+    /// Makes this set contain exactly the instances 1 to `number` of `member`.
     pub(super) fn set(&mut self, member: MemberIndex, number: u64) {
         if let Some(row) = self.0.get_mut(usize::from(member.0)) {
             *row = number;
         }
     }
 
-    /// Extends the vector to cover an instance.
+    /// Adds an instance to this set, together with all earlier instances of the same member.
     pub(super) fn raise(&mut self, at: Vertex) {
         self.set(at.member, at.number.max(self.of(at.member)));
     }

@@ -20,8 +20,8 @@ impl ByBallots for FastPaxos {
         self.slots.values().filter_map(|state| state.voted).collect()
     }
 
-    /// Proposes the values reported in phase 1 in the classic round. Only the leader proposes in higher slots
-    /// until it opens the fast round.
+    /// Starts leading: proposes again, in a classic round, the values that acceptors reported in phase 1. In
+    /// the slots after those, only the leader may propose until it opens a fast round.
     fn lead(&mut self, ballot: Ballot, low: Slot, voted: Vec<Vote>, cx: &mut Cx<'_>) {
         let mut reported: BTreeMap<Slot, Vec<Vote>> = BTreeMap::new();
         for vote in voted.into_iter().filter(|vote| vote.slot > low) {
@@ -37,7 +37,8 @@ impl ByBallots for FastPaxos {
         self.common.proposing.next = first;
     }
 
-    /// Sends the heartbeat, and finishes slots that are stuck.
+    /// Performs the leader's periodic duties: sends a heartbeat, opens the fast round if possible, and
+    /// resolves log slots that have stayed undecided for too long.
     fn go_on_leading(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
         if self.lacks_a_body_for_long(ballot, cx) {
             self.leadership.note_failure(&self.common, cx.now());
@@ -81,9 +82,11 @@ impl FastPaxos {
         1 + answering.count() >= self.quorums.fast || mutant!("fpx-13-stays-open")
     }
 
-    /// True if a proposal of this leader has been waiting too long for a missing payload. The payload's only
-    /// holder may have crashed, in which case no quorum voted for it. A new ballot without that holder's
-    /// promise frees the leader from proposing the payload.
+    /// True if the leader has waited too long for a transaction batch that it must propose but does not have.
+    ///
+    /// The batch's only holder may have crashed, in which case no quorum voted for the batch. The leader then
+    /// starts a new ballot. The crashed member cannot report the batch in that ballot, so the leader is free
+    /// to propose something else.
     fn lacks_a_body_for_long(&self, ballot: Ballot, cx: &Cx<'_>) -> bool {
         let is_ours = |vote: &Vote| vote.round.ballot == ballot;
         let mut open = self.slots.range(Slot(self.common.certified().0 + 1)..);
@@ -130,8 +133,8 @@ impl FastPaxos {
 /// Returns the value that a leader must propose for a slot: the value with the most votes in the highest
 /// round, or `None` if there are no votes (FPX-5).
 ///
-/// If a value has already been chosen, this rule selects it. Because N > 2E + F, more than half of the N − F
-/// responses are votes for a chosen value.
+/// If a value has already been chosen, this rule selects it. The quorum sizes guarantee that a value chosen
+/// in a fast round holds a majority within every classic quorum (N > 2E + F in Lamport's paper).
 pub(crate) fn pick(votes: &[Vote]) -> Option<Option<B256>> {
     let round = votes.iter().map(|vote| vote.round).max()?;
     let equal = tally(votes.iter().filter(|vote| vote.round == round));

@@ -41,7 +41,8 @@ impl fmt::Display for Round {
     }
 }
 
-/// A value for a slot in a round: proposed, voted for, or reported.
+/// A round, a log slot and a value. Used for the leader's proposals, for members' votes, and for earlier
+/// votes reported in phase 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Vote {
     /// The round in which the vote is cast.
@@ -63,7 +64,7 @@ impl Accepted for Vote {
     }
 }
 
-/// A member's promise, with the votes that it reports.
+/// A member's Paxos phase 1b response, which lists the votes that it cast in earlier rounds.
 pub type Promise = promises::Promise<Vote>;
 
 /// A Fast Paxos message between committee members. Only attestations are signed, because links are
@@ -175,7 +176,8 @@ pub enum Record {
     },
     /// A vote, which also promises its ballot.
     Voted(Vote),
-    /// The newest certificate when the journal was last rewritten. Votes up to it are trimmed.
+    /// The newest finality certificate when the vote journal was last compacted. Votes for slots up to the
+    /// certified block were dropped from the journal.
     Stable(Certificate),
 }
 

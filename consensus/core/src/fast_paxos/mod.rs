@@ -74,7 +74,7 @@ use crate::time::Time;
 
 type Cx<'a> = Context<'a, FastPaxos>;
 
-/// The state of one slot.
+/// The proposals and votes that this member knows for one slot of the replicated log.
 #[derive(Debug, Clone, Default)]
 struct SlotState {
     /// The first proposed value that this member received.
@@ -89,7 +89,7 @@ struct SlotState {
     since: Option<Time>,
 }
 
-/// A fast round that is open to all members.
+/// A fast round that the leader has opened, in which any member may propose directly to the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Open {
     ballot: Ballot,
@@ -106,20 +106,21 @@ pub struct FastPaxos {
     quorums: Quorums,
     leadership: Leadership<Vote>,
     open: Option<Open>,
-    /// True if some member appears to be down. The next fast round that this member opens then uses
-    /// coordinated recovery.
+    /// True if some member appears to be down. In the next fast round that this member opens as leader, it
+    /// then resolves collisions itself, because resolving them without the leader needs every member's vote.
     misses_a_member: bool,
     /// When the last message from each other member arrived, or `None` while that member is disconnected.
     heard: BTreeMap<MemberIndex, Option<Time>>,
-    /// The end of the back-off after collisions. As leader, this member opens no fast round until the slot is
-    /// delivered and the time has passed.
+    /// When fast rounds may resume after repeated collisions. As leader, this member opens no fast round
+    /// until the chain has reached this slot and this time has passed.
     calm_until: (Slot, Time),
     /// A score of recent collisions. Each collision raises the score, and each fast-round decision lowers it.
     heat: u32,
     slots: BTreeMap<Slot, SlotState>,
     /// When another member last proposed in a fast round.
     rival_at: Option<Time>,
-    /// The delay for proposing other nodes' transactions that was last reported to the driver.
+    /// How long this member waits before it proposes transactions that were submitted to other nodes. Stored
+    /// so that the node is notified only of changes.
     pickup: Pickup,
     figures: Figures,
 }

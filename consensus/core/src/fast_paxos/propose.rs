@@ -35,8 +35,9 @@ impl FastPaxos {
         slot.filter(|_| may_propose)
     }
 
-    /// True if this member may have several fast-round proposals in flight (GEN-15). That requires high
-    /// latency and no competing proposer, with which every proposal would collide.
+    /// True if this member may have several fast-round proposals in flight (GEN-15). Pipelining is used only
+    /// on high-latency networks, and only if no other member has proposed recently, because concurrent
+    /// proposals would collide.
     fn may_overlap(&self, now: Time) -> bool {
         let is_calm =
             |distance_ms| self.rival_at.is_none_or(|at| now.ms_since(at) / CALM_ROUND_TRIPS >= distance_ms);

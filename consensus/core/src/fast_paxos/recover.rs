@@ -66,7 +66,8 @@ impl FastPaxos {
         }
     }
 
-    /// Begins a ballot with coordinated recovery. Its phase 1 finishes the slots that are stuck.
+    /// Starts a new ballot in which the leader resolves collisions itself, because a member has stopped
+    /// voting. The new ballot's phase 1 also recovers the undecided slots.
     fn fall_back(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
         self.misses_a_member = true;
         self.calm_until.1 = self.calm_until.1.max(self.far_calm_until(cx));

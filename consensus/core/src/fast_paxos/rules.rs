@@ -56,9 +56,9 @@ impl Rules for FastPaxos {
         }
     }
 
-    /// True for requests, self-certifying messages, heartbeats and proposals, which may be sent before the
-    /// journal is synced. Proposals are safe because the leader's ballot was durable before a quorum promised
-    /// it, and is never reused. Votes must wait for the sync.
+    /// True if the message may be sent before the vote journal is synced. This holds for requests, heartbeats
+    /// and independently verifiable data, but not for votes. It also holds for proposals: the leader's ballot
+    /// is already durable and is never reused, so a restarted leader cannot contradict them.
     fn is_promise_free(message: &Message) -> bool {
         matches!(
             message,
@@ -237,9 +237,9 @@ impl Rules for FastPaxos {
             || open.any(|(slot, _)| !common.is_past_end(*slot))
     }
 
-    /// Returns the messages to retransmit. They include this member's votes, and its proposals as leader, in
-    /// all uncertified slots within the in-flight limit, because other members may not have decided those
-    /// slots.
+    /// Returns the messages to retransmit. They include this member's votes, and its proposals as leader, for
+    /// up to `Limits::in_flight` slots that are not final yet. Slots that this member has decided are
+    /// included, because other members may still lack votes for them.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         let query = self.ask_again(to, cx);
         let mut messages = vec![Message::Standing(self.common.sync_status())];

@@ -38,13 +38,13 @@ impl Stage {
         ballot
     }
 
-    /// Delivers a promise that has one part.
+    /// Delivers a complete phase 1 promise from `member` to the member under test.
     pub(crate) fn report(&mut self, member: u8, ballot: Ballot, accepted: Vec<Vote>) {
         let promise = Promise { ballot, from: Slot(1), part: 0, parts: 1, trimmed: None, accepted };
         self.hear(member, Message::Promise(promise));
     }
 
-    /// Makes the member follow a leader that opened all slots.
+    /// Makes the member under test follow the leader of `ballot`, with a fast round open for every log slot.
     pub(crate) fn follow(&mut self, ballot: Ballot) {
         self.hear(ballot.member.0, Message::Any { ballot, from: Slot(1) });
     }

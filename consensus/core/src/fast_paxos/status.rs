@@ -40,8 +40,8 @@ impl FastPaxos {
         Promises { promised, voted: voted.collect(), certified }
     }
 
-    /// True if this member still holds the vote's payload, or the vote's slot is already executed or
-    /// certified.
+    /// Checks that this member has not lost a transaction batch that it voted for. True if it still holds the
+    /// batch, or no longer needs it because the slot is executed or final.
     pub fn stands_on_body(&self, vote: Vote) -> bool {
         let has_body = vote.digest.is_none_or(|digest| self.common.bodies.get(digest).is_some());
         has_body || vote.slot <= self.common.executed.max(self.common.certified())

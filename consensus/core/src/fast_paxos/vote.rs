@@ -29,7 +29,8 @@ impl FastPaxos {
         }
     }
 
-    /// Whether the slot is open to all members, in the ballot that this member has promised.
+    /// True if any member may propose in this log slot, because the leader of the current ballot has opened a
+    /// fast round for it.
     pub(super) fn is_open(&self, slot: Slot) -> bool {
         self.open.is_some_and(|open| open.ballot == self.leadership.promised() && slot >= open.from)
     }

@@ -27,9 +27,11 @@ impl Paxos {
         }
     }
 
-    /// Handles the leader's commit index, which decides only slots for which this member has the proposal of
-    /// the same ballot (MPX-7). Peers send the remaining decisions in response to this member's progress
-    /// report.
+    /// Handles the leader's announcement that all slots up to `through` are decided (MPX-7).
+    ///
+    /// The announcement contains no values, so this member can apply it only to slots for which it has that
+    /// ballot's proposal. Peers send the remaining decisions when they see from its progress report that it
+    /// lags.
     pub(super) fn on_commit(&mut self, from: MemberIndex, ballot: Ballot, through: Slot, cx: &mut Cx<'_>) {
         if !self.leadership.follow(from, ballot, &mut self.common, cx) {
             return;
@@ -47,8 +49,9 @@ impl Paxos {
         }
     }
 
-    /// Broadcasts the commit index if this member is the leader and the index has advanced. The message is
-    /// sent together with the append, once the leader's own acceptances are durable.
+    /// Broadcasts the commit index (the last decided slot) if this member is the leader and the index has
+    /// advanced. The message leaves only once the leader's own votes are durable, at the same time as the
+    /// blocks go to its ledger.
     pub(super) fn announce(&mut self, cx: &mut Cx<'_>) {
         let Some(ballot) = self.leadership.leads_by() else { return };
         if self.common.delivered > self.announced {
@@ -66,8 +69,8 @@ impl Paxos {
             .filter(move |(_, vote)| Some(vote.ballot) == ballot && !self.common.is_past_end(vote.slot))
     }
 
-    /// Resumes the slots that were waiting for a payload, which will not be sent again. Also delivers those
-    /// slots that are already decided.
+    /// Resumes the log slots in `waited`, whose missing transaction batch has arrived: votes in them, and
+    /// passes decided ones to the ledger. This must happen now, because the batch is not sent again.
     pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_accept(slot, cx);

@@ -19,7 +19,8 @@ pub use crate::deprecated::protocol::Fault;
 /// The maximum size of an encoded message, in bytes. The largest message is a proposal with its payload.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
 
-/// A value for a slot in a ballot: proposed, accepted, or reported.
+/// A ballot, a log slot and a value. Used for the leader's proposals, for acceptors' votes, and for earlier
+/// votes reported in phase 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Vote {
     /// The ballot in which the value is proposed or accepted.
@@ -41,7 +42,7 @@ impl Accepted for Vote {
     }
 }
 
-/// An acceptor's promise.
+/// An acceptor's Paxos phase 1b response, which lists the values that it accepted in earlier ballots.
 pub type Promise = promises::Promise<Vote>;
 
 /// A Multi-Paxos message between committee members. Only attestations are signed, because links are
@@ -96,8 +97,8 @@ pub enum Message {
     },
     /// All slots up to `through` are chosen.
     Commit {
-        /// The leader's ballot. The commit index applies only to slots for which the receiver has this
-        /// ballot's proposal (MPX-7).
+        /// The leader's ballot. The message carries no values, so the receiver may commit only proposals that
+        /// it received in this ballot (MPX-7).
         ballot: Ballot,
         /// The commit index: the slot up to which all slots are chosen.
         through: Slot,
@@ -141,7 +142,8 @@ pub enum Record {
     },
     /// An accepted value, which also implies a promise for its ballot.
     Accepted(Vote),
-    /// The certificate at which the journal was compacted. Accepted values up to its slot are trimmed.
+    /// The newest finality certificate when the vote journal was last compacted. Accepted values up to the
+    /// certified block were dropped from the journal.
     Stable(Certificate),
 }
 

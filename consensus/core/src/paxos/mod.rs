@@ -70,7 +70,7 @@ use crate::time::Time;
 
 type Cx<'a> = Context<'a, Paxos>;
 
-/// One member's state of one slot.
+/// The proposals and votes that this member knows for one slot of the replicated log.
 #[derive(Debug, Clone, Default)]
 struct SlotState {
     /// The proposal with the highest ballot that this member has received.

@@ -51,9 +51,11 @@ impl ByBallots for Paxos {
 }
 
 impl Paxos {
-    /// True if the payload of a recovered value has been missing for too long. The member that reported the
-    /// value is then presumably down with the only copy, so no quorum has accepted the value. A new ballot
-    /// without that member's promise frees the leader from proposing it.
+    /// True if the leader has waited too long for a transaction batch that an acceptor reported in phase 1.
+    ///
+    /// That acceptor is presumably down with the only copy, which means that no quorum accepted the batch.
+    /// The leader then starts a new ballot, in which nobody reports the batch, so it is free to propose
+    /// something else.
     fn lacks_a_body_for_long(&self, cx: &Cx<'_>) -> bool {
         let timeout_ms = self.leadership.timeout_ms(&self.common).saturating_mul(2);
         self.open_proposals().any(|(state, vote)| {

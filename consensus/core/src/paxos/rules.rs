@@ -51,9 +51,11 @@ impl Rules for Paxos {
         }
     }
 
-    /// True for requests, self-certifying messages, heartbeats and proposals, which may be sent before the
-    /// journal is synced. Proposals are safe because the leader's ballot was durable before a quorum promised
-    /// it, and is never reused. A commit index relies on this member's own acceptance, so it must wait.
+    /// True if the message may be sent before the vote journal is synced. This holds for requests, heartbeats
+    /// and independently verifiable data. It also holds for proposals: the leader's ballot is already durable
+    /// and is never reused, so a restarted leader cannot contradict them.
+    ///
+    /// COMMIT must wait for the sync, because the decision may count the leader's own vote.
     fn is_promise_free(message: &Message) -> bool {
         matches!(
             message,

@@ -51,7 +51,7 @@ impl Stage {
         })
     }
 
-    /// Delivers a complete promise.
+    /// Delivers a complete phase 1 promise from `member` to the member under test.
     pub(crate) fn report(&mut self, member: u8, ballot: Ballot, accepted: Vec<Vote>) {
         let promise = Promise { ballot, from: Slot(1), part: 0, parts: 1, trimmed: None, accepted };
         self.hear(member, Message::Promise(promise));

@@ -28,8 +28,8 @@ impl Paxos {
         Promises { promised, accepted: accepted.collect(), certified: self.common.certified() }
     }
 
-    /// True if this member still holds the vote's payload, or the vote's slot is already executed or
-    /// certified.
+    /// Checks that this member has not lost a transaction batch that it voted for. True if it still holds the
+    /// batch, or no longer needs it because the slot is executed or final.
     pub fn stands_on_body(&self, vote: Vote) -> bool {
         vote.slot <= self.common.executed.max(self.common.certified()) || self.has_digest(vote.digest)
     }

@@ -52,8 +52,8 @@ impl Pbft {
         self.go_on(waited, cx);
     }
 
-    /// Resumes the slots that were waiting for a payload, which will not be sent again. Also delivers those
-    /// slots that are already decided.
+    /// Resumes the log slots in `waited`, whose missing transaction batch has arrived: votes in them, and
+    /// passes decided ones to the ledger. This must happen now, because the batch is not sent again.
     pub(super) fn go_on(&mut self, waited: BTreeSet<Slot>, cx: &mut Cx<'_>) {
         for slot in waited {
             self.try_accept(slot, cx);
@@ -63,13 +63,14 @@ impl Pbft {
         }
     }
 
-    /// Keeps the payload of a proposal, and returns the slots that waited for it.
+    /// Stores the transaction batch attached to a proposal, and returns the log slots that were blocked
+    /// because the batch was missing.
     fn hold_body(&mut self, slot: Slot, body: Option<Payload>) -> BTreeSet<Slot> {
         body.map(|body| self.common.bodies.hold(body, slot)).unwrap_or_default()
     }
 
-    /// Accepts the current view's proposal for a slot once the slot is in the window, the payload is
-    /// available, and its timestamp is acceptable (PBFT-2).
+    /// Accepts the current view's PRE-PREPARE for a slot once the slot is between PBFT's watermarks, the
+    /// transaction batch is available, and its timestamp is not too far in the future (PBFT-2).
     pub(super) fn try_accept(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let view = self.view;
         let Some(state) = self.slots.get(&slot) else { return };

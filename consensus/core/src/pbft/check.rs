@@ -8,8 +8,8 @@ use crate::committee::fault::{check_digest, check_speaker};
 use crate::committee::{Committee, Config, Fault, MemberIndex, Payload};
 use crate::views::plan::plan;
 
-/// True if the message may be useful to this member and is worth verifying. Votes and decisions must be for a
-/// slot in the buffered range. All other messages pass.
+/// True if the message may be useful to this member and is worth verifying. Votes and decisions are skipped
+/// if their log slot is too old or too far ahead. All other messages pass.
 pub(super) fn awaits(config: &Config, message: &Message) -> bool {
     let slot = match message {
         Message::PrePrepare { vote, .. } | Message::Prepare(vote) | Message::Commit(vote) => vote.choice.slot,

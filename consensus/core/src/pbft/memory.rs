@@ -75,9 +75,12 @@ impl Pbft {
         self.common.persist(record, cx);
     }
 
-    /// Journals the newest stable checkpoint if `slot` is more than a window above the last journalled
-    /// checkpoint. Otherwise a VIEW-CHANGE sent after a restart could not include the vote (PBFT-7). Other
-    /// certificates are stored next to the block log, and may be written late.
+    /// Writes the newest stable checkpoint to the vote journal if `slot` is more than `window` slots past the
+    /// last checkpoint written there (PBFT-7).
+    ///
+    /// A VIEW-CHANGE can report only votes within `window` slots of its checkpoint. Without this write, a
+    /// restarted member might be unable to report its vote, because checkpoints are otherwise stored only
+    /// with the block log, which may lag.
     pub(super) fn anchor(&mut self, slot: Slot, cx: &mut Cx<'_>) {
         let reach = self.anchored.0.saturating_add(self.common.limits().window);
         if slot.0 <= reach || mutant!("pbft-7-no-anchor") {

@@ -19,7 +19,7 @@ pub use crate::views::messages::{Choice, Decision, View, ViewStatus};
 /// a NEW-VIEW.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
 
-/// The three phases of an instance.
+/// The three phases in which PBFT agrees on one proposal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Phase {
     /// The primary's proposal.
@@ -56,7 +56,8 @@ impl fmt::Display for Phase {
 pub type Vote = messages::Vote<Phase>;
 /// VIEW-CHANGE: a member moves to a view, and reports what it has prepared.
 pub type ViewChange = messages::ViewChange<CarriedOver>;
-/// NEW-VIEW: a quorum of VIEW-CHANGEs, and the proposals that follow from them.
+/// NEW-VIEW: the message with which a new primary starts its view. It holds a quorum of VIEW-CHANGE messages,
+/// and proposes again the values that they report as prepared.
 pub type NewView = messages::NewView<Phase, CarriedOver>;
 
 /// A prepared certificate, which proves that no other proposal can be prepared for the slot in this view. It

@@ -87,7 +87,8 @@ pub struct Pbft {
     is_active: bool,
     /// The NEW-VIEW of the last view that this member entered. View 0 has no NEW-VIEW.
     new_view: Option<NewView>,
-    /// The last slot that the latest NEW-VIEW proposed again.
+    /// The last log slot that the latest NEW-VIEW message carried over from earlier views. Higher slots hold
+    /// new proposals.
     replanned: Slot,
     slots: BTreeMap<Slot, SlotState>,
     /// Each member's VIEW-CHANGE to the highest view (GEN-9).
@@ -96,8 +97,8 @@ pub struct Pbft {
     complaints: Complaints,
     /// When this member last sent its NEW-VIEW or VIEW-CHANGE to each lagging peer, for rate limiting.
     shown: BTreeMap<Peer, Time>,
-    /// The highest stable checkpoint that is guaranteed to survive a restart. All of this member's votes are
-    /// within one window above this slot.
+    /// The slot of the highest stable checkpoint that is guaranteed to survive a restart. This member never
+    /// votes more than `Limits::window` slots past it.
     anchored: Slot,
 }
 

@@ -138,8 +138,9 @@ impl Rules for Pbft {
         }
     }
 
-    /// Broadcasts a PRE-PREPARE for the next slot. Many slots can be in flight (PBFT-22). The view survives a
-    /// restart, so a proposal must be durable like any other vote.
+    /// Broadcasts a PRE-PREPARE for the next log slot, even if earlier slots are undecided (PBFT-22). The
+    /// proposal is journalled first: a primary keeps its view across a restart, and must not then propose a
+    /// different value for the slot.
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let slot = self.common.proposing.next;
         let digest = payload.digest();

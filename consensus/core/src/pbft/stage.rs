@@ -22,7 +22,8 @@ impl Stage {
         Self::of(4, me, limits)
     }
 
-    /// Delivers a message, unless the member's `awaits` filter would drop it.
+    /// Delivers a message to the member under test, unless the member would discard it as irrelevant before
+    /// verification.
     pub(crate) fn hear_if_awaited(&mut self, from: u8, message: Message) {
         if Pbft::awaits(&self.config, &message) {
             self.hear(from, message);
@@ -36,7 +37,8 @@ impl Stage {
         self.hear(primary, Message::PrePrepare { vote, body: Some(payload) });
     }
 
-    /// Lets the member decide and execute a small payload of view 0 at the slot.
+    /// Makes the member under test decide, execute and finalise a small transaction batch in `slot`, in view
+    /// 0.
     pub(crate) fn decide_next(&mut self, slot: u64) {
         let payload = body(&slot.to_string());
         let next = choice(0, slot, &payload);

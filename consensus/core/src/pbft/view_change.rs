@@ -16,8 +16,9 @@ use crate::time::Time;
 use crate::views::complaints::Verdict;
 
 impl Pbft {
-    /// Checks the timeout and the complaints received, and then complains about the current view or leaves it
-    /// if necessary.
+    /// Decides whether the primary should be replaced. Broadcasts a complaint (a request for a new primary)
+    /// if the timeout or other members' complaints call for one, and leaves the view once a quorum has
+    /// complained.
     pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
             self.common.progress.open_since = self.open_since();

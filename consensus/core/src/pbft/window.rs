@@ -2,8 +2,8 @@
 
 use super::messages::MESSAGE_LIMIT;
 
-/// Returns the largest window (the paper's L), in slots, for which a NEW-VIEW fits into a message even if all
-/// members have full windows.
+/// Returns the maximum distance between PBFT's low and high watermarks (the paper's L), in log slots. A
+/// NEW-VIEW may carry certificates for every slot between them, and must still fit into one message.
 pub(super) fn window(quorum: usize) -> u64 {
     // The bytes for one slot: a prepared certificate in each of q VIEW-CHANGEs, and the repeated proposal.
     let of_slot = quorum * (64 * quorum + 160) + 160;
@@ -26,7 +26,8 @@ mod tests {
     use super::MESSAGE_LIMIT;
     use crate::committee::{Attested, Certificate, Config, Limits, MemberIndex, Signatures};
 
-    /// The largest NEW-VIEW that follows the rules: every member of a quorum has prepared the whole window.
+    /// Builds the largest valid NEW-VIEW message, in which every member of a quorum reports a prepared
+    /// certificate for every slot between the watermarks.
     fn largest_new_view(config: &Config) -> Message {
         let quorum = config.committee.quorum() as u8;
         let signature = Signature([7; 64]);

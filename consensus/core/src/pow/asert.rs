@@ -23,15 +23,17 @@ const SHIFT_BOUND: i64 = 300;
 /// The parameters of the ASERT difficulty adjustment, including its anchor block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Asert {
-    /// Height of the anchor block.
+    /// The height of the anchor block, the fixed reference from which ASERT computes every later difficulty
+    /// target.
     pub anchor_height: u64,
-    /// Time of the anchor's parent, in seconds.
+    /// The timestamp, in seconds, of the parent of the anchor (ASERT's fixed reference block).
     pub anchor_parent_time: i64,
-    /// The anchor's target.
+    /// The difficulty target of the anchor (ASERT's fixed reference block).
     pub anchor_target: Target,
     /// Intended seconds between blocks.
     pub spacing: u32,
-    /// The number of seconds behind schedule that doubles the target.
+    /// ASERT's half-life: the difficulty halves each time that the chain falls this many seconds further
+    /// behind its ideal block schedule.
     pub half_life: u32,
     /// The highest (easiest) target that the network allows.
     pub limit: Target,

@@ -9,7 +9,8 @@ use crate::random::Random;
 const SPACING: f64 = 2.0;
 const GENESIS_TIME: f64 = 1_700_000_000.0;
 
-/// A chain that is mined with given hash power, with times in fractions of a second.
+/// A simulated chain for testing the difficulty adjustment. It tracks only the height and the time, in
+/// fractional seconds.
 struct Chain {
     rule: Asert,
     height: u64,
@@ -26,13 +27,14 @@ impl Chain {
         Self { rule, height: 0, time: GENESIS_TIME }
     }
 
-    /// Returns the next target as a multiple of the anchor's target.
+    /// Returns how many times easier the next block is to mine than the genesis block.
     fn ease(&self) -> f64 {
         let target = self.rule.next_target(self.height, self.time as u32).to_number();
         f64::from(target) / f64::from(self.rule.anchor_target.to_number())
     }
 
-    /// Mines a block with `power` times the hash rate for which the anchor's target is calibrated.
+    /// Simulates mining one block. `power` is the hash rate as a multiple of the rate that the genesis
+    /// difficulty assumes.
     fn mine(&mut self, power: f64, random: &mut Random) {
         let uniform = (random.next_u64() >> 11) as f64 / (1_u64 << 53) as f64;
         self.time += -(1.0 - uniform).ln() * SPACING / (power * self.ease());

@@ -18,7 +18,8 @@ use crate::effects::Effect;
 use crate::protocol::Peer;
 use crate::time::Time;
 
-/// The pause before a body that no peer had is requested again, in request timeouts.
+/// How long to wait before requesting a block body again after no peer could supply it, as a multiple of the
+/// request timeout.
 const RETRY_TIMEOUTS: u64 = 5;
 /// The maximum number of concurrent body reads from the block log on behalf of peers.
 const LOADS: usize = 64;
@@ -31,8 +32,8 @@ pub(super) struct Bodies {
     order: VecDeque<BlockHash>,
     bytes: usize,
     requests: BTreeMap<BlockHash, Request>,
-    /// The peers that did not deliver a missing body. Cleared when the body arrives, or is given up for a
-    /// while.
+    /// For each missing block body, the peers that failed to deliver it. The entry is removed when the body
+    /// arrives, or when its download is suspended because no peer is left to try.
     tried: BTreeMap<BlockHash, BTreeSet<Peer>>,
     /// The download plan: the heaviest branch's tip, and its blocks with missing bodies in ascending order.
     plan: Plan,
@@ -57,7 +58,7 @@ impl Bodies {
         self.held.get(&hash)
     }
 
-    /// Whether the held bodies exceed the budget.
+    /// True if the block bodies in memory take more than `budget` bytes.
     pub(super) fn is_over(&self, budget: usize) -> bool {
         self.bytes > budget
     }
@@ -333,7 +334,7 @@ impl ProofOfWork {
         self.bodies.order.retain(|hash| held.contains_key(hash));
     }
 
-    /// Drops everything that belongs to a block that left the tree.
+    /// Drops the cached body and the download state of a block whose header was removed from the block tree.
     pub(super) fn forget_block(&mut self, hash: BlockHash) {
         self.end_request(hash);
         self.bodies.tried.remove(&hash);

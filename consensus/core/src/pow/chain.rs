@@ -29,7 +29,8 @@ pub(super) struct Chain {
     /// The blocks to append after the in-flight blocks, up to `target`.
     route: VecDeque<BlockHash>,
     target: BlockHash,
-    /// The highest height that was reported as settled and not reversed since.
+    /// The highest height that was reported as settled (deep enough to be considered safe). A reorganisation
+    /// below that height lowers it.
     settled: u64,
     /// True while a branch that is too large for memory is executed as it is downloaded.
     committed: bool,
@@ -62,7 +63,8 @@ pub fn position(height: u64) -> Position {
 }
 
 impl ProofOfWork {
-    /// Moves the ledger towards the heaviest complete chain.
+    /// Applies the fork choice: reverts and executes blocks to move the tip towards the branch with the most
+    /// work whose bodies are all available.
     pub(super) fn pursue_chain(&mut self, cx: &mut Cx<'_>) {
         let target = self.target();
         if target.2 != self.chain.target && !self.set_route(target, cx) {
@@ -90,8 +92,9 @@ impl ProofOfWork {
         self.tree.heaviest_ready()
     }
 
-    /// Plans the appends up to the target block, and rewinds to the fork point if needed. Returns `false` if
-    /// the target has no more work than the current tip, or if outstanding appends must finish first.
+    /// Plans which blocks to execute to make `target` the tip, and reverts to the fork point if needed.
+    /// Returns `false` if the target has no more work than the current tip, or if the ledger must first
+    /// finish blocks of another branch.
     fn set_route(&mut self, target: Rank, cx: &mut Cx<'_>) -> bool {
         let planned = self.chain.in_flight.back().copied().unwrap_or(self.tree.tip().header.hash());
         let Some(current) = self.tree.rank_of(planned) else { return false };
@@ -207,8 +210,9 @@ impl ProofOfWork {
         }
     }
 
-    /// Handles a block that the ledger rejected. The block and its descendants are permanently invalid
-    /// (POW-7). The ledger still reports on earlier appends, but drops later appends silently.
+    /// Handles a block that the ledger rejected, and marks it and its descendants as permanently invalid
+    /// (POW-7). Results are still expected for blocks that were queued before it, but not for later ones,
+    /// which the ledger drops silently.
     pub(super) fn on_refused(&mut self, hash: BlockHash, reason: String, cx: &mut Cx<'_>) {
         let before = self.chain.in_flight.iter().take_while(|appended| **appended != hash).count();
         self.chain.in_flight.truncate(before);

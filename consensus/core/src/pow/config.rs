@@ -25,7 +25,7 @@ pub struct Config {
 /// The proof-of-work consensus rules of a network.
 #[derive(Debug, Clone)]
 pub struct Rules {
-    /// The block at height 0, which needs no work.
+    /// The header of the genesis block, which needs no proof of work.
     pub genesis: HashedHeader,
     /// The difficulty rule.
     pub asert: Asert,
@@ -33,7 +33,7 @@ pub struct Rules {
     pub future_limit_seconds: u32,
     /// The depth at which a block is reported as settled (sufficiently confirmed).
     pub settled_depth: u64,
-    /// Whether a header's time may never be before its parent's.
+    /// True if a block's timestamp must be at least its parent's timestamp.
     pub monotonic_time: bool,
 }
 
@@ -72,7 +72,8 @@ impl Rules {
         })
     }
 
-    /// Checks a header's bits and time against its parent's height and time, and the median time up to the parent.
+    /// Checks that a header has the required difficulty and a valid timestamp. `height` and `time` are those
+    /// of the parent block, and `median` is the median timestamp of the last eleven blocks up to the parent.
     pub fn check_child(
         &self,
         header: &Header,
@@ -100,7 +101,8 @@ impl Rules {
     }
 }
 
-/// A node's own limits. Every queue and map of the protocol has its limit here (A7).
+/// The size limits and timeouts of a proof-of-work node. They may differ between nodes, and bound every queue
+/// and map that the protocol keeps in memory (A7).
 #[derive(Debug, Clone)]
 pub struct Limits {
     /// The maximum number of headers in one response.
@@ -108,8 +110,8 @@ pub struct Limits {
     /// The maximum total number of side-branch headers. Beyond this limit, the branches with the least work
     /// are dropped.
     pub side_headers: usize,
-    /// The number of side-branch headers that a peer may send before it must send a header with more total
-    /// work than the tip (POW-5).
+    /// The maximum number of consecutive headers accepted from one peer whose branches have no more total
+    /// work than the local tip. The limit prevents flooding with cheap headers (POW-5).
     pub side_headers_per_peer: usize,
     /// The maximum total number of orphan headers, whose parents are unknown (POW-8).
     pub orphans: usize,

@@ -12,8 +12,9 @@ use super::timers::Timer;
 use super::tree::Place;
 use super::{Cx, ProofOfWork};
 
-/// At most one in this many of a peer's allowed side-branch headers may have no more work than a header that
-/// it sent earlier. Some are tolerated, because an honest peer's messages can be reordered.
+/// Sets the threshold for detecting a header flood. An honest peer announces headers in order of increasing
+/// total work, but its messages can be reordered. A peer is therefore reported only after more than
+/// `side_headers_per_peer / STEPS_BACK` out-of-order headers.
 const STEPS_BACK: usize = 4;
 
 /// The result of trying to add a received header to the tree.
@@ -31,7 +32,7 @@ pub(super) enum Verdict {
     NoRoom,
 }
 
-/// Whether a peer may send one more header.
+/// The result of checking a peer's quota of low-work headers, which protects the node against header floods.
 enum HeaderQuota {
     Free,
     None,

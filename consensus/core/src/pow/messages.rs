@@ -80,8 +80,9 @@ impl Message {
 /// A journal record under proof of work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Record {
-    /// Marks a block with a valid header as invalid, together with its descendants (POW-7). An attacker must
-    /// mine a block to cause such a record.
+    /// Records that a block with a valid header failed execution, so that it and its descendants stay
+    /// rejected after a restart (POW-7). Such records cannot be used to fill the disk cheaply, because each
+    /// requires a mined block.
     Condemned {
         /// The hash of the invalid block.
         block_hash: BlockHash,
@@ -134,7 +135,8 @@ pub enum Event {
         /// How many blocks were undone.
         depth: u64,
     },
-    /// A reorganisation reverted blocks that had been reported as settled (sufficiently confirmed) (POW-14).
+    /// A reorganisation reverted blocks that were deep enough to have been reported as safe, or "settled"
+    /// (POW-14).
     SettledReversed {
         /// How many blocks were undone.
         depth: u64,

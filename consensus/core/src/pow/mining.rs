@@ -19,7 +19,7 @@ use crate::time::Time;
 /// The state of mining.
 #[derive(Debug, Default)]
 pub(super) struct Mining {
-    /// The tip that templates are made for; `None` while nothing is mined.
+    /// The block on top of which this node is mining, or `None` if it is not mining.
     parent: Option<BlockHash>,
     assembled_at: Time,
     timer: Option<Time>,

@@ -104,7 +104,8 @@ pub struct ProofOfWork {
     mining: Mining,
     timers: Timers,
     early_at: Option<Time>,
-    /// The heaviest tip that was executed since the start.
+    /// The chain tip that this node advertises to peers: the block with the most total work that it has
+    /// executed since startup.
     advertised: Claim,
 }
 
@@ -124,8 +125,8 @@ impl Protocol for ProofOfWork {
         Ok(Verified::new(message))
     }
 
-    /// Always true: no message waits for the journal. A node announces and serves only durable blocks, and
-    /// its journal holds no votes.
+    /// Always true: under proof of work, no message has to wait for a journal sync. A node announces and
+    /// serves only blocks that are already durable, and it casts no votes.
     fn is_promise_free(_: &Message) -> bool {
         true
     }

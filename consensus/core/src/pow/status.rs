@@ -17,7 +17,7 @@ pub struct Tip {
     pub work: Work,
 }
 
-/// How deep a block is (POW-12).
+/// The confirmations of a block: how many blocks, and how much work, lie on top of it (POW-12).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Confirmations {
     /// The number of confirmations, which is 1 for the tip.
@@ -58,7 +58,8 @@ impl ProofOfWork {
         self.condemned.contains(block_hash)
     }
 
-    /// Whether the tip is still being moved towards the heaviest complete block.
+    /// True while blocks are being executed, or are queued for execution, to bring the tip to the best
+    /// downloaded branch.
     pub fn is_executing(&self) -> bool {
         self.chain.is_busy()
     }

@@ -33,11 +33,11 @@ pub(super) struct PeerState {
     /// The heaviest tip that the peer has advertised.
     pub(super) claim: Option<Claim>,
     pub(super) session: Option<Session>,
-    /// The number of headers no heavier than our tip that the peer has forwarded since its last heavier
-    /// header.
+    /// The number of consecutive headers from this peer whose branches had no more total work than the local
+    /// tip. Used to limit floods of cheap headers.
     pub(super) side_headers: usize,
-    /// The number of the peer's side-branch headers that had no more total work than a header that it
-    /// forwarded earlier.
+    /// The number of low-work headers that the peer announced out of order, that is, after a header with at
+    /// least as much total work. A high count indicates a flood.
     pub(super) steps_back: usize,
     /// The highest cumulative work of any header that the peer has forwarded.
     pub(super) passed_on: Work,
@@ -64,7 +64,8 @@ pub(super) struct Session {
     deadline: Time,
     /// The last header that the peer has sent.
     pub(super) last: Option<BlockHash>,
-    /// The number of further headers that the peer may send without exceeding our tip's work.
+    /// The number of low-work headers that the peer may still send in this sync. A header counts if its
+    /// branch has no more total work than the local tip.
     pub(super) allowance: usize,
 }
 
@@ -106,7 +107,8 @@ impl ProofOfWork {
         }
     }
 
-    /// Notes that a peer has a block that it forwarded, and all blocks below.
+    /// Raises a peer's known chain tip to a block that it has announced. The peer must have that block and
+    /// all its ancestors.
     fn claims_at_least(&mut self, from: Peer, header: &HashedHeader) {
         let Some(rank) = self.tree.rank_of(header.hash()) else { return };
         let height = self.tree.node(header.hash()).map_or(0, |node| node.height);
@@ -179,7 +181,8 @@ impl ProofOfWork {
         self.go_on_after(from, headers, cx);
     }
 
-    /// Requests more headers after a full response. A shorter response ends the header sync.
+    /// Continues a header sync after a response. If the response had the maximum number of headers, requests
+    /// the next ones. Otherwise the sync ends.
     fn go_on_after(&mut self, from: Peer, headers: &[HashedHeader], cx: &mut Cx<'_>) {
         let last = headers.last().map(|header| header.hash());
         let Some(peer) = self.peers.get_mut(&from) else { return };
@@ -300,8 +303,8 @@ impl ProofOfWork {
         self.peers.values().filter(|peer| peer.session.is_some()).count()
     }
 
-    /// Whether a peer is sending the headers of a chain that is well ahead, or such a chain's bodies are
-    /// missing.
+    /// True if this node is catching up: it is downloading the headers or bodies of a chain that is more than
+    /// two blocks ahead of its tip.
     pub(super) fn is_syncing(&self) -> bool {
         let tip = self.tree.tip().height;
         let is_ahead = |height: u64| height > tip + 2;
@@ -314,8 +317,11 @@ impl ProofOfWork {
                 .any(|peer| peer.session.is_some() && peer.claim.is_some_and(|claim| is_ahead(claim.height)))
     }
 
-    /// Returns an upper bound on the length that any branch can have by now. The difficulty doubles with each
-    /// half-life that a branch runs ahead of schedule, and 128 doublings are infeasible.
+    /// Returns an upper bound on the number of blocks in any valid branch, given the time since the genesis.
+    ///
+    /// ASERT doubles the difficulty for each half-life by which a branch is ahead of the ideal block
+    /// schedule. Mining after 128 doublings is infeasible, so no branch can be more than 128 half-lives
+    /// ahead.
     fn headers_by_schedule(&self, cx: &Cx<'_>) -> usize {
         let rule = &self.config.rules.asert;
         let age = cx.wall().seconds().saturating_sub(u64::from(self.config.rules.genesis.header().time));

@@ -7,7 +7,7 @@ use synod_types::BlockHash;
 use crate::protocol::Peer;
 use crate::time::Time;
 
-/// The purpose of a deadline.
+/// The action to take when a timer expires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Timer {
     /// Poll peers for their chain tips.

@@ -117,8 +117,8 @@ impl Tree {
         self.nodes.insert(header.hash(), node);
     }
 
-    /// Builds the tree node for an executed block whose ancestors are all in the compact store of old
-    /// headers.
+    /// Builds the tree node for an executed block, deriving its total work and recent timestamps from its
+    /// ancestors' headers in `trunk`.
     fn executed_node(&mut self, header: HashedHeader, height: u64) -> Node {
         let below =
             height.checked_sub(1).map(|below| (self.trunk.work_at(below), self.trunk.times_at(below)));
@@ -142,8 +142,8 @@ impl Tree {
         }
     }
 
-    /// Returns the tree node of a block, unless the block is unknown or is stored only as an old, bare
-    /// header.
+    /// Returns a block's header and metadata. Returns `None` if the block is unknown, or so old that only its
+    /// header is kept.
     pub(super) fn node(&self, hash: BlockHash) -> Option<&Node> {
         self.nodes.get(&hash)
     }
@@ -254,7 +254,8 @@ impl Tree {
         self.ready.iter().map(|rank| rank.2)
     }
 
-    /// Returns the fork-choice sort key of a block that has a tree node.
+    /// Returns a block's fork-choice sort key (total work, then arrival order). Returns `None` if the block
+    /// is unknown, or so old that only its header is kept.
     pub(super) fn rank_of(&self, hash: BlockHash) -> Option<Rank> {
         self.nodes.get(&hash).map(rank)
     }

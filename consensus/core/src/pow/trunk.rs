@@ -17,8 +17,8 @@ pub(super) struct Trunk {
     headers: Vec<Header>,
     /// Cumulative work up to and with the block at every [`WORK_STRIDE`]th height.
     work: Vec<Work>,
-    /// Maps eight bytes from the middle of each block hash to the block's height. If two blocks collide, only
-    /// the later block is found, and the earlier block appears unknown.
+    /// Maps eight bytes from the middle of each block hash to the block's height. If two hashes share those
+    /// bytes, only the later block is found, and the earlier block appears unknown.
     heights: BTreeMap<u64, u32>,
     top: Option<HashedHeader>,
     top_work: Work,

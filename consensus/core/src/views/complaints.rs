@@ -20,7 +20,7 @@ use super::messages::{View, ViewStatus};
 use crate::committee::{Common, MemberIndex};
 use crate::time::Time;
 
-/// What a member must do about its current view.
+/// Whether a member stays in its current view, requests a view change, or starts one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Stay,
@@ -70,9 +70,9 @@ impl Complaints {
         self.said.is_some()
     }
 
-    /// Decides whether this member stays in `view`, complains about it, or leaves it. `deadline` is the
-    /// expiry of the earliest view timer, and `has_left` tells whether a member has sent a VIEW-CHANGE for a
-    /// higher view.
+    /// Decides whether this member stays in `view`, sends a complaint (a non-binding request for a view
+    /// change), or leaves the view. `deadline` is when the earliest timeout for the primary expires.
+    /// `has_left` tells whether a member has sent a VIEW-CHANGE for a higher view.
     pub(crate) fn weigh(
         &mut self,
         view: View,

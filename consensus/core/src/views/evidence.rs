@@ -48,7 +48,8 @@ fn are_double(first: Choice, second: Choice) -> bool {
     (first.view, first.slot) == (second.view, second.slot) && first.digest != second.digest
 }
 
-/// True if a member's VIEW-CHANGE omits a proposal for which the same member cast a last-phase vote.
+/// True if a member's VIEW-CHANGE omits a proposal for which that member had cast its final vote (COMMIT or
+/// ACCEPTED). Such an omission proves that the member is faulty.
 pub fn is_forgotten<P: Phase, C: Carried>(carried: &C, vote: &Vote<P>) -> bool {
     vote.phase == P::ALL[2] && leaves_out(carried, vote.choice)
 }

@@ -19,17 +19,18 @@ use synod_types::{Slot, codec, mutant};
 
 use crate::committee::{Common, Config};
 
-/// The capacity of each of the two generations of the verified-statement cache. The cache covers a few
-/// hundred slots of the largest committees.
+/// The number of verified signed messages that each half of the signature cache holds. When the newer half is
+/// full, the older half is discarded. This is enough for a few hundred blocks in the largest committees.
 const REMEMBERED: usize = 8_192;
 
-/// The accepted slot range and the signature cache, which a member's state machine shares with its message
-/// checks. The value is created afresh at each startup.
+/// Lets the threads that verify incoming messages skip needless signature checks. Holds the range of log
+/// slots that the consensus state machine is interested in, and a cache of verified messages. It is created
+/// afresh at each startup.
 #[derive(Debug)]
 pub struct Horizon {
-    /// The exclusive lower bound of the slots for which the state machine keeps statements.
+    /// Votes for log slots at or below this number are too old, and are dropped without verification.
     above: AtomicU64,
-    /// The highest slot for which the state machine keeps statements.
+    /// Votes for log slots above this number are too far ahead, and are dropped without verification.
     up_to: AtomicU64,
     checked: AtomicU64,
     held: Mutex<Held>,
@@ -43,7 +44,8 @@ struct Held {
 }
 
 impl Default for Horizon {
-    /// Accepts all slots until the state machine publishes its range.
+    /// Creates a filter that passes messages for every log slot, until the consensus state machine narrows
+    /// the range.
     fn default() -> Self {
         Self {
             above: AtomicU64::new(0),
@@ -55,14 +57,16 @@ impl Default for Horizon {
 }
 
 impl Horizon {
-    /// Whether the machine keeps statements for the slot.
+    /// True if votes for this log slot are worth verifying, because the slot is neither too old nor too far
+    /// ahead.
     pub(crate) fn has(&self, slot: Slot) -> bool {
         let is_kept =
             slot.0 > self.above.load(Ordering::Relaxed) && slot.0 <= self.up_to.load(Ordering::Relaxed);
         is_kept || mutant!("pbft-17-window-last")
     }
 
-    /// Checks the signatures of a statement, unless the same bytes were valid before as a statement of the same kind.
+    /// Runs `check` to verify a signed message, unless an identical message of the same `kind` has already
+    /// passed and is still cached.
     pub(crate) fn check_once<T: Serialize, E>(
         &self,
         kind: &str,
@@ -103,8 +107,8 @@ impl Held {
 }
 
 impl Config {
-    /// Limits the window to `fits` slots, the most that a view change message can carry. Members with equal
-    /// limits get equal windows.
+    /// Limits the number of log slots that are open for voting to `fits`, the most that a view change message
+    /// can carry. The result is the same on all members that configure the same limits.
     pub(crate) fn with_window_up_to(mut self, fits: u64) -> Self {
         self.limits.window = self.limits.window.min(fits);
         self
@@ -112,8 +116,8 @@ impl Config {
 }
 
 impl Common {
-    /// Publishes this member's accepted slot range to the message checks. Called at startup and after each
-    /// step.
+    /// Tells the threads that verify incoming messages which log slots this member still needs votes for.
+    /// Called at startup and after each input.
     pub(crate) fn show_horizon(&self) {
         let horizon = &self.config.horizon;
         horizon.above.store(self.floor().0, Ordering::Relaxed);

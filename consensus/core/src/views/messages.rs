@@ -33,7 +33,7 @@ impl fmt::Display for View {
     }
 }
 
-/// The phases of an instance, in which members vote.
+/// The voting phases through which a proposal passes in PBFT or BPCon.
 pub trait Phase: Copy + Eq + fmt::Display + Serialize {
     /// The three phases in order: the primary's proposal, the members' first votes, and the votes that
     /// decide.
@@ -43,7 +43,7 @@ pub trait Phase: Copy + Eq + fmt::Display + Serialize {
     fn tag(self) -> &'static [u8];
 }
 
-/// A proposal: a digest for a slot in a view.
+/// Identifies a proposal by its view, its log slot and the digest of its transaction batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Choice {
     /// The view in which the proposal is made.
@@ -64,7 +64,7 @@ pub struct Vote<P> {
     pub choice: Choice,
     /// The member that signed the vote.
     pub member: MemberIndex,
-    /// The signature of the phase's tag and the proposal.
+    /// The member's signature over the phase's domain separation tag and the proposal.
     pub signature: Signature,
 }
 
@@ -141,7 +141,8 @@ impl<C: Carried> ViewChange<C> {
     }
 }
 
-/// NEW-VIEW: a quorum's VIEW-CHANGEs, and the proposals that follow from them.
+/// NEW-VIEW: the message with which a new primary starts its view. It holds a quorum of VIEW-CHANGE messages,
+/// and proposes again the values that they report as prepared.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewView<P, C> {
     /// The view that begins.

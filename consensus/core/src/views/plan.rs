@@ -15,7 +15,7 @@ use synod_types::{Slot, mutant};
 use super::messages::{Carried, Choice, View, ViewChange};
 use crate::committee::Certificate;
 
-/// The proposals that follow from the view changes.
+/// The values that a new primary must propose again, as computed from a quorum of VIEW-CHANGE messages.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Plan {
     /// The certificate of the highest stable checkpoint in the view changes (the paper's min-s).

@@ -8,9 +8,9 @@ use synod_types::{UnixMillis, mutant};
 use crate::committee::{Common, Limits, Payload};
 use crate::time::Time;
 
-/// The number of timeouts that the next sender in the mempool queue may wait before the primary is considered
-/// slow or censoring (PBFT-18). Also the minimum number of base timeouts that an executed block waits for its
-/// certificate (PBFT-24).
+/// The multiple of the leader timeout that two slower timers use before requesting a view change. One limits
+/// how long the primary may leave out the longest-waiting sender's transaction (PBFT-18). The other limits
+/// how long an executed block may lack a finality certificate (PBFT-24).
 const TIMEOUT_FACTOR: u64 = 4;
 /// How far a new proposal's time may be ahead of the local clock, in milliseconds.
 const FUTURE_LIMIT_MS: u64 = 10_000;
@@ -93,9 +93,10 @@ impl Common {
         [timers.wanted_until, progress, time_limit, turn, certificate].into_iter().flatten().min()
     }
 
-    /// Returns the deadline for a slow or censoring primary, whose blocks include nothing from the next
-    /// sender in this member's mempool queue (PBFT-18). Full blocks do not extend the deadline, because this
-    /// member has forwarded that sender's transaction to the primary.
+    /// Returns the deadline for the primary to include a transaction of the longest-waiting sender in this
+    /// member's mempool (PBFT-18). After the deadline, the primary counts as slow or censoring. Full blocks
+    /// are no excuse, because this member has forwarded the transaction, and a primary must put forwarded
+    /// transactions first.
     fn suspicion_deadline(&self, timers: &Timers) -> Option<Time> {
         let timeout_ms = timers.timeout_ms(&self.config.limits).saturating_mul(TIMEOUT_FACTOR);
         let due = self.turn_has_waited(timeout_ms, self.progress.leader_began());
@@ -113,12 +114,15 @@ impl Common {
             .filter(|_| !mutant!("pbft-26-endless-turn"))
     }
 
-    /// Returns when this member gives up on a view in which its executed blocks get no certificate (PBFT-24).
+    /// Returns when this member requests a view change because a block that it has executed has no finality
+    /// certificate (PBFT-24).
     ///
-    /// Decisions are not durable. After a power failure, a member that lacks a decision may get it only from
-    /// a new view, and the certificate may need that member. No other timer runs if no transaction is
-    /// pending, or if the block ended the epoch. A quorum accepted the block, so f + 1 honest members run
-    /// either this timer or the timer of an undecided proposal, and the remaining members join them.
+    /// Decisions are not journalled, so after a power failure a member may be able to learn one only in a new
+    /// view. The certificate may need that member's signature. No other timer would trigger the view change
+    /// if no transaction is pending, or if the block ended the epoch.
+    ///
+    /// Enough members always time out. A quorum accepted the block, so f + 1 honest members run either this
+    /// timer or the timer for an undecided proposal, and the remaining members then join them.
     fn certificate_deadline(&self, timers: &Timers) -> Option<Time> {
         let is_owed = self.votes() && self.executed > self.certified() && !mutant!("pbft-24-content");
         let limits = &self.config.limits;

@@ -95,8 +95,9 @@ impl Zab {
         }
     }
 
-    /// Logs buffered proposals in order and without gaps (ZAB-7), and acknowledges them, but never before
-    /// ACK-LD. Then commits the logged slots up to the leader's commit index.
+    /// Appends the leader's buffered proposals to this follower's log, in order and without gaps (ZAB-7), and
+    /// acknowledges them. Then commits the logged entries up to the leader's commit index. Does nothing until
+    /// the follower has synchronised its log with the leader (ACK-LD).
     pub(super) fn log_waiting(&mut self, cx: &mut Cx<'_>) {
         let before = self.log.last().slot;
         while let Some(entry) = self.next_waiting() {
@@ -128,8 +129,9 @@ impl Zab {
         }
     }
 
-    /// Handles an ACK, or an ACK-LD if `is_first`. ACKs count only after the follower's ACK-LD, because until
-    /// then its log may differ from the leader's (ZAB-4).
+    /// Handles a follower's acknowledgement of proposals (ACK) or, if `is_first`, of the leader's initial
+    /// history (ACK-LD). ACKs count only after the ACK-LD, because until then the follower's log may differ
+    /// from the leader's (ZAB-4).
     pub(super) fn on_ack(&mut self, from: MemberIndex, through: Slot, is_first: bool, cx: &mut Cx<'_>) {
         let Role::Leading(leading) = &mut self.role else { return };
         let Some(follower) = leading.followers.get_mut(&from) else { return };
@@ -143,8 +145,8 @@ impl Zab {
         self.advance_commit(cx);
     }
 
-    /// Commits, in order, all slots that a quorum of voting members has acknowledged. The leader is
-    /// established once these include its initial history (ZAB-5).
+    /// Commits, in order, all log entries that a quorum of voting members has acknowledged. A new leader may
+    /// start proposing once all the entries that it had at its election are committed (ZAB-5).
     pub(super) fn advance_commit(&mut self, cx: &mut Cx<'_>) {
         let me = self.common.me();
         let quorum = self.common.quorum();
@@ -185,8 +187,9 @@ impl Zab {
         }
     }
 
-    /// Sends COMMIT-LD to followers that have just synchronised, and COMMIT to the other followers. The
-    /// messages are released together with the append, once the leader's own log is durable.
+    /// Sends the commit index to the followers: as COMMIT-LD to those that have just synchronised, and as
+    /// COMMIT to the rest. The messages leave only once the leader's own log is durable, at the same time as
+    /// the blocks go to its ledger.
     pub(super) fn announce(&mut self, cx: &mut Cx<'_>) {
         let me = self.common.me();
         let through = self.committed;
@@ -249,7 +252,7 @@ impl Zab {
     }
 
     /// Handles a heartbeat from a leader that this member does not follow. A member that already leads or
-    /// follows switches only to an established leader of a later epoch.
+    /// follows switches only if the sender has a later Zab epoch and the support of a quorum.
     pub(super) fn on_rival(&mut self, from: MemberIndex, epoch: ZabEpoch, has_quorum: bool, cx: &mut Cx<'_>) {
         let is_looking = matches!(self.role, Role::Looking(_));
         let is_better = match &self.role {

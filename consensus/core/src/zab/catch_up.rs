@@ -14,7 +14,8 @@ use crate::protocol::Peer;
 use crate::time::Time;
 
 impl Zab {
-    /// Repeats a follower's CEPOCH or ACK-E until the leader's NEWLEADER has arrived.
+    /// Repeats a follower's pending discovery message (CEPOCH or ACK-E in the Zab paper) until the leader has
+    /// sent its history in NEWLEADER.
     pub(super) fn ask_again(&mut self, cx: &mut Cx<'_>) {
         let time_limit = self.timers.timeout_ms(self.common.limits()).saturating_mul(2);
         let Role::Following(following) = &mut self.role else { return };
@@ -71,8 +72,8 @@ impl Zab {
         }
     }
 
-    /// Returns the certificate up to which blocks must be fetched because this member lacks them and can no
-    /// longer rebuild them from its Zab log.
+    /// Detects final blocks that this member has not stored and cannot rebuild from its Zab log. Returns the
+    /// finality certificate of the block up to which it must download from peers.
     pub(super) fn lost_blocks(&self) -> Option<&Certificate> {
         let next = Slot(self.common.delivered.0 + 1);
         let settled = self.settled.as_ref().filter(|settled| settled.slot() >= next)?;
@@ -80,8 +81,8 @@ impl Zab {
         body.is_none().then_some(settled)
     }
 
-    /// Returns the certificate up to which blocks must be fetched because no leader will send them as
-    /// proposals.
+    /// Detects final blocks that this member lacks and that no leader will send as proposals. Returns the
+    /// finality certificate of the block up to which it must download from peers.
     pub(super) fn missing_blocks(&self, now: Time) -> Option<&Certificate> {
         let is_missing = |certificate: &&Certificate| certificate.slot() > self.common.executed;
         let snap = if let Role::Following(following) = &self.role

@@ -39,8 +39,8 @@ fn check_state(state: &State) -> Result<(), Fault> {
     check_epoch(state.last.zxid.epoch)
 }
 
-/// Checks that the history in a NEWLEADER is well formed and has no gaps after its DIFF, TRUNC or SNAP point
-/// (ZAB-7).
+/// Checks the log entries that a leader sends to synchronise a follower (NEWLEADER). They must be well
+/// formed, and must continue without gaps from the log position in `basis` (ZAB-7).
 fn check_way(committee: &Committee, epoch: ZabEpoch, basis: &Basis, entries: &[Entry]) -> Result<(), Fault> {
     if entries.len() > ENTRIES_LIMIT {
         return Err(Fault::wrong("history", "it is longer than any log"));

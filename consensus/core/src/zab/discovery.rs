@@ -9,8 +9,9 @@ use super::{Cx, Follower, Following, Role, Zab};
 use crate::committee::MemberIndex;
 
 impl Zab {
-    /// Sends CEPOCH to the leader, or ACK-E once the leader's epoch is known. An ACK-E counts towards the
-    /// quorum only for the leader to which the epoch was promised.
+    /// Sends this follower's next discovery message: a request to join (CEPOCH) or, once the leader has
+    /// proposed a Zab epoch, its acknowledgement (ACK-E). The ACK-E is marked as not counting towards a
+    /// quorum if this member has promised the same epoch to another leader.
     pub(super) fn join(&self, cx: &mut Cx<'_>) {
         let Role::Following(Following { leader, epoch, .. }) = self.role else { return };
         let accepted = self.accepted;

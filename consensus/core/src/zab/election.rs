@@ -90,7 +90,8 @@ impl Zab {
         }
     }
 
-    /// Whether a heartbeat comes from the leader that this member has left, and the reason for leaving still holds.
+    /// True if a heartbeat should be ignored, because it comes from a leader that this member abandoned for
+    /// lack of progress, and that leader has still committed nothing new.
     pub(super) fn is_still_stalled(
         &self,
         from: MemberIndex,
@@ -157,8 +158,9 @@ impl Zab {
         }
     }
 
-    /// Returns the election vote of a prospective leader that is waiting for CEPOCHs. Late receivers learn
-    /// from it that a quorum supports this member, and follow it.
+    /// Returns the election vote with which this member announces that it has won a quorum's support and is
+    /// gathering followers. Members that join the election late then follow it without counting votes
+    /// themselves.
     pub(super) fn vote_for_itself(&self) -> Vote {
         let supports = self.common.me();
         Vote { accepted: self.accepted.0, state: Some(self.state()), supports, hears: Vote::GATHERS }

@@ -20,7 +20,8 @@ pub const ENTRIES_LIMIT: usize = 4_096;
 /// The highest valid Zab epoch. It is too large to be reached by incrementing.
 pub const EPOCH_LIMIT: u64 = 1 << 62;
 
-/// An entry of the Zab log. Each entry is one Zab transaction, whose value is a payload.
+/// An entry of the Zab log. The Zab paper calls an entry a transaction, but here each entry stands for a
+/// whole batch of ledger transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Entry {
     /// The entry's index in the log.
@@ -33,7 +34,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Returns the entry's slot and zxid.
+    /// Returns the entry's log index and Zab transaction ID (zxid).
     pub fn point(&self) -> Point {
         Point { slot: self.slot, zxid: self.zxid }
     }
@@ -71,19 +72,21 @@ pub struct Vote {
 }
 
 impl Vote {
-    /// The special value of [`Vote::hears`] that marks a prospective leader: a member that has a quorum's
-    /// support and is waiting for CEPOCHs.
+    /// The special value of [`Vote::hears`] with which a member announces that it has won the election, and
+    /// is waiting for followers to join.
     pub(crate) const GATHERS: u16 = u16::MAX;
 }
 
 /// The change that a follower makes to its log before it appends the leader's transactions (ZAB-4).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Basis {
-    /// DIFF: the log stays as it is.
+    /// DIFF: the follower's log is a prefix of the leader's, so the follower only appends the missing
+    /// entries.
     Diff(Point),
     /// TRUNC: the log is truncated after the given point, because the leader does not have the later entries.
     Trunc(Point),
-    /// SNAP: blocks up to a certificate replace the log.
+    /// SNAP: the follower is too far behind for the leader's log. It discards its own log, and downloads the
+    /// blocks up to a finality certificate instead.
     Snap {
         /// The slot and zxid of the last block to fetch.
         point: Point,
@@ -105,9 +108,9 @@ impl Basis {
 /// the protocol assumes only crash faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Message {
-    /// Phase 0: the sender looks for a leader.
+    /// Phase 0: a leader election vote from a member that has no leader.
     Vote(Vote),
-    /// Phase 1, CEPOCH: the sender wants to follow.
+    /// Phase 1 (discovery), CEPOCH: the sender asks the prospective leader to accept it as a follower.
     FollowerInfo {
         /// The highest epoch that the sender has accepted (ZooKeeper's `acceptedEpoch`).
         accepted: ZabEpoch,
@@ -126,16 +129,18 @@ pub enum Message {
         /// True if the acknowledgement counts towards the quorum. It does not count if the sender has
         /// promised this epoch to another member, or is an observer (ZAB-3).
         counts: bool,
-        /// The sender's history.
+        /// A summary of the sender's log, from which the leader works out how to synchronise it.
         state: State,
     },
-    /// Phase 2, NEWLEADER, with the steps from the receiver's history to the leader's.
+    /// Phase 2 (synchronisation), NEWLEADER: tells a follower how to change its log so that it matches the
+    /// leader's.
     NewLeader {
         /// The leader's epoch.
         epoch: ZabEpoch,
-        /// The change that the receiver makes to its log first.
+        /// Whether the follower keeps, truncates or replaces its log before it appends the leader's entries.
         basis: Basis,
-        /// The leader's log entries that follow `basis`.
+        /// The leader's log entries that the follower must append, starting after the log position in
+        /// `basis`.
         entries: Vec<Entry>,
     },
     /// Phase 2, ACK-LD: the sender has the leader's history, and all of it is durable.
@@ -152,7 +157,8 @@ pub enum Message {
         /// The last committed slot.
         through: Slot,
     },
-    /// Phase 3, PROPOSE. A new proposal carries its payload.
+    /// Phase 3 (broadcast), PROPOSE: the leader proposes a log entry. The transaction batch is attached,
+    /// except in retransmissions.
     Propose {
         /// The proposed log entry, whose zxid has the leader's epoch.
         entry: Entry,
@@ -240,7 +246,7 @@ pub enum Record {
         /// quorum.
         leader: MemberIndex,
     },
-    /// The payload of a transaction in the log.
+    /// The transaction batch that a Zab log entry refers to by digest.
     Body {
         /// The slot for which the payload was proposed.
         slot: Slot,
@@ -249,15 +255,16 @@ pub enum Record {
     },
     /// The log was truncated after the given slot.
     Truncated(Slot),
-    /// The log restarts after the given point. Certified blocks replace all earlier entries.
+    /// All Zab log entries up to `point` were discarded, because they are stored as final blocks. The log
+    /// continues after `point`.
     Base {
         /// The slot and zxid after which the log continues.
         point: Point,
         /// The block certificate that covers all slots up to `point`.
         certificate: Certificate,
     },
-    /// Blocks are being fetched that are not in the log. So the executed slots may differ from the logged
-    /// ones (ZAB-8).
+    /// This member began to download blocks from peers, bypassing its Zab log. After a restart, it must
+    /// therefore not assume that the log entries in executed slots are the committed ones (ZAB-8).
     Fetching,
     /// A transaction, appended to the log.
     Logged(Entry),

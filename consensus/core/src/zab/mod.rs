@@ -101,11 +101,12 @@ struct Following {
     leader: MemberIndex,
     /// The leader's epoch, once NEWEPOCH has arrived.
     epoch: Option<ZabEpoch>,
-    /// A received NEWLEADER that cannot be applied until its payloads or blocks arrive.
+    /// The leader's synchronisation message (NEWLEADER), held until the transaction batches or blocks that it
+    /// refers to have been downloaded.
     staged: Option<Staged>,
     /// True once this follower has adopted the leader's history.
     is_synced: bool,
-    /// Whether the leader is established.
+    /// True once this follower knows that its leader has synchronised a quorum and may propose.
     is_active: bool,
     /// The last slot that the leader reported as committed.
     told: Slot,
@@ -124,15 +125,16 @@ struct Staged {
 /// A leader's state.
 #[derive(Debug, Clone, Default)]
 struct Leading {
-    /// The leader's epoch, which is chosen once a quorum has sent CEPOCH.
+    /// The leader's Zab epoch, or `None` until a quorum has asked to follow (CEPOCH).
     epoch: Option<ZabEpoch>,
-    /// True once a quorum has sent ACK-E, so that the leader sends NEWLEADER.
+    /// True once a quorum has accepted the leader's Zab epoch (ACK-E). The leader then starts to synchronise
+    /// the followers' logs.
     is_syncing: bool,
-    /// True once a quorum has sent ACK-LD, so that the leader may propose.
+    /// True once a quorum has acknowledged the leader's initial log (ACK-LD). The leader may then propose.
     is_established: bool,
-    /// The last slot of the leader's initial history.
+    /// The last slot of the log with which this leader began its Zab epoch.
     history: Slot,
-    /// The members that have sent CEPOCH, and this member.
+    /// The members that have asked to follow this leader (CEPOCH), and the leader itself.
     followers: BTreeMap<MemberIndex, Follower>,
     /// When each uncommitted proposal was made.
     proposed_at: BTreeMap<Slot, Time>,
@@ -145,11 +147,14 @@ struct Follower {
     votes: bool,
     /// When the follower's last message arrived.
     heard_at: Time,
-    /// The history summary from the follower's ACK-E, and whether that ACK-E counts towards the quorum.
+    /// Set once the follower has accepted the leader's Zab epoch (ACK-E). Holds a summary of the follower's
+    /// log, and whether the acceptance counts towards the quorum.
     joined: Option<(State, bool)>,
-    /// The last slot that the follower has logged durably, or `None` before its ACK-LD.
+    /// The last slot that the follower has logged durably, or `None` until it has finished synchronising with
+    /// the leader.
     acked: Option<Slot>,
-    /// The last commit index sent to the follower, or `None` before its COMMIT-LD.
+    /// The last commit index sent to the follower, or `None` if none has been sent since the follower
+    /// synchronised.
     told: Option<Slot>,
 }
 
@@ -173,14 +178,15 @@ pub struct Zab {
     committed: Slot,
     /// The newest certificate for a committed slot. The log is trimmed up to it.
     settled: Option<Certificate>,
-    /// A block certificate whose slot this member has not committed yet.
+    /// A finality certificate for a slot beyond this member's commit index. It is kept so that the log can be
+    /// trimmed once that slot is committed.
     unsettled: Option<Certificate>,
     timers: Timers,
     /// The epoch and leader that this member abandoned for lack of progress. The value is cleared when a
     /// leader is established.
     given_up: Option<(ZabEpoch, MemberIndex)>,
-    /// True if blocks beyond the Zab log have been fetched from peers. The flag is stored in the vote
-    /// journal.
+    /// True if this member has downloaded blocks from peers, so that its Zab log may not match its executed
+    /// chain. The flag is stored in the vote journal.
     is_beyond_log: bool,
 }
 

@@ -231,7 +231,8 @@ impl Rules for Zab {
         is_role_pending || self.common.is_lagging()
     }
 
-    /// Directly retransmits the messages of this member's current role, and returns only the progress report.
+    /// Retransmits the election, follower or leader messages of this member's current role. The function
+    /// sends those itself, so it returns only this member's progress report for the caller to send.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
         match &mut self.role {
             Role::Looking(looking) => {
@@ -270,8 +271,9 @@ impl Zab {
         }
     }
 
-    /// Restores the commit index after a restart. Executed slots count as committed, unless their blocks were
-    /// fetched and may differ from the log (ZAB-8).
+    /// Restores the commit index after a restart. Log entries in executed slots count as committed. The
+    /// exception is a member that has downloaded blocks from peers, because its log may hold different
+    /// entries for those slots (ZAB-8).
     fn commit_again(&mut self, cx: &mut Cx<'_>) {
         let last = self.log.last().slot;
         let executed = self.common.executed;
@@ -281,7 +283,7 @@ impl Zab {
         self.commit(settled, cx);
     }
 
-    /// Returns the slot of the newest block certificate that is within the commit index.
+    /// Returns the last log slot that this member has committed and holds a finality certificate for.
     pub(super) fn settled(&self) -> Slot {
         self.settled.as_ref().map_or(Slot(0), Certificate::slot)
     }

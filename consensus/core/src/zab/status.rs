@@ -33,8 +33,8 @@ impl Zab {
         Promises { accepted, accepted_for, current, base, log: self.log.above(Slot(0)).collect() }
     }
 
-    /// True if this member still holds the entry's payload, or the entry's slot is already executed or
-    /// certified.
+    /// Checks that this member has not lost the transaction batch of a log entry. True if it still holds the
+    /// batch, or no longer needs it because the slot is executed or final.
     pub fn stands_on_body(&self, entry: &Entry) -> bool {
         entry.slot <= self.common.executed.max(self.settled())
             || self.common.bodies.get(entry.digest).is_some()

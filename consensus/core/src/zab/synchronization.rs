@@ -12,8 +12,9 @@ use super::{Cx, Role, Staged, Zab};
 use crate::committee::rules::Rules as _;
 
 impl Zab {
-    /// Begins phase 2 after a quorum's ACK-E. The leader's own epoch is durable before the leader counts
-    /// itself (ZAB-5).
+    /// Starts synchronising the followers (phase 2), once a quorum has accepted this leader's Zab epoch. The
+    /// leader journals the epoch as its `currentEpoch` before its own acknowledgement counts towards the
+    /// quorum (ZAB-5).
     pub(super) fn begin_synchronization(&mut self, cx: &mut Cx<'_>) {
         let (Some(me), last) = (self.common.me(), self.log.last().slot) else { return };
         let Role::Leading(leading) = &mut self.role else { return };
@@ -31,7 +32,8 @@ impl Zab {
         self.beat(cx);
     }
 
-    /// Whether all payloads above a slot are stored.
+    /// True if this member holds the transaction batches of all log entries after `slot`, and can therefore
+    /// send them to a follower.
     pub(super) fn can_serve_above(&self, slot: Slot) -> bool {
         self.log.above(slot).all(|entry| self.common.bodies.get(entry.digest).is_some())
     }

@@ -39,8 +39,8 @@ impl Zxid {
         Some(Self { epoch, counter })
     }
 
-    /// Whether `next` may follow directly (ZAB-7): it is the next in the same epoch, or the first of a later
-    /// one.
+    /// True if `next` may directly follow this zxid in a log (ZAB-7): it has the next counter in the same
+    /// epoch, or the first counter of a later epoch.
     pub fn is_followed_by(self, next: Self) -> bool {
         let is_same = next.epoch == self.epoch && Some(next.counter) == self.counter.checked_add(1);
         is_same || (next.epoch > self.epoch && next.counter == 1)

@@ -27,8 +27,8 @@ pub trait Chain: Sized {
     type Ordering: Simulated;
     /// A client's signed transaction.
     type Transaction: Clone + Ord + Debug;
-    /// The approximate size of a transaction. The simulator scales its byte limits by this size, so that runs
-    /// reach the limits.
+    /// The approximate size of a transaction, in bytes. The simulator scales its size limits by this value,
+    /// so that simulations actually hit them.
     const TRANSACTION_BYTES: usize;
 
     /// Creates a new chain whose committee consists of `members`.
@@ -43,8 +43,8 @@ pub trait Chain: Sized {
     /// the running nodes.
     fn wish(&mut self, running: &[&Self::Node], now: Time, random: &mut Random) -> Option<Self::Transaction>;
     /// Builds the transaction that readmits a member after it has lost its disk. The transaction ends the
-    /// epoch, and the member votes in the next epoch with the given incarnation number. Returns `None` if the
-    /// chain's committee never changes.
+    /// epoch, and the member votes again in the next one. `incarnation` counts how often the member has
+    /// rejoined. Returns `None` if the chain's committee never changes.
     fn rejoin(
         &mut self,
         _member: MemberIndex,
@@ -57,7 +57,7 @@ pub trait Chain: Sized {
     fn double(payload: &Payload) -> Payload;
 }
 
-/// The inputs and limits of a new payload.
+/// The parameters with which a simulated node builds a transaction batch to propose.
 #[derive(Debug, Clone, Copy)]
 pub struct Wanted {
     /// The node's wall clock.
@@ -68,7 +68,8 @@ pub struct Wanted {
     pub max_bytes: usize,
     /// The maximum number of transactions.
     pub max_transactions: usize,
-    /// Whether to leave out one client's transactions (S-B10).
+    /// True if the proposer simulates censorship, by leaving one client's transactions out of the batch
+    /// (S-B10).
     pub censors: bool,
 }
 
@@ -77,7 +78,7 @@ pub struct Wanted {
 pub struct Waiting {
     /// The arrival time of the oldest transaction that a block could include now.
     pub oldest_since: Option<Time>,
-    /// The size of the pending transactions that are in no payload of this node, in bytes.
+    /// The size in bytes of the pending transactions that this node has not yet put into a proposal.
     pub bytes: u64,
 }
 
@@ -91,14 +92,16 @@ pub trait Node: Sized {
 
     /// Returns the durable records of the vote journal.
     fn records(&self) -> Vec<Self::Record>;
-    /// Returns the proof of the vote journal's last durable frame.
+    /// Returns a token that states how much of the vote journal has been synced to disk.
     fn proof(&self) -> Durable;
-    /// Writes a frame; it is durable only after [`Node::sync_votes`].
+    /// Appends a batch of records to the vote journal. The records are durable only after
+    /// [`Node::sync_votes`].
     fn write(&mut self, frame: Frame<Self::Record>);
     /// Syncs the vote journal, and returns the proof that the written frames are durable.
     fn sync_votes(&mut self) -> Durable;
-    /// Drops the unsynced frames, as the operating system may do after a failed sync. The process must end
-    /// then, but the deliberate bug `gen-4-retry-fsync` lets it continue.
+    /// Drops the unsynced vote journal records, as the operating system may do after a failed sync. A correct
+    /// node stops after such a failure, so this matters only under the deliberate bug `gen-4-retry-fsync`,
+    /// which keeps it running.
     fn lose_unsynced_votes(&mut self);
 
     /// Returns the summary of the block log that the protocol reads when it starts in this committee's epoch.
@@ -119,7 +122,8 @@ pub trait Node: Sized {
     fn append(&mut self, body: &Bytes) -> Result<BlockHash, String>;
     /// Makes all blocks durable.
     fn sync_blocks(&mut self);
-    /// Keeps a certificate, unless a newer one is known. It need not survive a power cut.
+    /// Stores a finality certificate, unless a newer one is known. The write is not synced, so a power cut
+    /// may lose it.
     fn store_certificate(&mut self, certificate: Certificate);
     /// Returns the durable blocks from `height` onwards, for nodes that are catching up.
     fn blocks_from(&self, height: u64) -> Vec<Bytes>;
@@ -166,12 +170,14 @@ pub trait Node: Sized {
     /// Releases the transactions of an abandoned payload, so that another payload can include them.
     fn abandoned(&mut self, digest: B256);
 
-    /// Releases the transactions of all this node's payloads, because the epoch has ended.
+    /// Returns the transactions of all this node's undecided proposals to the mempool, because the epoch has
+    /// ended.
     fn give_up_offers(&mut self);
 
     /// Returns a violation that the node's own invariant checks have found since the last call (A2, A4, A5,
     /// A12, A14).
     fn complaint(&mut self) -> Option<Complaint>;
-    /// Returns the names of the coverage events that have occurred since the last call (A15).
+    /// Returns the names of noteworthy situations that have occurred on this node since the last call. The
+    /// simulator counts them to check its own test coverage (A15).
     fn happened(&mut self) -> Vec<&'static str>;
 }

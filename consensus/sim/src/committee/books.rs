@@ -14,7 +14,7 @@ struct Book {
     nonces: Vec<u32>,
     /// The number of epochs that have ended.
     ended: u32,
-    /// How often each member was readmitted.
+    /// How often each member has been readmitted to the committee after losing its disk.
     taken_back: BTreeMap<u8, u16>,
 }
 

@@ -7,16 +7,17 @@ use crate::report::Timing;
 use crate::swarm::Fault;
 use synod_consensus_core::committee::MemberIndex;
 
-/// Milliseconds between two attempts to cause a fault.
+/// The minimum and maximum time between two attempts to inject a fault, in milliseconds.
 const CHAOS_MS: (u64, u64) = (300, 3_000);
 /// The minimum and maximum duration of a network partition, in milliseconds.
 const CUT_MS: (u64, u64) = (500, 12_000);
-/// The lowest seed whose runs include hanging ledgers. Mutation tests use lower seeds, because hangs would
-/// make those tests several times slower.
+/// The lowest simulation seed for which block execution may be made to hang. Mutation tests use lower seeds,
+/// because hangs would make them several times slower.
 pub(super) const FIRST_SEED_WITH_HANGS: u64 = 200;
 /// How long a primary is cut off, so that the others replace it.
 const ISOLATED_MS: u64 = 3_000;
-/// The longest message delay when the members do not know the bound: sixteen times a mean of at most 60 ms.
+/// The longest message delay in simulations where members do not know the delay bound. A delay is at most 16
+/// times the mean, and the mean is at most 60 ms.
 pub(super) const SLOW_DELTA_MS: u64 = 16 * 60;
 
 impl<C: Chain> World<C> {
@@ -143,8 +144,9 @@ impl<C: Chain> World<C> {
         self.count("amnesia");
     }
 
-    /// Empties a member's disk (S-C4). The member returns without a vote, and counts as one of the f faulty
-    /// members until the committee readmits it. In some runs nobody asks the committee to do so.
+    /// Simulates the loss of a member's disk (S-C4). The member restarts as a non-voting node, and counts as
+    /// one of the f faulty members until the committee readmits it. In some simulations, readmission is never
+    /// requested.
     fn wipe(&mut self, at: usize) {
         let is_allowed = self.wiped.is_none() && self.liars() < self.committee.faults();
         if !is_allowed || !self.processes[at].is_honest() {
@@ -238,9 +240,11 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Ends the faults for a random quorum of honest voters, or for as many members as a fault-model test
-    /// keeps running. If the run allows crashes, the other honest members lose power permanently. Byzantine
-    /// members continue their attacks.
+    /// Ends fault injection, so that the simulator can check that the chain makes progress again.
+    ///
+    /// Only a random quorum of honest voters is sure to keep running, or the number that a fault-model test
+    /// specifies. If the simulation allows crashes, the other honest members lose power permanently.
+    /// Byzantine members continue their attacks.
     pub(super) fn heal(&mut self) {
         let now = self.scheduler.now();
         self.trace.line(now, || "healed".to_owned());

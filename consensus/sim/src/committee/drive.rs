@@ -18,12 +18,12 @@ use synod_consensus_core::protocol::{Input, Peer, Protocol};
 use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
 
-/// The number of pending transactions at which clients stop submitting. The liveness check (A6) bounds how
-/// long members may stall, not how long the simulator's small batches need to clear a backlog.
+/// The number of pending transactions at which simulated clients stop submitting. Simulated blocks are small,
+/// so a longer backlog could fail the liveness check (A6) although consensus never stalled.
 const PENDING: usize = 48;
 
 impl<C: Chain> World<C> {
-    /// Starts a process and connects it.
+    /// Starts a simulated node from its disk, and connects it to the other running nodes.
     pub(super) fn start(&mut self, at: usize) {
         let seed = self.random.next_u64();
         let now = self.scheduler.now();
@@ -326,7 +326,8 @@ impl<C: Chain> World<C> {
         Rc::new(Envelope { from, epoch, packet, verdict: OnceCell::new() })
     }
 
-    /// Sends an envelope to every process that runs as this member.
+    /// Sends a message to every simulated node that has the identity of member `to`. There can be two such
+    /// nodes, which together simulate a Byzantine member.
     pub(super) fn post_to_member(
         &mut self,
         at: usize,
@@ -356,7 +357,7 @@ impl<C: Chain> World<C> {
         self.dispatch(at, to, envelope);
     }
 
-    /// Gives a message to the network.
+    /// Passes a message to the simulated network, and schedules its delivery unless the network drops it.
     pub(super) fn dispatch(&mut self, at: usize, to: usize, envelope: &Rc<Envelope<C::Ordering>>) {
         let now = self.scheduler.now();
         if let Packet::Protocol(message) = &envelope.packet

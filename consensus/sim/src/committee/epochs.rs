@@ -18,7 +18,8 @@ use synod_consensus_core::protocol::{Input, Peer};
 use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
 
-/// The minimum time between two responses to the same member in another epoch, in milliseconds.
+/// The minimum time between two catch-up responses to a member that is in a different committee epoch, in
+/// milliseconds.
 const SHOWING_MS: u64 = 100;
 /// The time between two rounds in which every process announces its epoch, in milliseconds.
 const SAYING_MS: u64 = 1_000;
@@ -32,8 +33,8 @@ pub(super) struct Memory {
 }
 
 impl<C: Chain> World<C> {
-    /// Returns the committee of the epoch that a node's disk has reached, and whether the tip is that epoch's
-    /// last block.
+    /// Reads from a node's disk which epoch it is in. Returns that epoch's committee, and whether the node
+    /// already has the epoch's last block.
     pub(super) fn current_committee(
         &self,
         node: &C::Node,
@@ -69,8 +70,8 @@ impl<C: Chain> World<C> {
         next
     }
 
-    /// Determines a process's epoch from its disk, and whether the process may vote in it. Returns whether
-    /// the epoch has already ended there.
+    /// Determines from a simulated node's disk which epoch it is in, and whether it may vote. Returns true if
+    /// the node already has that epoch's last block.
     pub(super) fn enter(&mut self, at: usize) -> bool {
         let process = &self.processes[at];
         let (committee, has_ended) = self.current_committee(&process.node, &process.ends);
@@ -188,7 +189,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Makes every process announce its epoch regularly (GEN-8), once an epoch has ended.
+    /// Makes every simulated node announce its epoch periodically, so that nodes left behind in an old epoch
+    /// are noticed (GEN-8). Does nothing until the first epoch has ended.
     pub(super) fn say_where_now_and_then(&mut self, now: Time) {
         let is_time = (now.0 / 1_000).is_multiple_of(SAYING_MS);
         if !is_time || self.processes.iter().all(|process| process.ends.is_empty()) {
@@ -204,8 +206,9 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Simulates an operator who occasionally ends the epoch to switch protocols. The change names member 31,
-    /// which does not exist, so it affects no real member.
+    /// Simulates an operator who occasionally switches the consensus protocol, which requires a new epoch.
+    /// The simulated ledger starts a new epoch only when a member rejoins, so the operator submits a rejoin
+    /// for member 31, which does not exist.
     pub(super) fn switch_now_and_then(&mut self) {
         if !C::Ordering::SWITCHES || !self.is_submitting() || !self.random.chance(40_000) {
             return;
@@ -218,11 +221,11 @@ impl<C: Chain> World<C> {
         self.hand_in(&change);
     }
 
-    /// Simulates an operator who asks the committee to readmit a member with an empty vote journal, under its
-    /// next incarnation number.
+    /// Simulates an operator who asks the committee to readmit a member that has lost its vote journal. The
+    /// request increments the member's incarnation (rejoin count).
     ///
-    /// A real operator must query a quorum for the current incarnation. A lagging member could report an old
-    /// incarnation, which has already voted and whose journal is lost.
+    /// A real operator must query a quorum for the current incarnation. A single lagging member could report
+    /// an old value, and the member would then reuse an incarnation whose votes it has forgotten.
     pub(super) fn rejoin(&mut self, at: usize) {
         if !self.is_submitting() || self.wiped != Some(at) {
             return;

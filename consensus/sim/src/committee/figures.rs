@@ -20,10 +20,12 @@ use synod_consensus_core::pbft::Pbft;
 use synod_consensus_core::time::Time;
 use synod_consensus_core::zab::Zab;
 
-/// The duration of every sync while syncs are counted, in microseconds.
+/// The fixed duration of a simulated disk sync, in microseconds. Dividing a decision's latency by it gives
+/// the number of sequential syncs.
 const SYNC_US: u64 = 1_000;
 
-/// Counts messages, and measures the time to a certificate.
+/// Measures the cost of consensus in a simulation: the messages and bytes sent, and the time from a proposal
+/// to its finality certificate.
 #[derive(Debug, Default)]
 pub(super) struct Meter {
     /// The number of messages and bytes sent, by message kind.

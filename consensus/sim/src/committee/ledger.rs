@@ -20,7 +20,7 @@ const HEAD: usize = 16;
 /// The size of an encoded transfer, in bytes.
 pub(super) const TRANSFER: usize = 16;
 
-/// The maximum number of members in the state.
+/// The maximum number of committee members that the simulated ledger tracks.
 const MEMBERS: usize = 32;
 /// The special sender that marks a transaction as a committee change.
 const CHANGE: u8 = u8::MAX;
@@ -160,7 +160,8 @@ impl State {
         true
     }
 
-    /// Applies a change of the committee. Only the first change in an epoch's last block counts.
+    /// Applies a committee change, which ends the epoch. If a block contains several changes, only the first
+    /// valid one takes effect.
     fn change(&mut self, change: Transfer, epoch: u32) -> bool {
         let incarnation = &mut self.incarnations[usize::from(change.to)];
         let is_next = incarnation.checked_add(1) == Some(change.amount);
@@ -190,7 +191,7 @@ impl State {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Block {
     pub(super) hash: BlockHash,
-    /// The payload; empty for a null slot.
+    /// The encoded transaction batch from which the block was built. Empty if consensus decided a no-op.
     pub(super) body: Bytes,
     pub(super) executed: Vec<Transfer>,
     /// Each member's incarnation (rejoin count) in the next epoch, if this block ends an epoch.
@@ -204,7 +205,8 @@ pub(super) struct ModelLedger {
     blocks: Vec<Block>,
     synced: usize,
     state: State,
-    /// The newest certificate. `synced_certificate` is the one that survives a power cut.
+    /// The newest finality certificate, which may not be synced yet. After a simulated power cut, it reverts
+    /// to `synced_certificate`.
     certificate: Option<Certificate>,
     synced_certificate: Option<Certificate>,
 }
@@ -265,7 +267,8 @@ impl ModelLedger {
         }
     }
 
-    /// Simulates a power failure, which only a random prefix of the unsynced blocks survives.
+    /// Simulates a power failure. Synced blocks survive, together with a random prefix of the unsynced
+    /// blocks.
     pub(super) fn power_cut(&mut self, random: &mut Random) {
         let unsynced = (self.blocks.len() - self.synced) as u64;
         let kept = if random.chance(700_000) { 0 } else { random.below(unsynced + 1) };

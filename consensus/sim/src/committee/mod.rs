@@ -92,19 +92,22 @@ use synod_consensus_core::zab::Zab;
 const EPOCH_MS: u64 = 1_700_000_000_000;
 /// The base timeout of the simulated members, which equals the default of every protocol.
 const BASE_TIMEOUT_MS: u64 = 400;
-/// The longest message delay after healing: sixteen times the mean.
+/// The longest message delay once fault injection has ended, in milliseconds. It is sixteen times the mean
+/// delay.
 const DELTA_MS: u64 = 320;
 /// The cap on the members' timeouts after back-off, in milliseconds.
 const TIMEOUT_CAP_MS: u64 = 3_200;
 /// The maximum duration of a run's fault-injection phase, in milliseconds.
 const SAFETY_MS: u64 = 90_000;
-/// A run with more events than this is stuck: the members only exchange useless messages.
+/// The number of events after which a simulation is aborted as stuck, on the assumption that the members are
+/// exchanging messages without making progress.
 const EVENTS: u64 = 3_000_000;
-/// Milliseconds between the observer's audits.
+/// The interval between the simulator's periodic invariant checks, in milliseconds.
 const AUDIT_MS: u64 = 100;
-/// How long a run continues after a violation to collect evidence, in milliseconds.
+/// How long a simulation continues after a safety violation, in milliseconds, so that it can collect evidence
+/// against the Byzantine members.
 const EVIDENCE_MS: u64 = 10_000;
-/// How long clients still submit after healing, in milliseconds.
+/// How long simulated clients keep submitting transactions after fault injection has ended, in milliseconds.
 const AFTER_MS: u64 = 2_000;
 
 /// The message type of a chain's consensus protocol.
@@ -123,11 +126,13 @@ enum Packet<P: Protocol> {
         from: Height,
         bodies: Vec<Bytes>,
     },
-    /// Announces the sender's epoch, which is in every envelope.
+    /// An empty packet that only announces the sender's committee epoch. The epoch itself is in the enclosing
+    /// `Envelope`.
     Where,
 }
 
-/// A message on the network, with its sender. Its checks run once for all receivers.
+/// A packet on the simulated network, with its sender and epoch. It caches the result of verification, so
+/// that a broadcast is verified once for all receivers.
 struct Envelope<P: Protocol> {
     from: Peer,
     /// The packet's epoch. Protocol messages count only in this epoch.
@@ -168,7 +173,8 @@ struct World<C: Chain> {
     committee: Committee,
     /// The later epochs' committees.
     committees: RefCell<Vec<Committee>>,
-    /// The newest epoch that an honest member's chain has reached, and the members' incarnations in it.
+    /// The newest epoch that an honest member's chain has reached, and each member's incarnation (rejoin
+    /// count) in that epoch.
     newest: (Epoch, Vec<u32>),
     /// The size limits and timeouts that all members use.
     limits: Limits,
@@ -181,8 +187,8 @@ struct World<C: Chain> {
     /// The simulated processes, where process i runs member i. A twin (a second process with a member's key)
     /// comes last.
     processes: Vec<Process<C::Node, C::Ordering>>,
-    /// The member that runs as two processes with one key, and a bitmap of each process's connections: first
-    /// the original's, then the copy's.
+    /// In a Twins test, the member that runs as two processes with the same key. The two bitmaps list the
+    /// processes that the original and the copy can reach.
     twins: Option<(usize, [u64; 2])>,
     inputs: VecDeque<(usize, Input<C::Ordering>)>,
     observer: Observer,
@@ -196,9 +202,10 @@ struct World<C: Chain> {
     ending: Ending,
     /// When a process last began a new epoch.
     entered_at: Time,
-    /// When the primary's isolation ends.
+    /// The end of the network partition with which the simulator isolates the leader to force a leader
+    /// change.
     isolated_until: Time,
-    /// The members that must make progress after healing.
+    /// The honest members that keep running after fault injection ends, and that must then make progress.
     core: Vec<usize>,
     wiped: Option<usize>,
     is_over: bool,
@@ -209,9 +216,11 @@ struct World<C: Chain> {
     script: Option<Script>,
     /// Counts the messages, if this run measures them.
     meter: Option<Meter>,
-    /// The extra conditions that apply if this run tests a cell of the fault-model table.
+    /// Extra conditions, such as permanent crashes, if this simulation tests one case of the table that
+    /// `synod sim table` prints.
     trial: Option<Trial>,
-    /// Messages that are delayed so that nothing is decided ([`models::flp`]).
+    /// The messages that an adversarial scheduler holds back to prevent any decision, as in the FLP
+    /// impossibility proof ([`models::flp`]).
     delayed: Option<Delayed<C::Ordering>>,
 }
 
@@ -228,8 +237,8 @@ pub fn run(options: &Options) -> Report {
     }
 }
 
-/// Runs the simulation of protocol `P` for one seed, using the model ledger. `P` need not be available on the
-/// command line.
+/// Runs the simulation of protocol `P` for one seed, using a simplified in-memory ledger. Unlike `run`, this
+/// also works for protocols that `synod sim` does not list.
 pub fn run_under<P: Simulated>(options: &Options) -> Report {
     run_on::<ModelChain<P>>(options)
 }
@@ -246,7 +255,7 @@ pub fn known_keys(members: usize) -> Vec<SecretKey> {
     (0..members).map(|index| SecretKey::from_seed(&[index as u8 + 1; 32])).collect()
 }
 
-/// The limits of a run.
+/// A deprecated alias for the size limits and timeouts of simulated members.
 #[deprecated(since = "0.3.0", note = "use `committee::Limits`")]
 pub type Bounds = synod_consensus_core::committee::Limits;
 
@@ -482,8 +491,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Handles an event, but ignores the built-in clients, faults and audits. Used by runs that supply their
-    /// own.
+    /// Handles a simulation event, but skips the default client traffic, fault injection and periodic checks.
+    /// Used by scenarios that script these themselves.
     fn handle_undisturbed(&mut self, event: Event<C::Transaction, C::Ordering>) {
         if !matches!(event, Event::Submit | Event::Chaos | Event::Strategies | Event::Audit) {
             self.handle(event);

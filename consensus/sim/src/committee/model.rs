@@ -24,7 +24,8 @@ use synod_consensus_core::time::Time;
 /// The genesis hash that identifies the model chain in signed messages.
 pub(super) const GENESIS: B256 = B256::repeat_byte(5);
 
-/// The chain that the model nodes of one simulation run share.
+/// The state that all simplified nodes of one simulation share: the clients' nonces, and the reference ledger
+/// that checks their results.
 pub(super) struct ModelChain<P> {
     ordering: PhantomData<P>,
     books: Rc<RefCell<Books>>,
@@ -40,13 +41,14 @@ pub(super) struct ModelNode<R> {
     journal: ModelJournal<R>,
     /// The pending transactions, with their arrival times.
     pool: BTreeMap<Transfer, Time>,
-    /// The transactions that are in one of the node's own payloads.
+    /// The pending transactions that this node has already put into a proposal, and must not propose again.
     offered: BTreeSet<Transfer>,
     /// The transactions in each payload that this node has proposed, by digest.
     offers: BTreeMap<B256, Vec<Transfer>>,
     /// Each sender's next executable transaction, and the time at which it became executable.
     firsts: BTreeMap<u8, (Time, Transfer)>,
-    /// When a block last executed the transaction at the head of the sender queue.
+    /// When a block last executed a transaction of the longest-waiting sender. The next sender's wait is
+    /// counted from this time.
     served_at: Time,
     /// The last overdue transaction that a member forwarded to this node, which is proposed first.
     urged: Option<Transfer>,

@@ -30,16 +30,18 @@ use synod_consensus_core::random::Random;
 use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
 
-/// The minimum number of blocks that an ordinary run produces.
+/// The minimum number of blocks that a simulation must produce by default, so that its checks are meaningful.
 const ENOUGH_BLOCKS: u64 = 20;
 
-/// The chain as the observer has seen it.
+/// The simulator's global record of appended and certified blocks, against which it checks that honest
+/// members agree.
 #[derive(Default)]
 pub(super) struct Observer {
     /// The block at each height, as the first honest member appended it.
     chain: BTreeMap<u64, BlockHash>,
     certified: BTreeMap<u64, BlockHash>,
-    /// When all submitted transactions were first seen as executed, and the highest block then.
+    /// The time at which all submitted transactions had been executed, and the chain's height at that time.
+    /// The deadline for their finality is counted from here.
     done_since: Option<(Time, u64)>,
 }
 
@@ -172,7 +174,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Runs the regular checks, ends the faults when it is time, and then checks for progress.
+    /// Runs the simulator's periodic invariant checks. Also ends fault injection when it is due, and from
+    /// then on checks that the chain makes progress.
     pub(super) fn audit(&mut self) {
         let now = self.scheduler.now();
         self.trace.event(now, 9, 0, 0);
@@ -236,13 +239,13 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Returns the number of blocks that the run must reach to be meaningful. The number is lower for the
-    /// fault-model table, and if the user requests a short run.
+    /// Returns the minimum number of blocks that this simulation must produce. It is below the default for
+    /// `synod sim table`, and if the user has requested fewer blocks.
     fn least_blocks(&self) -> u64 {
         if self.trial.is_some() { self.target_blocks } else { self.target_blocks.min(ENOUGH_BLOCKS) }
     }
 
-    /// Whether clients still submit.
+    /// True while the simulated clients are still submitting new transactions.
     pub(super) fn is_submitting(&self) -> bool {
         let now = self.scheduler.now();
         if self.script.is_some() {
@@ -254,9 +257,9 @@ impl<C: Chain> World<C> {
         self.healed_at.is_none_or(|healed| is_short || now < healed.plus_ms(after_ms))
     }
 
-    /// Returns the time limit for progress after healing (A6): f + 1 maximum timeouts plus eight message
-    /// delays. If the delay bound is unknown, the timeout doubles until it is long enough, and the limit
-    /// covers all the doublings.
+    /// Returns the time within which pending transactions must execute once fault injection has ended (A6):
+    /// f + 1 maximum timeouts plus eight message delays. If members do not know the delay bound, the limit is
+    /// longer, because their timeouts must first grow to fit the network.
     fn bound_ms(&self, healed: Time) -> u64 {
         let faults = self.committee.faults() as u64;
         match self.timing {
@@ -298,8 +301,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Checks that, within the liveness bound, every healed member has all certified blocks (A5) and knows
-    /// that the executed transactions are final (A6). Ends the run once both hold.
+    /// Checks that, within `bound` milliseconds, every surviving honest member has all final blocks (A5) and
+    /// a finality certificate for the executed transactions (A6). Ends the simulation once both hold.
     fn demand_what_is_certified(&mut self, now: Time, bound: u64) {
         let length = |at: &usize| self.processes[*at].node.length();
         let longest = self.core.iter().map(length).max().unwrap_or(0);

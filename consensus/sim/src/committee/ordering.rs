@@ -55,18 +55,19 @@ pub trait Simulated: CommitteeProtocol<Message: Spoken> + 'static {
     fn foremost(&self) -> Option<((u64, u8), MemberIndex)> {
         self.leadership()
     }
-    /// True if receiving the vote could still lead to a decision at this member. Only leaderless protocols
-    /// implement this method, so that the scheduler of [`super::models::flp`] can delay such votes. For other
-    /// protocols, it delays the leaders' messages.
+    /// True if delivering the vote to this member could still lead to a decision. The adversarial scheduler
+    /// of [`super::models::flp`] holds such votes back. Only leaderless protocols implement this method,
+    /// because under other protocols the scheduler holds back the leader's messages instead.
     fn can_use(&self, _vote: &Self::Message) -> bool {
         false
     }
     /// Describes a vote or promise in `sent` that this member has forgotten, if there is one (A10).
     fn lost_promise(&self, sent: &Self::Sent) -> Option<String>;
-    /// After a restart, adds the votes to `sent` that were journalled but not sent before the power failure.
-    /// Only protocols that retransmit votes of earlier ballots need this.
+    /// After a restart, adds the votes restored from the journal to `sent`, including those that the crash
+    /// kept from being sent. The checker would otherwise mistake their retransmission for a new vote in an
+    /// old ballot. Only protocols that retransmit votes of earlier ballots need this.
     fn note_restored(&self, _sent: &mut Self::Sent) {}
-    /// Whether the evidence is valid.
+    /// True if the evidence proves that a member signed two conflicting statements.
     fn is_proof(evidence: &Evidence, committee: &Committee) -> bool;
     /// Returns the name of a message's kind, for statistics.
     fn kind(message: &Self::Message) -> &'static str;

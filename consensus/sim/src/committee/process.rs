@@ -37,7 +37,8 @@ pub(super) struct Process<N, P: Simulated> {
     pub(super) has_stepped: bool,
     /// The durable certificates of the last blocks of past epochs.
     pub(super) ends: BTreeMap<Epoch, Certificate>,
-    /// When the process last responded to each member that was in another epoch.
+    /// When this process last sent a catch-up response to each member that was in a different epoch. Used for
+    /// rate limiting.
     pub(super) shown: BTreeMap<Peer, Time>,
     /// The adversary that alters a Byzantine member's messages, or `None` for an honest member.
     pub(super) liar: Option<P::Liar>,
@@ -46,7 +47,8 @@ pub(super) struct Process<N, P: Simulated> {
     pub(super) node: N,
     /// The offset of the process's wall clock from true time, in milliseconds.
     pub(super) clock_ms: i64,
-    /// Counts restarts. Events from before a restart are ignored.
+    /// A counter that increases whenever the simulated process crashes or starts. Scheduled events carry it,
+    /// so that events from before a restart are ignored.
     pub(super) run: u32,
     pub(super) wake: Option<Time>,
     pub(super) paused_until: Time,
@@ -143,13 +145,14 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
         self.replica = Some(Replica::recover(config, records, history, &proof, seed, now, wall));
     }
 
-    /// Returns the encoded size of the records, minus four bytes each. Those bytes may be the tag that names
-    /// a record's protocol, which the protocol itself does not count.
+    /// Returns the size of the journal records as the protocol counts it towards compaction. Four bytes are
+    /// subtracted per record, because a record may be wrapped with a protocol tag that the protocol itself
+    /// never sees.
     fn bytes_of(records: &[P::Record]) -> usize {
         records.iter().map(|record| encoded_length(record) - 4).sum()
     }
 
-    /// Passes a frame to the journal.
+    /// Writes a batch of records to the simulated vote journal, and tracks the journal's size.
     pub(super) fn write(&mut self, frame: Frame<P::Record>) {
         let bytes = Self::bytes_of(&frame.records);
         self.journal_bytes = if frame.restates { 0 } else { self.journal_bytes + bytes };

@@ -54,28 +54,30 @@ pub struct Load {
     pub in_flight: usize,
     /// A client waits up to this many milliseconds before each payment.
     pub pause_ms: u64,
-    /// The fraction of payments, in parts per million, that conflict with another region because they go to
-    /// that region's sending account.
+    /// The fraction of payments, in parts per million, that go to the account from which another region's
+    /// client pays. Such payments conflict with that client's payments.
     pub interference_ppm: u64,
-    /// How many payments of each client are counted.
+    /// The minimum number of payments per client whose latency is measured.
     pub payments: usize,
 }
 
-/// The results of a run.
+/// The payment latencies measured in one wide-area simulation.
 #[derive(Debug, Clone, Serialize)]
 pub struct Measured {
     /// The leader's region, or `None` for a leaderless protocol.
     pub leader: Option<&'static str>,
     /// For each region, the times until its client's payments were final, in microseconds, sorted.
     pub times_us: Vec<Vec<u64>>,
-    /// How long the counted payments took together, in microseconds.
+    /// The duration of the measurement, from the end of the warm-up to the last measured payment, in
+    /// microseconds.
     pub span_us: u64,
 }
 
 struct Payment {
     transfer: Transfer,
     since: Time,
-    /// The height of the block that contains the payment at the client's local member.
+    /// The height of the block that contains the payment, once the member in the client's region has executed
+    /// it.
     height: Option<u64>,
     /// For each member, whether the payment has been passed to its mempool.
     is_at: [bool; REGIONS.len()],
@@ -84,7 +86,8 @@ struct Payment {
 }
 
 impl Payment {
-    /// Gives the payment to the members that may propose it now, and notes its block.
+    /// Advances a pending payment: adds it to the mempool of each member that is now allowed to propose it,
+    /// and records its block height once it is executed.
     fn follow<P: Simulated>(&mut self, region: usize, world: &mut World<ModelChain<P>>) {
         for (at, is_there) in self.is_at.iter_mut().enumerate().filter(|(_, is_there)| !**is_there) {
             let pickup = world.processes[at].pickup;
@@ -170,7 +173,8 @@ struct Clients {
 }
 
 impl Clients {
-    /// Submits a region's next payment. A non-conflicting payment goes to an account that never sends.
+    /// Submits the next payment of a region's client. To cause a conflict, it pays another client's account.
+    /// Otherwise it pays an account that never sends.
     fn pay<P: Simulated>(&mut self, region: usize, world: &mut World<ModelChain<P>>) {
         let regions = REGIONS.len() as u64;
         let others = (region as u64 + 1 + self.random.below(regions - 1)) % regions;
@@ -186,7 +190,8 @@ impl Clients {
         });
     }
 
-    /// Notes the payments of a payload that reaches a member.
+    /// If the event delivers a proposal to a member, records for each payment in the proposal when that
+    /// member received it.
     fn note_proposal<P: Simulated>(&mut self, event: &Event<Transfer, P>, now: Time) {
         let Event::Deliver { to, envelope, .. } = event else { return };
         let Packet::Protocol(message) = &envelope.packet else { return };
@@ -238,7 +243,8 @@ mod tests {
         assert!((twice..twice + 10).contains(&usual_ms(Subject::Paxos, 0)));
     }
 
-    /// EPX-9: chains of dependencies end, however long all payments interfere.
+    /// Checks that EPaxos's latency stays bounded under a steady stream of conflicting payments, which could
+    /// otherwise form an endless dependency chain (EPX-9).
     #[test]
     fn epx_9_latency_stays_bounded_when_all_payments_interfere() {
         let load = Load { in_flight: 4, pause_ms: 0, interference_ppm: 1_000_000, payments: 100 };

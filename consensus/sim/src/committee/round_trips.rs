@@ -8,7 +8,8 @@ use crate::swarm::Fault;
 use synod_consensus_core::committee::{Measurements, MemberIndex, Outcome, Reach};
 use synod_consensus_core::protocol::Input;
 
-/// Milliseconds between two measurements.
+/// The interval at which simulated members receive new network and disk latency measurements, in
+/// milliseconds.
 const PROBE_MS: u64 = 500;
 
 impl<C: Chain> World<C> {
@@ -39,14 +40,14 @@ impl<C: Chain> World<C> {
         })
     }
 
-    /// True if the process simulates an old release that does not support complaint messages (S-C7). The bits
-    /// of the seed select these processes.
+    /// True if the process simulates an old release that does not support complaints, the messages that
+    /// request a new primary (S-C7). The simulation's seed determines which processes do.
     fn is_old(&self, at: usize) -> bool {
         self.swarm.has(Fault::OldRelease) && self.seed >> (self.processes[at].member.0 % 8) & 1 == 1
     }
 
-    /// True if the packet is a complaint message, and the sender or receiver runs an old release that does
-    /// not support complaints.
+    /// True if the packet must be dropped because it is a complaint (a request for a new primary), and the
+    /// sender or receiver simulates an old release without that message.
     pub(super) fn is_unreadable(&self, at: usize, to: usize, packet: &Packet<C::Ordering>) -> bool {
         let is_complaint = |message: &MessageOf<C>| C::Ordering::kind(message) == "complaint";
         (self.is_old(at) || self.is_old(to))

@@ -29,7 +29,7 @@ struct Scene<P: Simulated> {
     running: Vec<usize>,
     /// The total size in bytes of the payloads delivered so far.
     carried: usize,
-    /// The timeout for each wait in the scenario, in milliseconds.
+    /// The longest simulated time for which the scenario waits for any one condition, in milliseconds.
     longest_ms: u64,
 }
 
@@ -88,8 +88,8 @@ impl<P: Simulated> Scene<P> {
         self.run_until(|scene| scene.now_ms() >= end);
     }
 
-    /// Submits a payment to `member`. It also immediately reaches the members that propose other nodes'
-    /// transactions without a delay.
+    /// Submits a payment to `member`. The payment is also given at once to every member that proposes on
+    /// behalf of others without delay, such as a leader.
     fn submit(&mut self, account: u8, member: usize) -> Transfer {
         let transfer = self.world.chain.pay(account, 0, 0);
         let hears = |at: &usize| *at == member || self.world.processes[*at].pickup == Pickup::AtOnce;
@@ -119,8 +119,9 @@ impl<P: Simulated> Scene<P> {
         members.into_iter().map(pay).max().unwrap_or(0)
     }
 
-    /// True if a single payment at each running member completes in less than `ms`. Stops at the first slow
-    /// payment, because endless elections are slow to simulate.
+    /// Submits one payment at each running member in turn, and returns true if each is executed in less than
+    /// `ms`. Stops at the first slow payment, because a committee stuck in repeated elections is slow to
+    /// simulate.
     fn pays_within(&mut self, ms: u64) -> bool {
         self.longest_ms = ms;
         let is_quick = self.running.clone().into_iter().all(|member| {
@@ -131,7 +132,8 @@ impl<P: Simulated> Scene<P> {
         is_quick && self.world.violation.is_none()
     }
 
-    /// Whether no rule was broken, and no member has changed its leader since the warm-up.
+    /// True if no invariant has been violated, and no leader change has occurred since the scenario's
+    /// warm-up.
     fn is_steady(&self) -> bool {
         self.world.violation.is_none() && !self.world.coverage.contains_key("view change")
     }
@@ -153,7 +155,8 @@ impl<P: Simulated> Scene<P> {
         self.running.retain(|at| *at != member);
     }
 
-    /// Lets the leader's ledger hang in the sync of its next block, and returns the leader.
+    /// Runs until the leader is syncing its next block to disk, and then makes that sync hang. Returns the
+    /// leader's index.
     fn hang_in_next_sync(&mut self) -> usize {
         let leader = self.leader();
         self.run_until(|scene| scene.world.processes[leader].syncing.is_some());
@@ -180,13 +183,13 @@ impl<P: Simulated> Scene<P> {
     }
 }
 
-/// GEN-14: members that are 250 ms apart keep their leader.
+/// Checks that a message delay of 250 ms between members causes no leader change (GEN-14).
 pub fn far_members_keep_their_leader<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 250, Limits::default());
     scene.pay_in_turn(6) < 4_000 && scene.is_steady()
 }
 
-/// GEN-14: members whose disks sync in 250 ms keep their leader.
+/// Checks that disk syncs of 250 ms on all members cause no leader change (GEN-14).
 pub fn slow_disks_depose_nobody<P: Simulated>() -> bool {
     let slow = |world: &mut World<_>| world.processes.iter_mut().for_each(|it| it.sync_us = 250_000);
     let mut scene = Scene::<P>::with(4, 1, Limits::default(), slow);
@@ -306,8 +309,8 @@ pub fn the_heartbeat_outlives_its_leader<P: Simulated>() -> bool {
     })
 }
 
-/// Checks that a leader without heartbeat blocks is not replaced, even if all other members have configured
-/// them (GEN-18).
+/// Checks that a leader that is not configured to produce empty heartbeat blocks is not replaced on an idle
+/// chain, even if all other members are configured to produce them (GEN-18).
 pub fn a_leader_may_have_no_heartbeat<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
     let leader = scene.leader();
@@ -344,8 +347,8 @@ pub fn empty_blocks_are_no_progress<P: Simulated>() -> bool {
     (1_600..4_000).contains(&scene.wait_for(&[transfer])) && scene.world.processes[1].node.length() > 3
 }
 
-/// Checks that a primary that includes one transaction at a time, just fast enough to evade the other timers,
-/// is replaced after `turn_ms` (PBFT-26).
+/// Checks that a Byzantine primary is replaced after `turn_ms` if it throttles the chain, by including single
+/// transactions just often enough to avoid the shorter timeouts (PBFT-26).
 pub fn a_turn_ends<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::with_liar(Fault::SlowPrimary);
     let transfers: Vec<Transfer> = (0..130).map(|_| scene.submit(1, 1)).collect();
@@ -370,7 +373,8 @@ pub fn a_member_that_was_cut_off_stays<P: Simulated>() -> bool {
     replicas.all(|replica| replica.protocol().leadership() == view) && scene.is_steady()
 }
 
-/// FPX-13: with one of three members down, a payment takes a few message delays, and waits for no timer.
+/// Checks that Fast Paxos falls back to classic rounds when one of three members is down, so that payments do
+/// not wait for a fast round to time out (FPX-13).
 pub fn without_a_fast_quorum_rounds_are_classic() -> bool {
     let mut scene = Scene::<FastPaxos>::new(3, 1, Limits::default());
     scene.kill(scene.follower());
@@ -378,8 +382,8 @@ pub fn without_a_fast_quorum_rounds_are_classic() -> bool {
     scene.pay_in_turn(4) < 20
 }
 
-/// Checks that when four of five members can reach only the fifth, that member orders their clients' payments
-/// without waiting for recoveries (EPX-36).
+/// Checks that EPaxos stays fast when four of five members can reach only the fifth. The fifth must order
+/// everyone's payments, without having to recover proposals that the other four could not finish (EPX-36).
 pub fn one_member_with_a_quorum_is_enough() -> bool {
     let mut scene = Scene::<EPaxos>::new(5, 1, Limits::default());
     for (one, other) in (0..4).flat_map(|one| (0..4).map(move |other| (one, other))) {

@@ -51,9 +51,9 @@ impl Strategy {
         }
     }
 
-    /// Joins the attack of the other Byzantine members, which together exceed the number that the committee
-    /// tolerates. The members in the `victims` bitmap receive the conflicting messages, and each honest
-    /// member sees only messages that agree with its own votes.
+    /// Makes this member collude with the other Byzantine members, in simulations that have more of them than
+    /// the committee tolerates. They all show one proposal to the members in the `victims` bitmap and a
+    /// conflicting one to the rest, and support each group's version.
     pub(super) fn conspire(&mut self, lie: Option<Fault>, victims: u64) {
         self.lie = lie;
         self.side = victims;

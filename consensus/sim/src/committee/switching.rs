@@ -45,8 +45,9 @@ const ORDERINGS: [(&str, FaultModel); 6] = [
     (EPaxos::NAME, FaultModel::Crash),
 ];
 
-/// A cycle of protocols in which each protocol follows every other protocol exactly once. It consists of each
-/// protocol paired with each later one: 0 1 0 2 … 0 5, 1 2 1 3 … 1 5, and so on.
+/// The order in which the simulation switches consensus protocols. The cycle contains each of the 30 possible
+/// switches between two of the six protocols exactly once. By protocol index, it runs 0 1 0 2 … 0 5, 1 2 1 3
+/// … 1 5, and so on.
 const ROUND: [(&str, FaultModel); 30] = {
     let mut round = [ORDERINGS[0]; 30];
     let mut at = 0;

@@ -14,14 +14,14 @@ use synod_consensus_core::time::Time;
 /// The timeout in milliseconds after which the blocks are requested from another member.
 const ANSWER_MS: u64 = 400;
 
-/// A fetch in progress.
+/// The state of a simulated member's download of missing blocks from its peers.
 #[derive(Debug)]
 pub(super) struct Fetching {
     goal: Certificate,
     asked: u64,
     /// When the current block request times out.
     pub(super) until: Time,
-    /// Whether the blocks are written and being synced.
+    /// True once the downloaded blocks are written and are waiting for a disk sync.
     is_writing: bool,
 }
 

@@ -16,13 +16,14 @@ use crate::scheduler::Scheduler;
 use synod_consensus_core::bpcon::Bpcon;
 use synod_consensus_core::pbft::Pbft;
 
-/// The number of members. With the twin there is one process more.
+/// The committee size in a Twins test. One member runs as two processes with the same key, so there are five
+/// processes.
 const MEMBERS: usize = 4;
 /// The number of ways to partition five processes into two groups.
 const SPLITS: u64 = 16;
-/// The possible durations of the first round of partitions, in microseconds.
+/// The possible durations of the first of a Twins test's two network partitions, in microseconds.
 const FIRST_ROUND_US: [u64; 4] = [7_000, 9_000, 12_000, 1_300_000];
-/// The duration of the second round of partitions, in milliseconds.
+/// The duration of the second of a Twins test's two network partitions, in milliseconds.
 const SECOND_ROUND_MS: u64 = 1_300;
 /// The mean message delay, in microseconds.
 const MEAN_US: u64 = 500;
@@ -86,7 +87,8 @@ impl<C: Chain> World<C> {
         world
     }
 
-    /// Cuts the network as the script says; after the last round everything is healed.
+    /// Applies the network partition that the test case specifies for `round`. After the last round, restores
+    /// all links.
     pub(super) fn begin_round(&mut self, round: usize) {
         let Some(script) = self.script else { return };
         let now = self.scheduler.now();

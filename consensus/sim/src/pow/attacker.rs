@@ -22,7 +22,7 @@ use synod_consensus_core::random::Random;
 const HASHES: u32 = 1;
 /// The minimum and maximum time between two header floods, in milliseconds.
 const ATTACK_MS: (u64, u64) = (200, 2_000);
-/// The number of headers in one flood.
+/// The number of junk headers that the simulated attacker sends in one burst.
 const FLOOD: usize = 12;
 
 /// The state of the simulated attacking miner.
@@ -36,8 +36,8 @@ pub(super) struct Attacker<L> {
     private: Vec<Body>,
     /// The length at which the attacker releases its private branch.
     release_after_blocks: u64,
-    /// If set, the attacker never abandons its first branch, and keeps it private until the public chain
-    /// exceeds this height.
+    /// If set, the attacker attempts a deep reorganisation: it never abandons its secret branch, and
+    /// withholds it until the public chain exceeds this height.
     deeper_than: Option<u64>,
     /// The block that the attacker is mining, the next nonce, and whether the block is valid.
     search: Option<(Block, u32, bool)>,
@@ -116,7 +116,8 @@ impl<L: Ledger> World<'_, L> {
         self.attacker_decides();
     }
 
-    /// Prepares a template on the secret branch, or on the public tip if that is too far ahead.
+    /// Builds the next block for the attacker to mine. The block extends the attacker's secret branch, unless
+    /// the public chain is so far ahead that the attacker starts again from the public tip.
     fn attacker_prepares(&mut self) {
         let public = self.public_tip();
         let Some(attacker) = &self.attacker else { return };
@@ -258,7 +259,8 @@ impl<L: Ledger> World<'_, L> {
         self.tell_all(Message::NewBlock(Body::from_block(&block)));
     }
 
-    /// Sends floods and false claims now and then.
+    /// Runs the attacker's periodic network attacks, if they are enabled: floods nodes with junk headers, and
+    /// advertises chain tips that do not exist.
     pub(super) fn attack(&mut self) {
         let now = self.scheduler.now();
         let wait = self.random.between(ATTACK_MS.0, ATTACK_MS.1);
@@ -310,7 +312,8 @@ impl<L: Ledger> World<'_, L> {
             .find(|header| target.is_met_by(header.hash()))
     }
 
-    /// Responds to a node's request from the branch that the attacker has released.
+    /// Answers an honest node's request for a tip, headers or a body, using the branch that the attacker has
+    /// published.
     pub(super) fn attacker_hears(&mut self, from: u8, message: &Message) {
         let Some(shown) = self.attacker.as_ref().and_then(|attacker| attacker.shown) else { return };
         let answer = match message {

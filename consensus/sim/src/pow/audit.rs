@@ -18,7 +18,8 @@ use crate::ledger::Ledger;
 use synod_consensus_core::pow::Message;
 
 impl<L: Ledger> World<'_, L> {
-    /// Checks every node regularly, and moves the run to its next stage when it is time.
+    /// Runs the simulator's periodic invariant checks on every node, and advances the simulation to its next
+    /// stage (such as the end of fault injection) when that is due.
     pub(super) fn audit(&mut self) {
         let now = self.scheduler.now();
         self.trace.event(now, 9, 0, 0);

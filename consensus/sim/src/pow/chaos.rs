@@ -7,12 +7,12 @@ use crate::ledger::Ledger;
 use crate::swarm::Fault;
 use synod_consensus_core::{Input, Peer};
 
-/// Milliseconds between two attempts to cause a fault.
+/// The minimum and maximum time between two attempts to inject a fault, in milliseconds.
 const CHAOS_MS: (u64, u64) = (500, 4_000);
-/// The maximum amount by which a faulty clock lags. Clocks never run this far ahead, because block timestamps
-/// would then stay in the future until long after the run.
+/// How far a badly wrong simulated clock lags. No clock is set this far ahead, because its blocks would
+/// remain too far in the future for the rest of the simulation.
 const HOUR_MS: i64 = 3_600_000;
-/// How long a partition lasts.
+/// The minimum and maximum duration of a simulated network partition, in milliseconds.
 const PARTITION_MS: (u64, u64) = (1_000, 40_000);
 
 /// An action that ends an injected fault.
@@ -24,7 +24,7 @@ pub(super) enum Heal {
 }
 
 impl<L: Ledger> World<'_, L> {
-    /// Causes one of the faults that the seed has drawn, and schedules the next.
+    /// Injects a random fault from those enabled for this simulation, and schedules the next injection.
     pub(super) fn chaos(&mut self) {
         if !self.has_faults() {
             return;
@@ -92,7 +92,8 @@ impl<L: Ledger> World<'_, L> {
         self.scheduler.schedule(self.scheduler.now().plus_ms(lasts), Event::Heal(Heal::Join(directions)));
     }
 
-    /// Ends a fault. Each restored link is a new connection.
+    /// Ends an injected fault by freeing a full disk or restoring cut links. The nodes see each restored link
+    /// as a new connection.
     pub(super) fn end_fault(&mut self, heal: &Heal) {
         let directions = match heal {
             Heal::Join(directions) => directions,
@@ -164,8 +165,8 @@ impl<L: Ledger> World<'_, L> {
         self.nodes[node].clock = Clock { offset_ms, drift_ppm };
     }
 
-    /// Ends the faults: every link works, every node runs, clocks agree within a second, and the attacker
-    /// stops mining. Its false claims continue.
+    /// Ends fault injection: every link works, every node runs, clocks agree within a second, and the
+    /// attacker stops mining. The attacker may still advertise chain tips that do not exist.
     pub(super) fn heal(&mut self) {
         let now = self.scheduler.now();
         self.trace.line(now, || "healed".to_owned());

@@ -14,7 +14,8 @@ use crate::swarm::Fault;
 const RETRY_MS: u64 = 250;
 /// How long a disk stays full, in milliseconds.
 const FULL_MS: (u64, u64) = (500, 20_000);
-/// The minimum height at which a disk is wiped or backed up. A shorter chain would be too easy to sync again.
+/// The minimum chain height at which the simulator wipes, rolls back or corrupts a disk. Losing a shorter
+/// chain would hardly test the node's resync.
 const WORTH_LOSING: u64 = 3;
 
 impl<L: Ledger> World<'_, L> {
@@ -39,8 +40,8 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    /// Stops the replica, and its process with it. If a deliberate bug keeps the replica running, it trusts
-    /// the next sync.
+    /// Crashes a node whose disk sync has failed, and returns `false`. Under the deliberate bug that ignores
+    /// failed syncs, retries the sync instead, and returns whether the retry reported success.
     fn stop_after_failed_sync(&mut self, node: usize) -> bool {
         let Some(replica) = self.nodes[node].replica.as_mut() else { return false };
         replica.stop("block log: sync failed: EIO".to_owned());
@@ -99,8 +100,8 @@ impl<L: Ledger> World<'_, L> {
         self.nodes[node].wiped_at = Some(height);
     }
 
-    /// Keeps a copy of a node's disk. The next call cuts the node's power, and restarts the node with that
-    /// copy.
+    /// Simulates a restore from an old backup, in two calls. The first call saves a copy of the node's disk.
+    /// A later call crashes the node, and replaces its disk with that copy.
     pub(super) fn roll_back(&mut self, node: usize) {
         let height = self.facts.height(self.nodes[node].ledger.tip());
         if self.nodes[node].replica.is_none() || height < WORTH_LOSING {
@@ -116,8 +117,8 @@ impl<L: Ledger> World<'_, L> {
         self.nodes[node].restore_image();
     }
 
-    /// Cuts a node's power, and flips a bit of its disk. If the node notices a loss, it need not have its
-    /// announced blocks any more.
+    /// Simulates bit rot: crashes a node, and flips one bit on its disk. If the node detects lost data, the
+    /// simulator stops checking that it still has every block that it announced.
     pub(super) fn rot(&mut self, node: usize) {
         let height = self.facts.height(self.nodes[node].ledger.tip());
         if self.nodes[node].replica.is_none() || height < WORTH_LOSING {
@@ -131,8 +132,8 @@ impl<L: Ledger> World<'_, L> {
         self.listen_to_ledger(node);
     }
 
-    /// Records the coverage event that a node with a wiped disk has synced the chain again, once the chains
-    /// have converged (A6).
+    /// Records in the test coverage statistics that a node has resynced the chain after its disk was wiped.
+    /// Called once all nodes' chains have converged (A6).
     pub(super) fn count_wiped(&mut self) {
         if self.nodes.iter().any(|node| node.wiped_at.is_some()) {
             self.count("wiped disk filled again");

@@ -14,8 +14,9 @@ use synod_consensus_core::pow::{Body, Event as Told, Fault, Job, Message, Outcom
 use synod_consensus_core::protocol::{Input, Peer, Protocol};
 use synod_consensus_core::time::Time;
 
-/// The number of hashes tried in one mining event. With more, miners that restart together at a new tip would
-/// also find blocks together, and easier targets would not speed up blocks.
+/// The number of hashes that a simulated miner tries per scheduler event. Larger batches would distort the
+/// timing: miners that start on a new tip together would finish together, and a lower difficulty would not
+/// speed up blocks.
 const HASHES: u64 = 1;
 /// The minimum and maximum time between two client actions, in milliseconds.
 const CLIENT_MS: (u64, u64) = (50, 1_500);
@@ -168,7 +169,8 @@ impl<L: Ledger> World<'_, L> {
         self.answer(node);
     }
 
-    /// Gives a node the inputs that follow from its own effects.
+    /// Feeds a node its queued inputs, such as block templates that it has requested, until the queue is
+    /// empty.
     fn answer(&mut self, node: usize) {
         while let Some(input) = self.inputs.pop_front() {
             let now = self.scheduler.now();
@@ -311,7 +313,7 @@ impl<L: Ledger> World<'_, L> {
         self.listen_to_ledger(node);
     }
 
-    /// Lets a client contact a random node.
+    /// Lets a simulated client submit a transaction to a random node, and schedules the next submission.
     pub(super) fn client(&mut self) {
         let now = self.scheduler.now();
         let node = self.random.below(self.nodes.len() as u64) as usize;

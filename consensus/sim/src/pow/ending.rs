@@ -19,43 +19,49 @@ use crate::fitting::stretched;
 use crate::ledger::Ledger;
 use synod_consensus_core::time::Time;
 
-/// The number of blocks below the tips in which chains may differ after healing.
+/// The number of most recent blocks in which the nodes' chains may differ and still count as converged.
 const PREFIX: u64 = 6;
-/// The number of blocks that a run must decide, unless fewer were requested.
+/// The chain height that every node must reach before a simulation ends, unless the user has requested fewer
+/// blocks.
 const DECIDED: u64 = 20;
-/// The longest phase with faults, in milliseconds.
+/// The maximum duration of a simulation's fault-injection phase, in milliseconds.
 const SAFETY_MS: u64 = 240_000;
-/// The time in which both parts of a split network should find a block, in milliseconds.
+/// How long a partition that is meant to force a fork waits for both sides to mine a block, in milliseconds.
 const PARTED_MS: u64 = 300_000;
 /// The maximum number of partitions that are injected to force a reorganisation.
 const PARTINGS: u64 = 5;
-/// The time allowed for the difficulty to recover after healing, in milliseconds.
+/// The time allowed for the difficulty to return to normal after fault injection ends, in milliseconds. The
+/// liveness check (A6) starts only then, because it assumes that mining a block takes longer than propagating
+/// it.
 ///
-/// Clocks that were a minute ahead leave block timestamps in the future, which must pass first. After a
-/// stall, the network catches up with its schedule using blocks of two hashes each. The liveness check (A6)
-/// applies only when mining a block takes longer than sending it.
+/// Recovery can be slow for two reasons. Clocks that were a minute ahead leave block timestamps in the
+/// future, and those must pass first. After a stall, blocks take only two hashes each until the chain has
+/// caught up with its schedule.
 const CALM_MS: u64 = 180_000;
-/// The nodes have ten block intervals to converge, and must stay together for five more.
+/// The time within which the nodes' chains must converge once the faults have ended and the difficulty has
+/// recovered: ten block intervals. They must then stay converged for five more (`STAY_MS`).
 const CONVERGE_MS: u64 = 10 * super::SPACING * 1000;
 const STAY_MS: u64 = 5 * super::SPACING * 1000;
-/// The time allowed after healing to reach the required number of blocks, in milliseconds. It is generous at
-/// the normal block rate.
+/// The time allowed for the chain to reach the required height after fault injection has ended, in
+/// milliseconds. It is far more than the normal block rate needs.
 const DECIDE_MS: u64 = 300_000;
-/// How long messages are lost after the last block, in milliseconds.
+/// How long the network drops all messages after a simulation's last block is mined, in milliseconds. The
+/// block's announcement is lost, so nodes must discover the block by polling.
 const HUSH_MS: u64 = 2_000;
-/// The time in which all nodes must get the last block, in milliseconds.
+/// The time within which all nodes must obtain a simulation's last mined block, in milliseconds.
 const LAST_WORDS_MS: u64 = 60_000;
 
-/// The stage of a run.
+/// The current stage of a proof-of-work simulation, from fault injection to the final convergence checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     /// All faults that the seed selected may occur.
     Faults,
     /// The network is split in two until both parts have found a block.
     Parted { since: Time },
-    /// The faults are over.
+    /// Fault injection has ended, and the simulator is waiting for the difficulty to return to normal.
     Healed { since: Time },
-    /// The difficulty has recovered. `height` is the height of the heaviest tip at that moment.
+    /// The difficulty has returned to normal after the faults, and the chains must now converge and grow.
+    /// `height` is the best chain's height at the start of this stage.
     Calm { since: Time, height: u64, converged: bool, apart: Option<Time> },
     /// The next mined block will be the last of the run.
     LastBlock,
@@ -66,7 +72,7 @@ pub(super) enum Stage {
 }
 
 impl<L: Ledger> World<'_, L> {
-    /// Moves to the next stage when it is time.
+    /// Advances the simulation to its next `Stage` once the current stage's goal or time limit is reached.
     pub(super) fn go_on(&mut self) {
         if self.trial.is_some() {
             return self.go_on_with_trial();
@@ -104,7 +110,8 @@ impl<L: Ledger> World<'_, L> {
         self.part_for_a_reorganisation();
     }
 
-    /// Whether the run has had no reorganisation, and a split could cause one.
+    /// True if no chain reorganisation has occurred in this simulation yet, and the options allow a network
+    /// partition to force one.
     fn lacks_reorganisation(&self) -> bool {
         self.ending.cuts && self.nodes.len() > 1 && !self.coverage.contains_key("reorg")
     }
@@ -128,7 +135,8 @@ impl<L: Ledger> World<'_, L> {
         self.coverage.get("parted for a reorganisation").is_some_and(|count| *count < PARTINGS)
     }
 
-    /// Whether the best tips of both parts are on different branches.
+    /// True if the two sides of the network partition have mined conflicting branches, so that reconnecting
+    /// them causes a reorganisation.
     fn both_parts_mined(&self) -> bool {
         let best = |side: bool| {
             let tips = self.nodes.iter().zip(&self.sides).filter(|(_, at)| **at == side);
@@ -148,8 +156,8 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    /// Whether no block time lies in the future, and a block takes between a quarter of and twice its
-    /// ordinary work.
+    /// True if the chain has recovered from the injected faults: no block timestamp is in the future, and the
+    /// difficulty is between 0.25 and 2 times its initial value.
     fn is_calm(&self) -> bool {
         let ordinary = target(GENESIS_BITS);
         let has_ordinary_pace = |tip: BlockHash| {
@@ -222,7 +230,8 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    /// Handles a block that an honest miner found. If it is the last one, its announcement is lost.
+    /// Handles a block that an honest miner has found. If it is the simulation's last block, mining stops and
+    /// the block's announcement is dropped, to test that nodes discover it by polling.
     pub(super) fn block_was_found(&mut self) {
         if self.stage == Stage::LastBlock {
             let now = self.scheduler.now();

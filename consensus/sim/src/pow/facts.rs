@@ -10,7 +10,8 @@ use synod_types::{BlockHash, Header};
 
 use synod_consensus_core::pow::Body;
 
-/// The observer's independently computed data about one mined block.
+/// The data about one mined block that the simulator's invariant checker computes independently of the code
+/// under test.
 pub(super) struct Fact {
     /// The block's header.
     pub(super) header: Header,
@@ -24,7 +25,7 @@ pub(super) struct Fact {
     pub(super) body: Option<Body>,
 }
 
-/// The observer's record of all blocks mined in a simulation run.
+/// The invariant checker's own record of all blocks mined in a simulation.
 pub(super) struct Facts {
     blocks: BTreeMap<BlockHash, Fact>,
     genesis: BlockHash,

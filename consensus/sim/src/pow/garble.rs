@@ -14,7 +14,7 @@ use synod_consensus_core::random::Random;
 use synod_consensus_core::time::Time;
 
 impl<L: Ledger> World<'_, L> {
-    /// Sends a message, intact or damaged.
+    /// Schedules a message's delivery, and sometimes corrupts its bytes if that fault is enabled.
     pub(super) fn send_off(&mut self, from: usize, to: usize, at: Time, message: Rc<Message>) {
         let sender = from as u8;
         let receiver = to as u8;

@@ -54,7 +54,7 @@ const POWER: u64 = 16_000;
 /// The number of events after which a run is considered stuck in an exchange of useless messages. A normal
 /// run has a few thousand events.
 pub(crate) const EVENTS: u64 = 1_000_000;
-/// Milliseconds between the observer's audits.
+/// The interval between the simulator's periodic invariant checks, in milliseconds.
 const AUDIT_MS: u64 = 500;
 
 /// An event of the simulation.
@@ -86,7 +86,8 @@ struct World<'a, L> {
     facts: Facts,
     nodes: Vec<Node<L>>,
     attacker: Option<Attacker<L>>,
-    /// Inputs that follow from a node's own effects within a step: templates, loaded bodies.
+    /// The queued responses to a node's own requests, such as block templates and bodies read from disk. They
+    /// are delivered without any simulated delay.
     inputs: VecDeque<NodeInput>,
     coverage: BTreeMap<&'static str, u64>,
     violation: Option<Violation>,
@@ -96,7 +97,7 @@ struct World<'a, L> {
     target_blocks: u64,
     healed_height: Option<u64>,
     ending: Ending,
-    /// The extra state that is kept if this run tests a cell of the fault-model table.
+    /// Extra state, kept only if this simulation tests one case of the table that `synod sim table` prints.
     trial: Option<Trial>,
     setting: &'a Setting<'a, L>,
 }
@@ -179,7 +180,7 @@ impl<'a, L: Ledger> World<'a, L> {
         }
     }
 
-    /// Runs to the end, and returns the lowest tip's height.
+    /// Runs the simulation to its end, and returns the height of the shortest chain among the honest nodes.
     fn run_to_end(&mut self) -> u64 {
         // A panic in the machine counts as a violation (A8), and the report has the command that repeats it.
         let Err(cause) = catch_unwind(AssertUnwindSafe(|| self.run())) else { return self.lowest() };

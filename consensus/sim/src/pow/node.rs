@@ -54,7 +54,8 @@ pub(super) struct Node<L> {
     pub(super) journal: ModelJournal<Record>,
     /// The node's wall clock.
     pub(super) clock: Clock,
-    /// Counts restarts. Events from before a restart are ignored.
+    /// A counter that increases whenever the simulated node crashes. Scheduled events carry it, so that
+    /// events from before a restart are ignored.
     pub(super) run: u32,
     /// The time of the node's next scheduled wake-up.
     pub(super) wake: Option<Time>,
@@ -76,9 +77,11 @@ pub(super) struct Node<L> {
     pub(super) sync_us: u64,
     /// The heaviest block that the node has announced.
     pub(super) told: Option<BlockHash>,
-    /// The highest height that the node has reported as settled and has not reverted.
+    /// The highest height that the node has reported as settled (deep enough to be considered safe) and has
+    /// not reverted since.
     pub(super) settled: u64,
-    /// True if the node has reverted settled blocks and has not yet raised the event that reports it.
+    /// True if the node has reverted blocks that it had reported as settled (deep enough to be safe), and has
+    /// not yet emitted the required warning event.
     pub(super) owes_event: bool,
     /// The last block that the node reported as invalid.
     pub(super) condemned: Option<BlockHash>,
@@ -162,5 +165,5 @@ impl<L: Ledger> Node<L> {
     }
 }
 
-/// An input for a node.
+/// An event for a simulated node's proof-of-work state machine.
 pub(super) type NodeInput = Input<ProofOfWork>;

@@ -8,12 +8,15 @@ use synod_types::{BlockHash, Header};
 use super::{EPOCH_MS, GENESIS_BITS};
 use synod_consensus_core::pow::{Config, Limits, Rules};
 
-/// The depth at which blocks count as settled. It is small, so that even short runs revert settled blocks.
+/// The number of confirmations after which simulated nodes report a block as safe ("settled"). It is small,
+/// so that even short simulations test reorganisations beyond this depth.
 const SETTLED_DEPTH: u64 = 8;
 
-/// The chain's parameters and ledgers, for all runs.
+/// The parts of a proof-of-work simulation that do not depend on the seed: the chain's parameters, its
+/// genesis, and the ledger implementation.
 pub struct Setting<'a, L> {
-    /// The chain's parameters; [`parameters`] or something close to them.
+    /// The proof-of-work parameters. The simulator is tuned for those that [`parameters`] returns, so these
+    /// should be similar.
     pub parameters: Parameters,
     /// The genesis block's header.
     pub genesis: Header,

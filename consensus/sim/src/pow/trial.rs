@@ -21,13 +21,18 @@ use crate::swarm::Fault;
 use synod_consensus_core::pow::Limits;
 use synod_consensus_core::time::Time;
 
-/// When miners stop and the transaction is submitted, in milliseconds. By then, separate halves of the network
-/// have settled blocks: that takes 200 seconds on average, and a little longer while the difficulty falls.
+/// The simulated time at which the faulty miners crash and the test transaction is submitted, in
+/// milliseconds.
+///
+/// It is late enough for each half of a partitioned network to have buried a block 100 deep. That takes 200
+/// seconds on average, and a little longer while the difficulty is falling.
 const SUBMITTED_MS: u64 = 250_000;
-/// The time in which the transaction must be settled, in milliseconds: twice the average.
+/// The time within which the test transaction must be buried 100 blocks deep ("settled"), in milliseconds. It
+/// is twice the expected time.
 const SETTLING_MS: u64 = 400_000;
 
-/// The parameters and observations of a run that tests one cell of the fault-model table.
+/// The parameters and observations of a simulation that tests proof of work under one combination of faults
+/// and network timing.
 pub(super) struct Trial {
     /// The number of miners, honest or not. All have the same hash power.
     miners: usize,
@@ -36,17 +41,21 @@ pub(super) struct Trial {
     timing: Timing,
     /// Each honest node's executed chain, without the genesis block.
     chains: Vec<Vec<BlockHash>>,
-    /// The first block that was settled at each height from 1 on, and the node that settled it.
+    /// For each height from 1, the first block that any node considered settled (100 blocks deep), and that
+    /// node's index.
     settled: Vec<(BlockHash, usize)>,
-    /// For each honest node, whether the test transaction is settled there.
+    /// For each honest node, whether the test transaction is at least 100 blocks deep in its chain.
     served: Vec<bool>,
-    /// How honest nodes came to settle different blocks.
+    /// A description of the safety violation, if honest nodes have had different blocks 100 deep at the same
+    /// height.
     split: Option<String>,
 }
 
-/// Runs one seed of a fault-model test. `options` gives the total and Byzantine numbers of miners and the
-/// timing model, and `stopped` is the number of honest miners that crash. Also describes how honest nodes
-/// settled different blocks, if they did.
+/// Simulates proof of work under one combination of faults and network timing, with one seed.
+///
+/// `options` gives the timing model, the number of miners and how many are Byzantine. `stopped` is the number
+/// of honest miners that crash. Returns the report and, if honest nodes disagreed on a block 100 deep, a
+/// description of the disagreement.
 pub(crate) fn run(options: &Options, stopped: usize) -> (Report, Option<String>) {
     let miners = options.nodes.unwrap_or(1).max(1);
     let liars = options.byzantine.unwrap_or(0).min(miners - 1);
@@ -106,8 +115,8 @@ impl Trial {
 }
 
 impl<L: Ledger> World<'_, L> {
-    /// Records a block that an honest node has executed, and checks that all nodes agree on the ancestor that
-    /// thereby becomes settled.
+    /// Records a block that an honest node has executed. Its ancestor 100 blocks below now counts as decided,
+    /// so checks that no node has decided a different block at that height.
     pub(super) fn note_settled(&mut self, node: usize, executed: BlockHash) {
         let Some(trial) = &mut self.trial else { return };
         let depth = self.config.rules.settled_depth as usize;
@@ -134,8 +143,9 @@ impl<L: Ledger> World<'_, L> {
         }
     }
 
-    /// True if the block counts as containing the test transaction, because an honest miner started it after
-    /// the submission. Byzantine miners censor the transaction.
+    /// True if the block counts as containing the test transaction. Simulated blocks hold no real
+    /// transactions, so any block counts that an honest miner started after the submission. Byzantine miners'
+    /// blocks do not count, because those miners censor the transaction.
     fn has_transaction(&self, hash: BlockHash) -> bool {
         let Some(fact) = self.facts.get(hash) else { return false };
         let is_later = u64::from(fact.header.time) > (EPOCH_MS + SUBMITTED_MS) / 1000;
@@ -144,7 +154,8 @@ impl<L: Ledger> World<'_, L> {
         block.is_some_and(|block| block.is_ok_and(|block| block.commitment.fee_recipient != liars))
     }
 
-    /// Stops miners when it is time. Ends the run when the transaction is settled, or when that takes too long.
+    /// Crashes the faulty miners at the scheduled time. Then ends the simulation once the test transaction is
+    /// 100 blocks deep on every running node, or reports a liveness failure at the deadline.
     pub(super) fn go_on_with_trial(&mut self) {
         let now = self.scheduler.now();
         let Some(stopped) = self.trial.as_ref().map(|trial| trial.stopped) else { return };

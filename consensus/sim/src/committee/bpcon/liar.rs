@@ -18,7 +18,8 @@ use synod_consensus_core::committee::{
 };
 use synod_consensus_core::random::Random;
 
-/// The maximum number of messages kept for replay, and of proposals whose votes are collected.
+/// Bounds a simulated Byzantine member's memory: the maximum number of old messages that it keeps to replay,
+/// and of proposals for which it collects votes.
 const KEPT: usize = 200;
 
 /// The adversary that alters the messages of one Byzantine member.
@@ -28,13 +29,15 @@ pub struct Liar {
     strategy: Strategy,
     /// Makes a valid payload that differs from the given one.
     another: fn(&Payload) -> Payload,
-    /// For each payload's digest, the digest of the alternative payload that the deceived members receive.
+    /// The conflicting proposals with which this member equivocates: maps each real transaction batch's
+    /// digest to that of the batch that the victims receive instead.
     doubles: BTreeMap<B256, B256>,
-    /// Votes from others, to build certificates for the alternative payloads.
+    /// The votes received from other members, from which this Byzantine member builds quorum certificates for
+    /// its conflicting proposals.
     gathered: BTreeMap<(Phase, Choice), BTreeMap<MemberIndex, Signature>>,
     stale: Vec<Message>,
-    /// The proposals for which this member has sent unsolicited votes since its attack last changed, each
-    /// with the member that it responded to.
+    /// The pairs of sender and proposal that this Byzantine member has already answered with extra votes, so
+    /// that it answers each only once. Cleared when it switches to another attack.
     echoed: BTreeSet<(MemberIndex, Choice)>,
 }
 
@@ -107,7 +110,8 @@ impl Liar {
         Some(Message::Committed(Decision { choice, commits: self.signed(Phase::Accept, choice)? }))
     }
 
-    /// Stores a vote. Returns a certificate if the vote completes one for an alternative payload.
+    /// Stores another member's vote. If the vote completes a quorum for one of this Byzantine primary's
+    /// conflicting proposals, returns the resulting certificate message.
     fn gather(&mut self, vote: &Vote) -> Option<Message> {
         if self.gathered.len() >= KEPT {
             self.gathered.pop_first();
@@ -123,7 +127,8 @@ impl Liar {
         }
     }
 
-    /// Echoes and accepts a proposal with or without a proof, once for each member that sent the proposal.
+    /// Casts both of BPCon's votes (ECHO and ACCEPTED) for a proposal at once, without waiting for the
+    /// required quorum of echoes. Does so only once for each proposal and sender.
     fn agree(&mut self, with: MemberIndex, choice: Choice) -> Vec<Message> {
         if !self.echoed.insert((with, choice)) {
             return Vec::new();
@@ -132,8 +137,8 @@ impl Liar {
         vec![echo, Message::Accepted(self.vote(Phase::Accept, choice))]
     }
 
-    /// Damages certificates (S-B5), and begins ballots with proposals that do not follow from the promises
-    /// (BPX-4).
+    /// Corrupts an outgoing message: damages the signatures in a certificate (S-B5), or falsifies the content
+    /// of a PROMISE or NEW-BALLOT (BPX-4).
     fn spoil_certificate(&self, message: Message, random: &mut Random) -> Message {
         match message {
             Message::Promise(promise) => Message::Promise(self.spoil_promise(promise, random)),
@@ -320,7 +325,8 @@ impl Lies<Bpcon> for Liar {
         }
     }
 
-    /// Floods the members with promises for distant ballots (S-B7).
+    /// Attacks leader election by sending unjustified PROMISE messages, which request a change to an
+    /// arbitrary ballot (S-B7).
     fn volunteer(&mut self, ballot: u64, random: &mut Random) -> Vec<Message> {
         if self.strategy.lie != Some(Fault::ViewSpam) {
             return Vec::new();

@@ -149,7 +149,8 @@ fn raise(said: &mut BTreeMap<Slot, Choice>, choice: Choice) {
     }
 }
 
-/// Checks that the member has the payload's body, and that it has not left the vote's ballot.
+/// Checks an honest member's vote: the member must hold the transaction batch that it voted for, and must not
+/// have moved to a higher ballot before.
 fn check_vote(machine: &Bpcon, left: Ballot, vote: &Vote) -> Broken {
     let mut broken = Vec::new();
     let choice = vote.choice;

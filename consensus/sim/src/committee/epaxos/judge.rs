@@ -10,7 +10,7 @@ use synod_consensus_core::epaxos::messages::{Ballot, Command, Id, Kind, Phase, V
 use synod_consensus_core::epaxos::{EPaxos, Message, Vector};
 use synod_consensus_core::protocol::Peer;
 
-/// The proposals, commits and cuts that the invariant checker has observed.
+/// The EPaxos proposals, commits and block orderings that the simulator's invariant checker has observed.
 #[derive(Debug, Default)]
 pub struct Observed {
     /// The value that each instance's coordinator proposed.
@@ -68,8 +68,9 @@ impl Observed {
         }
     }
 
-    /// Checks that interfering instances without a dependency between them are ordered by a cut (execution
-    /// batch) that includes only one of them. It is a violation if both first appear in the same cut.
+    /// Checks the order of conflicting EPaxos instances of which neither depends on the other. Instances are
+    /// executed in agreed groups (cuts), and two such instances must be in different groups, because nothing
+    /// else orders them.
     fn part(&mut self, machine: &EPaxos) -> Broken {
         for cut in machine.cuts() {
             if !self.cuts.contains(&cut.covered) {

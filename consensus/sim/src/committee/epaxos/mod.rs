@@ -19,7 +19,8 @@ use synod_consensus_core::epaxos::{EPaxos, Message, Vector};
 pub struct Sent {
     /// The highest ballots and phase that the process has announced for each instance.
     instances: BTreeMap<Id, Said>,
-    /// The instances covered by the cuts (execution batches) that the process has sent.
+    /// The instances that this simulated node has reported to its peers as having a decided position in the
+    /// chain.
     covered: Option<Vector>,
 }
 
@@ -38,9 +39,9 @@ impl Said {
     }
 }
 
-/// EPaxos has no leader, so the simulator treats the member that proposed the newest cut as the leader. It
-/// occasionally isolates that member, and the other members then recover its open instances with higher
-/// ballots.
+/// The simulator tests failover by isolating the leader, but EPaxos has none. The member that proposed the
+/// newest group of blocks stands in for it. While that member is isolated, the others must recover its
+/// unfinished instances.
 impl Simulated for EPaxos {
     const SUBJECT: Subject = Subject::EPaxos;
     const FIRST_VIEW: u64 = 0;
@@ -101,8 +102,8 @@ impl OtherStory for EPaxos {
         if let Message::PreAccept { body, .. } = message { body.as_ref() } else { None }
     }
 
-    /// Rewrites a proposal or commit to use the alternative payload. Votes stay unchanged because they name
-    /// no value. Two proposals for one instance are enough to break agreement.
+    /// Makes a Byzantine member equivocate: rewrites a proposal or commit to name a conflicting transaction
+    /// batch. Votes need no rewriting, because EPaxos votes name only the instance and not its value.
     fn retold(message: &Message, doubles: &Doubles) -> Option<Message> {
         let (Message::PreAccept { initial: value, .. }
         | Message::Accept { value, .. }

@@ -101,16 +101,17 @@ impl OtherStory for FastPaxos {
     }
 }
 
-/// All members' votes, from which the observer computes the decisions itself.
+/// The votes of all members, from which the simulator's safety checker computes the decisions independently
+/// of the protocol code.
 #[derive(Debug, Default)]
 pub struct Observed {
     /// The one value that each classic round proposes for a slot.
     proposed: BTreeMap<(Round, Slot), Option<B256>>,
-    /// Each member's one vote in a round.
+    /// The value that each member voted for, by round and log slot. Used to detect a second, different vote.
     voted: BTreeMap<(Round, Slot), BTreeMap<MemberIndex, Option<B256>>>,
     /// The values that a quorum voted for in one round.
     chosen: BTreeMap<Slot, (Round, Option<B256>)>,
-    /// The ballots that members have prepared.
+    /// The ballots for which a member has sent PREPARE (phase 1a). Used to detect a reused ballot.
     prepared: BTreeSet<Ballot>,
 }
 
@@ -126,7 +127,8 @@ impl Observed {
         }
     }
 
-    /// Checks a value that is proposed or voted for. A classic round has only one for each slot.
+    /// Checks a proposed or voted value against two safety rules: it must match any value chosen in an
+    /// earlier round, and a classic round may have only one value per log slot.
     fn note_value(&mut self, vote: Vote) -> Broken {
         let mut broken = self.check_later(vote);
         if vote.round.is_classic

@@ -12,16 +12,18 @@ use crate::committee::{EVENTS, World};
 use crate::report::{Options, Report, Timing};
 use synod_consensus_core::committee::{FaultModel, Quorums};
 
-/// The number of faults that the committees in the fault-model table are sized to tolerate. It cannot be 1,
-/// because one row has one member too few, and PBFT rejects a committee of three.
+/// The number of faults, f, that the committees in the fault-model table are sized to tolerate. It cannot be
+/// 1: the table also tests a committee of only 3f members, and PBFT refuses to run with three.
 pub(super) const FAULTS: usize = 2;
 
-/// The conditions that a cell of the fault-model table adds to an ordinary simulation run.
+/// The extra conditions under which a simulation tests one combination of protocol, faults and network
+/// timing.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::committee) struct Trial {
-    /// The number of honest members that stop for good when the network heals.
+    /// The number of honest members that crash permanently when the temporary faults end.
     pub(in crate::committee) stopped: usize,
-    /// True if messages that could lead to a decision are delayed until the network heals ([`super::flp`]).
+    /// True if an adversarial scheduler holds back every message that could lead to a decision, until fault
+    /// injection ends ([`super::flp`]).
     pub(super) delays_decisions: bool,
 }
 
@@ -43,10 +45,12 @@ pub(super) fn rows(model: FaultModel) -> [Row; 5] {
     ]
 }
 
-/// Returns the outcome that theory predicts for a cell.
+/// Returns whether theory predicts that the protocol is safe and live under the faults and network timing in
+/// `cell`.
 ///
 /// # Panics
-/// Panics if the cell's committee is too small for the fault model, which no cell of the table is.
+/// Panics if the committee is too small for the protocol to run at all. No case in the fault-model table is
+/// that small.
 pub(super) fn predicted(cell: &Cell, model: FaultModel) -> Verdict {
     let quorums = Quorums::new(cell.members, model).expect("a committee that can be");
     let borne = if model == FaultModel::Byzantine { quorums.faults } else { 0 };

@@ -17,11 +17,14 @@ use super::super::{Envelope, Packet, World};
 use synod_consensus_core::committee::MemberIndex;
 use synod_consensus_core::protocol::Protocol;
 
-/// The number of messages that arrive before the scheduler lets the members decide.
+/// The number of messages that the adversarial scheduler delivers without allowing a decision, before it
+/// stops interfering.
 pub const STEPS: u64 = 10_000;
-/// The name under which a run's coverage counts the messages that arrived without a decision.
+/// The key in a simulation's statistics for the number of messages that were delivered while the adversarial
+/// scheduler prevented any decision.
 pub const UNDECIDED: &str = "messages without a decision";
-/// The number of leaders whose messages are delayed at a time. The other members still form a quorum.
+/// The number of recent leaders whose messages the adversarial scheduler holds back at once. It is small
+/// enough that the other members still form a quorum, and can elect the next leader.
 const LEADERS: usize = super::committees::FAULTS;
 
 /// The state of the adversarial scheduler, including the messages that it is holding back.
@@ -84,7 +87,7 @@ impl<C: Chain> World<C> {
             }
     }
 
-    /// Sends the messages that can no longer decide anything.
+    /// Releases the held-back messages that have become obsolete, and so can no longer lead to a decision.
     fn let_through(&mut self) {
         let Some(delayed) = self.delayed.as_mut() else { return };
         let all = std::mem::take(&mut delayed.kept);
@@ -98,8 +101,8 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// Ends the delays once enough messages have arrived, or once a block was decided in spite of them.
-    /// Returns whether the delays were still in force.
+    /// Stops the adversarial scheduler once it has delivered `STEPS` messages, or if a block was decided
+    /// despite it. Returns true if the scheduler was still active when the function was called.
     pub(in super::super) fn is_undecided(&mut self) -> bool {
         let has_decided = self.processes.iter().any(|process| process.is_honest() && process.has_blocks());
         let Some(steps) = self.delayed.as_ref().map(|delayed| delayed.steps) else { return false };

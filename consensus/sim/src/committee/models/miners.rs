@@ -27,7 +27,8 @@ pub(super) const ROWS: [Row; 5] = [
     (2, 1, FaultModel::Byzantine),
 ];
 
-/// Returns the outcome that theory predicts for the cell.
+/// Returns whether theory predicts that proof of work is safe and live under the faults and network timing in
+/// `cell`.
 pub(super) fn predicted(cell: &Cell) -> Verdict {
     if cell.timing != Timing::Synchronous {
         // Two halves of the network may learn of each other's blocks only after they have settled their own.

@@ -38,7 +38,7 @@ use synod_consensus_core::zab::Zab;
 
 /// The maximum number of seeds to try when searching for a safety violation that theory predicts.
 const SEARCH: u64 = 400;
-/// The number of blocks that a committee decides before its faults end.
+/// The number of blocks that a simulated committee must decide before fault injection ends.
 const BLOCKS: u64 = 8;
 
 /// A protocol in the fault-model table.
@@ -48,9 +48,11 @@ pub struct Entry {
     subject: Subject,
     /// The kind of fault that the protocol's committee tolerates, or `None` for proof of work.
     committee: Option<FaultModel>,
-    /// The event limit. A run that exceeds the limit is aborted and gives no verdict.
+    /// The maximum number of events in one simulation. A longer simulation is aborted, and counts as neither
+    /// live nor stalled.
     events: u64,
-    /// Runs one seed. Also says how honest members came to disagree, if they did.
+    /// The function that simulates the protocol for one seed. It returns the report and, if honest members
+    /// disagreed, a description of the disagreement.
     run: fn(&Options, Trial) -> (Report, Option<String>),
 }
 
@@ -69,8 +71,8 @@ pub static ENTRIES: [Entry; 7] = [
 /// fault.
 type Row = (usize, usize, FaultModel);
 
-/// Whether a protocol is safe and live under given faults and timing. An unsafe case is not tested for
-/// liveness, because it has no single chain that could grow.
+/// Whether a protocol is safe and live under given faults and timing. Liveness is not reported for an unsafe
+/// case, because the members no longer share one chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
@@ -109,20 +111,22 @@ impl fmt::Debug for Cell {
     }
 }
 
-/// The result of simulating one cell of the fault-model table.
+/// The result of simulating one protocol under one combination of faults and network timing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Found {
-    /// The name of the tested cell of the fault-model table.
+    /// The name of the tested combination of protocol, faults and timing, such as
+    /// `paxos-2-of-5-lie-synchronous`.
     pub cell: String,
     /// The outcome that theory predicts.
     pub predicted: Verdict,
     /// The outcome that the simulator observed.
     pub verdict: Verdict,
-    /// How many runs there were.
+    /// The number of simulations that were run, each with its own seed.
     pub runs: u64,
     /// The seed of the run that determined the observed outcome.
     pub seed: u64,
-    /// A description of the event that shows the outcome, or `None` if all runs were safe and live.
+    /// A description of the observed safety or liveness failure, or `None` if every simulation was safe and
+    /// live.
     pub evidence: Option<String>,
     /// The command that reproduces the run that determined the outcome.
     pub shown_by: String,
@@ -131,7 +135,7 @@ pub struct Found {
 }
 
 impl Found {
-    /// Whether theory and simulator agree.
+    /// True if the simulated outcome matches the theoretical prediction, and no other invariant was violated.
     pub fn holds(&self) -> bool {
         self.verdict == self.predicted && self.broken.is_none()
     }
@@ -156,7 +160,7 @@ impl Cell {
         self.entry.name
     }
 
-    /// Describes the cell's faults, for example "2 of 5 stop".
+    /// Describes how many members are faulty and in what way, for example "2 of 5 stop" for two crashes.
     pub fn load(&self) -> String {
         format!("{} of {} {}", self.faults, self.members, self.act())
     }
@@ -165,7 +169,7 @@ impl Cell {
         if self.kind == FaultModel::Crash { "stop" } else { "lie" }
     }
 
-    /// Returns the name that selects this cell on the command line.
+    /// Returns the name that selects this test case in `synod sim table --only`.
     pub fn name(&self) -> String {
         let Self { entry, members, faults, timing, .. } = self;
         format!("{}-{faults}-of-{members}-{}-{}", entry.name, self.act(), timing.name())
@@ -176,7 +180,8 @@ impl Cell {
         if self.kind == FaultModel::Byzantine { self.faults } else { 0 }
     }
 
-    /// Returns the outcome that theory predicts for the cell.
+    /// Returns whether theory predicts that the protocol is safe and live under this case's faults and
+    /// network timing.
     pub fn predicted(&self) -> Verdict {
         match self.entry.committee {
             Some(model) => committees::predicted(self, model),
@@ -184,13 +189,14 @@ impl Cell {
         }
     }
 
-    /// Runs one seed. There is no verdict if the run broke a rule that the table does not cover.
+    /// Simulates this test case with one seed. The verdict is `None` if the simulation failed for a reason
+    /// other than disagreement or lack of progress.
     pub fn run_seed(&self, seed: u64, trace: bool) -> (Report, Option<Verdict>) {
         let (report, verdict, _) = self.try_seed(seed, trace);
         (report, verdict)
     }
 
-    /// Like `run_seed`, but also describes the event that shows the verdict.
+    /// Like `run_seed`, but also returns a description of the failure that the simulation found, if any.
     fn try_seed(&self, seed: u64, trace: bool) -> (Report, Option<Verdict>, Option<String>) {
         let is_unsafe = self.predicted() == Verdict::Unsafe;
         // Half of the asynchronous runs are ordinary ones, which test safety. The others are kept undecided.
@@ -232,8 +238,8 @@ impl Cell {
         (report, verdict, evidence)
     }
 
-    /// Simulates this cell with `seeds` seeds. If theory predicts that the cell is unsafe, searches more
-    /// seeds until a run violates safety.
+    /// Simulates this test case with `seeds` different seeds. If theory predicts a safety violation, tries up
+    /// to `SEARCH` seeds instead, and stops at the first violation.
     pub fn run(&self, seeds: u64) -> Found {
         let is_unsafe = self.predicted() == Verdict::Unsafe;
         self.run_all(0..if is_unsafe { SEARCH } else { seeds })

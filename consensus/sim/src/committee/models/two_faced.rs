@@ -22,14 +22,16 @@ pub type Doubles = BTreeMap<B256, Payload>;
 pub trait OtherStory: Simulated {
     /// Returns the payload if the message is a proposal.
     fn proposed(message: &Self::Message) -> Option<&Payload>;
-    /// Rewrites a proposal or vote to refer to the alternative payload. Returns `None` for other messages.
+    /// Rewrites a proposal or vote to name a conflicting transaction batch from `doubles`, so that the sender
+    /// equivocates. Returns `None` for other messages.
     fn retold(message: &Self::Message, doubles: &Doubles) -> Option<Self::Message>;
 }
 
 /// A Byzantine member that sends different payloads to different members.
 #[derive(Debug)]
 pub struct TwoFaced {
-    /// A bitmap of the members that receive the alternative payloads.
+    /// A bitmap of the members to which this Byzantine member sends conflicting versions of its proposals and
+    /// votes.
     victims: u64,
     another: fn(&Payload) -> Payload,
     doubles: Doubles,

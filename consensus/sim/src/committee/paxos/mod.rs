@@ -91,7 +91,8 @@ impl OtherStory for Paxos {
     }
 }
 
-/// All members' votes, from which the observer computes the decisions itself.
+/// The votes of all members, from which the simulator's safety checker computes the decisions independently
+/// of the protocol code.
 #[derive(Debug, Default)]
 pub struct Observed {
     /// The one value that each ballot proposes for a slot.
@@ -100,7 +101,7 @@ pub struct Observed {
     accepted: BTreeMap<(Ballot, Slot), BTreeSet<MemberIndex>>,
     /// The values that a quorum accepted in one ballot.
     chosen: BTreeMap<Slot, (Ballot, Option<B256>)>,
-    /// The ballots that members have prepared.
+    /// The ballots for which a member has sent PREPARE (phase 1a). Used to detect a reused ballot.
     prepared: BTreeSet<Ballot>,
 }
 

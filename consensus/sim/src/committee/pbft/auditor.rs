@@ -33,7 +33,7 @@ pub(super) struct Auditor {
 }
 
 impl Auditor {
-    /// Records one message that passed its checks.
+    /// Records the signed statements in a verified message, and checks them for conflicts with earlier ones.
     pub(super) fn hear(&mut self, message: &Message, committee: &Committee) {
         match message {
             Message::PrePrepare { vote, .. } | Message::Prepare(vote) | Message::Commit(vote) => {

@@ -14,7 +14,7 @@ use synod_consensus_core::pbft::messages::{
 };
 use synod_consensus_core::random::Random;
 
-/// The maximum number of messages kept for replay.
+/// The maximum number of old messages that a simulated Byzantine member keeps for replay attacks.
 const STALE: usize = 200;
 
 /// The adversary that alters the messages of one Byzantine member.
@@ -27,8 +27,8 @@ pub struct Liar {
     /// Maps the digest of each payload that this member proposed to the digest of its conflicting proposal.
     doubles: BTreeMap<B256, B256>,
     stale: Vec<Message>,
-    /// The proposals for which this member has sent unsolicited votes since its attack last changed. Without
-    /// this set, two such members would respond to each other for ever.
+    /// The proposals that this Byzantine member has already answered with extra votes during its current
+    /// attack. It answers each only once, or two Byzantine members would trigger each other's votes for ever.
     echoed: BTreeSet<(Option<MemberIndex>, Choice)>,
 }
 
@@ -150,7 +150,7 @@ impl Liar {
         votes
     }
 
-    /// Floods the members with view changes to distant views (S-B7).
+    /// Attacks leader election by sending unjustified VIEW-CHANGE messages for arbitrary views (S-B7).
     pub(super) fn volunteer(&mut self, view: View, random: &mut Random) -> Vec<Message> {
         if self.strategy.lie != Some(Fault::ViewSpam) {
             return Vec::new();
@@ -165,8 +165,8 @@ impl Liar {
         vec![Message::ViewChange(change), Message::Complaint(View(view.0 - 1))]
     }
 
-    /// Damages certificates (S-B5), and begins views with proposals that do not follow from the view changes
-    /// (PBFT-8).
+    /// Corrupts an outgoing message: damages the signatures in a certificate (S-B5), or falsifies the content
+    /// of a VIEW-CHANGE or NEW-VIEW (PBFT-8).
     fn spoil_certificate(&self, message: Message, random: &mut Random) -> Message {
         match message {
             Message::ViewChange(change) => Message::ViewChange(self.spoil_change(change, random)),

@@ -20,9 +20,11 @@ use synod_consensus_core::zab::{Message, Zab, ZabEpoch, Zxid};
 /// (A10).
 #[derive(Debug, Clone, Default)]
 pub struct Sent {
-    /// The highest epoch that the process has accepted, and the leader to which it sent the ACK-E.
+    /// The highest Zab epoch that the simulated node has acknowledged in the discovery phase, and the leader
+    /// to which it sent that acknowledgement.
     accepted: (ZabEpoch, MemberIndex),
-    /// The epoch of the process's last ACK-LD. `acked` holds the entries that it acknowledged in that epoch.
+    /// The last Zab epoch in which the simulated node acknowledged a leader's history. The next field,
+    /// `acked`, holds the log entries that it acknowledged in that epoch.
     current: ZabEpoch,
     acked: BTreeMap<Slot, Entry>,
 }
@@ -100,23 +102,26 @@ impl OtherStory for Zab {
     }
 }
 
-/// All members' acknowledgements, from which the observer computes the decisions itself.
+/// The acknowledgements of all members, from which the simulator's safety checker computes the commits
+/// independently of the protocol code.
 #[derive(Debug, Default)]
 pub struct Observed {
     /// The leader of each epoch.
     leaders: BTreeMap<ZabEpoch, MemberIndex>,
-    /// The leader that each member promised each epoch to.
+    /// Maps a Zab epoch and a member to the leader that the member agreed to follow in that epoch. Used to
+    /// detect a member that supports two leaders.
     promised: BTreeMap<(ZabEpoch, MemberIndex), MemberIndex>,
     /// The slot and payload digest that were first proposed with each zxid.
     named: BTreeMap<Zxid, (Slot, B256)>,
     /// The members that have acknowledged a slot in an epoch, and so have it durably.
     acked: BTreeMap<(ZabEpoch, Slot), BTreeSet<MemberIndex>>,
-    /// The entries that a quorum acknowledged in one epoch, each with the first such epoch.
+    /// The committed log entries by slot, each with the first Zab epoch in which a quorum acknowledged it.
     committed: BTreeMap<Slot, (ZabEpoch, Entry)>,
 }
 
 impl Observed {
-    /// Records that a member has the log up to `through`, durably, in this epoch.
+    /// Records that member `of` has acknowledged its log up to `through` in this Zab epoch. Reports a
+    /// violation if two different entries thereby become committed in one slot.
     fn note_acked(
         &mut self,
         epoch: ZabEpoch,
