@@ -13,6 +13,8 @@ npm install --silent --no-audit --no-fund --ignore-scripts --prefix . \
 python3 -m venv python
 # ethereum-etl's dependencies import pkg_resources, which newer versions of setuptools lack.
 python/bin/pip install --quiet --disable-pip-version-check ethereum-etl==2.4.2 'setuptools<80'
+# They also select parsimonious 0.8, which does not run on Python 3.11 or later.
+python/bin/pip install --quiet --disable-pip-version-check --no-warn-conflicts parsimonious==0.9.0
 
 # Start the binary itself and not npm's wrapper, so that the process id is anvil's.
 anvil="$(echo node_modules/@foundry-rs/anvil-*/bin/anvil)"

@@ -53,7 +53,8 @@ fn the_largest_contract_survives_a_restart_and_moves_to_a_new_network() {
     let home = Home::new();
     let state = home.folder().join("state.json");
     net.json(&["validator", "state", "0", "--out", state.to_str().unwrap()]);
-    home.run(&["init", "next", "--node", "first=127.0.0.1:30300", "--state", "state.json", "--json"]).json();
+    let members = ["--node=a=127.0.0.1:30300", "--node=b=127.0.0.1:30301", "--node=c=127.0.0.1:30302"];
+    home.run(&[&["init", "next", "--state", "state.json", "--json"], &members[..]].concat()).json();
     let text = std::fs::read_to_string(home.folder().join("next/genesis.json")).unwrap();
     let genesis = synod_types::Genesis::from_json(&text).unwrap();
     assert_eq!(genesis.limits.code_bytes, Some(65_536));

@@ -33,7 +33,7 @@ function index(api) {
 
 // The processor exits when it has finished, so each run needs a process of its own.
 function indexInChild(api) {
-  execFileSync(process.execPath, [__filename, api], { timeout: 300_000 });
+  execFileSync(process.execPath, [__filename, api], { stdio: "pipe", timeout: 300_000 });
   return JSON.parse(fs.readFileSync(`${api}.json`, "utf8"));
 }
 

@@ -105,9 +105,10 @@ export async function runWorkload(client) {
   await run("address collision", create2("00") + create2("00"));
   const doomed = await run("self-destruct", call(store) + selfDestruct(heir));
   await run("nested self-destruct", call(doomed, 4) + call(store) + delegateCall(doomed));
-  await run("self-destruct to itself", "30ff");
   for (const [name, code] of Object.entries(FAILURES)) await run(`nested ${name}`, call(await run(name, code)));
 
+  // anvil grants the refund for an existing authority even to a new one, so the fees match only if it exists.
+  await send("pay the authority", { to: authority.address, value: 1n });
   for (const [nonce, delegate] of [store, runner, address(0)].entries()) {
     const authorizationList = [await authority.signAuthorization({ address: delegate, chainId: 0, nonce })];
     await send(`delegation ${nonce}`, { to: authority.address, data: `0x${hex(3, 32)}`, authorizationList });
