@@ -275,7 +275,7 @@ fn books_are_kept(net: &Net, browser: &mut Browser) {
         password.to_str().unwrap(),
     ]);
     send("odd", "0");
-    browser.until_text("a stranger caused this");
+    browser.until_text("a third party caused this");
 
     let printed = String::from_utf8(net.synod(&["wallet", "history", "bob", "--csv"]).stdout).unwrap();
     assert!(printed.lines().count() == 7 && printed.contains(",adjustment,"), "{printed}");

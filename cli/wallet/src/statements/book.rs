@@ -82,7 +82,7 @@ impl<'a> Book<'a> {
     /// poisoning, which plants a lookalike address in the history.
     pub fn mark(&self, item: &HistoryItem) -> Option<&'static str> {
         let is_unasked = is_empty(item) && self.unasked.contains(&item.id?);
-        is_unasked.then_some("a stranger caused this transfer of nothing: do not copy its address")
+        is_unasked.then_some("a third party caused this zero-value transfer: do not copy its address")
     }
 
     /// Registers a token's metadata, even if no history entry mentions the token.

@@ -1,6 +1,6 @@
 //! Stateless validation of BPCon messages.
 //!
-//! The checks run outside the ordering thread, in this order: membership, cheap bounds, signatures, meaning
+//! The checks run outside the consensus thread, in this order: membership, cheap bounds, signatures, meaning
 //! (PBFT-17). The same proof or promise can arrive from several members and again inside a NEW-BALLOT, but is
 //! verified only once.
 

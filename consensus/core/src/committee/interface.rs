@@ -149,7 +149,7 @@ pub struct SyncStatus {
 ///
 /// A payload is valid if it decodes, its signatures are valid, and its size and gas fit into a block. The
 /// result depends only on the payload, so all members agree on it. [`Protocol::check`] runs the check outside
-/// the ordering thread.
+/// the consensus thread.
 pub trait Validity: Debug + Send + Sync {
     /// Checks that a payload is valid.
     ///

@@ -1,5 +1,5 @@
 //! Stateless validation of EPaxos messages: the sender, bounds and digests. The checks run outside the
-//! ordering thread.
+//! consensus thread.
 
 use super::Ballot;
 use super::messages::{Command, Cut, Id, Kind, Message, State, Value};

@@ -1,4 +1,4 @@
-//! Stateless validation of PBFT messages. The checks run outside the ordering thread, in this order:
+//! Stateless validation of PBFT messages. The checks run outside the consensus thread, in this order:
 //! membership, cheap bounds, signatures, meaning (PBFT-17).
 
 use synod_types::{Slot, codec, mutant};

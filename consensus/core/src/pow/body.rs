@@ -2,7 +2,7 @@
 //! protocol needs.
 //!
 //! The fork choice needs only the header, and whether the content matches the header (POW-6). Both are
-//! computed once, outside the ordering thread, when the bytes are decoded.
+//! computed once, outside the consensus thread, when the bytes are decoded.
 
 use std::fmt;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //!
 //! A signature check takes about fifty microseconds, while a comparison is almost free. After each step, the
 //! state machine therefore publishes its *horizon*: the range of slots for which it keeps statements. The
-//! checks outside the ordering thread drop messages for other slots before verifying them. They also cache
+//! checks outside the consensus thread drop messages for other slots before verifying them. They also cache
 //! the hash of each valid statement, including its signatures, so that duplicates are not verified again.
 //!
 //! Both mechanisms are only optimisations, and the state machine still decides what counts. If a check uses a

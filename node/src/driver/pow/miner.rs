@@ -172,7 +172,7 @@ fn hand_in(current: &Current, solution: &Solution, ordering: &Sender<Input<Proof
     let block = template.solved(solution.extra_nonce, solution.time_s(), solution.nonce());
     let solved = Input::Done(Outcome::Solved(Body::from_block(&block)));
     if ordering.try_send(solved).is_err() {
-        tracing::warn!(block = %block.hash(), "a mined block was lost: the ordering thread is overloaded or stopping");
+        tracing::warn!(block = %block.hash(), "a mined block was lost: the consensus thread is overloaded or stopping");
     }
 }
 

@@ -27,10 +27,10 @@ methods! {
     "eth_getTransactionByBlockNumberAndIndex" [BLOCK, INDEX] => blocks::transaction_at, "a transaction";
     "eth_getTransactionByBlockHashAndIndex" [HASH, INDEX] => blocks::transaction_at, "a transaction";
     "eth_getRawTransactionByHash" [HASH] => blocks::raw_transaction, "a transaction's bytes";
-    "eth_getRawTransactionByBlockNumberAndIndex" [BLOCK, INDEX] => blocks::raw_transaction_at, "the same";
-    "eth_getRawTransactionByBlockHashAndIndex" [HASH, INDEX] => blocks::raw_transaction_at, "the same";
+    "eth_getRawTransactionByBlockNumberAndIndex" [BLOCK, INDEX] => blocks::raw_transaction_at, "the signed bytes of the transaction at an index of a block, by height";
+    "eth_getRawTransactionByBlockHashAndIndex" [HASH, INDEX] => blocks::raw_transaction_at, "the signed bytes of the transaction at an index of a block, by block hash";
     "eth_getTransactionReceipt" [HASH] => blocks::receipt, "a transaction's receipt";
-    "eth_getBalance" [ADDRESS, BLOCK.optional()] => accounts::balance, "wei";
+    "eth_getBalance" [ADDRESS, BLOCK.optional()] => accounts::balance, "the balance of an account, in wei";
     "eth_getTransactionCount" [ADDRESS, BLOCK.optional()] => accounts::nonce, "an account's next nonce; `pending` includes its transactions in the mempool";
     "eth_getCode" [ADDRESS, BLOCK.optional()] => accounts::code, "a contract's code";
     "eth_getStorageAt" [ADDRESS, SLOT, BLOCK.optional()] => accounts::storage, "the value of a storage slot";

@@ -64,7 +64,7 @@ export async function markOf({ kind, id, value }, holder) {
     last.found.catch(() => (last = {}));
   }
   if ((await last.found).transaction?.sender === holder) return null;
-  return "a stranger caused this transfer of nothing: do not copy its address";
+  return "a third party caused this zero-value transfer: do not copy its address";
 }
 
 /**
