@@ -46,7 +46,7 @@ impl<D: Disk> DamagedBlockLog<D> {
     /// Follows parent hashes down from `from`, and returns the first block that is missing from the log, if
     /// any.
     #[deprecated(
-        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `mend_segment`"
+        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `repair_segment`"
     )]
     pub fn first_lost(&self, from: Tip) -> Option<Tip> {
         let mut at = from;
@@ -62,7 +62,7 @@ impl<D: Disk> DamagedBlockLog<D> {
     /// # Errors
     /// Fails on a disk error.
     #[deprecated(
-        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `mend_segment`"
+        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `repair_segment`"
     )]
     pub fn repair_in_place(&mut self, fetched: &FetchedBlocks) -> Result<bool, BlockLogError> {
         for lost in self.lost().to_vec() {
@@ -81,7 +81,7 @@ impl<D: Disk> DamagedBlockLog<D> {
     /// # Errors
     /// Fails with [`BlockLogError::StillLost`] if a block is missing, or on a disk error.
     #[deprecated(
-        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `mend_segment`"
+        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `repair_segment`"
     )]
     pub fn copy_chain<T: Disk>(
         &self,
@@ -98,7 +98,7 @@ impl<D: Disk> DamagedBlockLog<D> {
     /// # Errors
     /// Fails on a disk error.
     #[deprecated(
-        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `mend_segment`"
+        note = "truncate a damaged tail with `cut_at_damage`, and repair an old segment with `repair_segment`"
     )]
     pub fn copy_before_damage<T: Disk>(
         &self,
