@@ -177,8 +177,8 @@ impl SharedPool {
     ) -> ResetReport {
         // The accounts that new blocks modified are already in memory. After a reorganisation, every sender's
         // account may be needed, so prefetch them.
-        let waiting = |_| self.lock().all().map(|listed| listed.transaction.sender()).collect::<Vec<_>>();
-        let senders = matches!(changed, Changed::Unknown).then_some(()).map(waiting).unwrap_or_default();
+        let waiting = || self.lock().all().map(|listed| listed.transaction.sender()).collect::<Vec<_>>();
+        let senders = if matches!(changed, Changed::Unknown) { waiting() } else { Vec::new() };
         let read = ReadAhead::of(
             view.clone(),
             senders.into_iter().chain(reverted.iter().map(VerifiedTransaction::sender)),
