@@ -42,7 +42,7 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(2);
 /// Press Ctrl-C to stop and print a summary. Ctrl-Z pauses mining, and `fg` resumes it.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod mine --threads 2 --to alice\n  synod mine --to alice --rpc http://10.0.0.1:8545,http://10.0.0.2:8545\n\nOther SHA-256d miners work without this command, if the node has [getwork] enabled = true in node.toml, as in local networks:\n  minerd -a sha256d -o http://127.0.0.1:9332 -u synod -p synod\nIf the user name is an address, it gets the rewards."
+    after_help = "Examples:\n  synod mine --threads 2 --to alice\n  synod mine --to alice --rpc http://10.0.0.1:8545,http://10.0.0.2:8545\n\nOther SHA-256d miners work without this command if\nnode.toml has `enabled = true` under [getwork], as on\ntest networks:\n  minerd -a sha256d -o http://127.0.0.1:9332 -u synod -p synod\nIf the user name is an address, it gets the rewards."
 )]
 pub(crate) struct Mine {
     /// Account that receives the rewards (name or address)

@@ -308,7 +308,7 @@ impl fmt::Display for Ready {
         writeln!(formatter, "{what}")?;
         writeln!(formatter, "  chain {}  genesis {}", endpoints.chain_id, endpoints.genesis_hash)?;
         for node in &endpoints.nodes {
-            writeln!(formatter, "  {:<7} {:<24} page {}", node.name, node.rpc, node.web)?;
+            writeln!(formatter, "  {:<7} {:<24} explorer {}", node.name, node.rpc, node.web)?;
         }
         if endpoints.has_miners() {
             miners(formatter, endpoints)?;
