@@ -14,17 +14,17 @@ pub(crate) const RULES: &str = "\
   closed=true|false                  only members and listed nodes may connect
   senders=all|listed                 who may send transactions
   deployers=all|listed               whose transactions may create contracts
-  free=true|false                    no fees
-  base_fee_floor=1gwei               the lowest base fee, for each unit of gas
+  free=true|false                    whether transactions are free of charge
+  base_fee_floor=1gwei               the minimum base fee per gas
   target_gas_per_second=50000000     the load above which the base fee rises
-  fee_period_ms=2000                 how often the base fee moves
-  block_gas=100000000                a block's gas
-  block_bytes=4MiB                   a block's size
-  block_transactions=10000           a block's transactions
-  transaction_gas=16777216|none      one transaction's gas
-  fork=osaka                         the fork of the virtual machine; it only goes forwards
+  fee_period_ms=2000                 the interval between base fee adjustments
+  block_gas=100000000                the block gas limit
+  block_bytes=4MiB                   the maximum size of a block
+  block_transactions=10000           the maximum number of transactions in a block
+  transaction_gas=16777216|none      the maximum gas limit of a transaction
+  fork=osaka                         the EVM fork (can only be upgraded)
   ethereum_transactions=true|false   whether Ethereum transactions are accepted
-  code_bytes=64KiB                   the maximum size of a contract, from 24KiB to 64KiB; it can only be raised";
+  code_bytes=64KiB                   the maximum contract size, 24KiB to 64KiB (can only be raised)";
 
 /// Parses a chain rule given as `KEY=VALUE`. The value is validated independently of the other rules.
 pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {

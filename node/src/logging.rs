@@ -28,7 +28,7 @@ static LINES: OnceLock<Lines> = OnceLock::new();
 #[derive(Debug, thiserror::Error)]
 pub enum LoggingError {
     /// The filter does not parse.
-    #[error("log level {level:?}: {problem}; write for example info or info,synod_node::network=debug")]
+    #[error("log level {level:?}: {problem}; write for example info or info,synod_network=debug")]
     Level {
         /// The level that was given.
         level: String,

@@ -8,7 +8,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
 use crate::config::{Config, ConfigError};
-use crate::driver::{BenchMember, Node, NodeError, Reason, is_full, wait_for_room};
+use crate::driver::{BenchMember, Node, NodeError, Reason, is_full, wait_for_capacity};
 use crate::home;
 use crate::identity::Password;
 use crate::logging::{self, LoggingError};
@@ -126,7 +126,7 @@ fn waits_until_asked(
     let runtime = runtime()?;
     let is_asked = runtime.block_on(async {
         tokio::select! {
-            room = wait_for_room(config, password, reason) => room.map(|()| false),
+            room = wait_for_capacity(config, password, reason) => room.map(|()| false),
             _ = asked.wait_for(|asked| *asked) => Ok(true),
         }
     });

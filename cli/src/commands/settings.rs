@@ -56,7 +56,7 @@ pub(crate) struct SettingsOptions {
     /// The format of log lines
     #[arg(long, value_name = "FORMAT", value_parser = log_format())]
     log_format: Option<LogFormat>,
-    /// The log level, such as info or info,synod_node::network=debug
+    /// The log level, such as info or info,synod_network=debug
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
 }

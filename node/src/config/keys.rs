@@ -109,6 +109,6 @@ keys! {
          `storage.keep`", "", "";
     log.format: "`text` or `json`", "--log-format", "";
     log.level:
-        "`error`, `warn`, `info`, `debug`, `trace`, or a filter such as `info,synod_node::network=debug`",
+        "`error`, `warn`, `info`, `debug`, `trace`, or a filter such as `info,synod_network=debug`",
         "--log-level", "SYNOD_LOG";
 }

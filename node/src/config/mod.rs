@@ -174,7 +174,7 @@ pub struct SyncConfig {
 pub struct LogConfig {
     /// The log format: human-readable text or JSON.
     pub format: LogFormat,
-    /// A filter such as `info` or `info,synod_node::network=debug`.
+    /// A filter such as `info` or `info,synod_network=debug`.
     pub level: String,
 }
 

@@ -76,7 +76,7 @@ pub use self::inspect::{
 #[doc(hidden)]
 pub use self::inspect::{CertifiedState, certified_state};
 pub use self::ordering::RecordJournal;
-pub(crate) use self::start::waiting::wait_for_room;
+pub(crate) use self::start::waiting::wait_for_capacity;
 pub use self::start::{Node, Starting};
 pub use self::stop::Reason;
 pub use self::storage::archive_file::ArchiveError;

@@ -86,7 +86,7 @@ pub(super) struct Dispatcher<B> {
 /// The cached block template of one reward account.
 #[derive(Debug, Clone)]
 struct Cached {
-    stock: Arc<WorkTemplate>,
+    work_template: Arc<WorkTemplate>,
     made_at: Instant,
     /// A watch channel that changes when the template becomes outdated.
     base: watch::Receiver<Option<TemplateBase>>,
@@ -136,8 +136,8 @@ impl<B: Backend> Dispatcher<B> {
         let mut base = self.base.clone();
         loop {
             base.mark_unchanged();
-            match self.stock(miner.1).await {
-                Ok(stock) => return Ok(self.hand_out(miner, &stock)),
+            match self.work_template(miner.1).await {
+                Ok(work_template) => return Ok(self.hand_out(miner, &work_template)),
                 Err(refusal) if Instant::now() >= until => return Err(refusal),
                 Err(_) => {}
             }
@@ -162,12 +162,12 @@ impl<B: Backend> Dispatcher<B> {
             let wake = match undisturbed.filter(|until| *until > Instant::now()) {
                 // No template is built while no miner would get work from it.
                 Some(until) => until,
-                None => match self.stock(miner.1).await {
-                    Ok(stock) => {
-                        let had = *given.get_or_insert_with(|| Given::now(&stock));
-                        match had.good_until(&stock) {
+                None => match self.work_template(miner.1).await {
+                    Ok(work_template) => {
+                        let had = *given.get_or_insert_with(|| Given::now(&work_template));
+                        match had.good_until(&work_template) {
                             Some(until) if until > Instant::now() => until,
-                            _ => return Ok(self.hand_out(miner, &stock)),
+                            _ => return Ok(self.hand_out(miner, &work_template)),
                         }
                     }
                     Err(refusal) if begun.elapsed() >= TIMEOUT => return Err(refusal),
@@ -211,35 +211,35 @@ impl<B: Backend> Dispatcher<B> {
     }
 
     /// Returns the block template for a reward account, rebuilding it if the cached template is outdated.
-    async fn stock(&self, account: Address) -> Result<Arc<WorkTemplate>, Refusal> {
+    async fn work_template(&self, account: Address) -> Result<Arc<WorkTemplate>, Refusal> {
         let mut stocks = self.stocks.lock().await;
         if let Some(cached) = stocks.get(&account).filter(|cached| cached.is_fresh()) {
-            return Ok(Arc::clone(&cached.stock));
+            return Ok(Arc::clone(&cached.work_template));
         }
         let mut base = self.base.clone();
         base.mark_unchanged();
         let asking = self.backend.template(account, None);
         let slow = || Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds");
         let view = tokio::time::timeout(TEMPLATE_TIMEOUT, asking).await.map_err(|_| slow())??;
-        let stock = Arc::new(WorkTemplate::new(&view).ok_or_else(Refusal::internal)?);
+        let work_template = Arc::new(WorkTemplate::new(&view).ok_or_else(Refusal::internal)?);
         if stocks.len() >= ACCOUNTS && !stocks.contains_key(&account) {
             let oldest = stocks.iter().min_by_key(|(_, cached)| cached.made_at).map(|(account, _)| *account);
             oldest.map(|oldest| stocks.remove(&oldest));
         }
-        stocks.insert(account, Cached { stock: Arc::clone(&stock), made_at: Instant::now(), base });
-        Ok(stock)
+        stocks.insert(account, Cached { work_template: Arc::clone(&work_template), made_at: Instant::now(), base });
+        Ok(work_template)
     }
 
-    fn hand_out(&self, miner: Miner, stock: &Arc<WorkTemplate>) -> Unit {
+    fn hand_out(&self, miner: Miner, work_template: &Arc<WorkTemplate>) -> Unit {
         let mut given = self.given.lock().unwrap_or_else(PoisonError::into_inner);
         if given.len() >= MINERS && !given.contains_key(&miner) {
             // A miner that is forgotten waits for the next change, like a new one.
             given.clear();
         }
-        given.insert(miner, Given::now(stock));
+        given.insert(miner, Given::now(work_template));
         drop(given);
         self.counts.units.fetch_add(1, Ordering::Relaxed);
-        self.units().issue(stock)
+        self.units().issue(work_template)
     }
 
     fn given(&self, miner: Miner) -> Option<Given> {
@@ -262,8 +262,8 @@ impl Cached {
 }
 
 impl Given {
-    fn now(stock: &WorkTemplate) -> Self {
-        Self { parent: stock.parent, contents: stock.contents, at: Instant::now() }
+    fn now(work_template: &WorkTemplate) -> Self {
+        Self { parent: work_template.parent, contents: work_template.contents, at: Instant::now() }
     }
 
     /// Returns the earliest time at which the miner's job may be replaced just to include new transactions.
@@ -271,13 +271,13 @@ impl Given {
         self.at + TRANSACTIONS_PAUSE
     }
 
-    /// Returns the time at which the miner's job should be replaced by one from `stock`, the current block
+    /// Returns the time at which the miner's job should be replaced by one from `work_template`, the current block
     /// template. Returns `None` if the job is already stale because the chain tip has changed.
-    fn good_until(&self, stock: &WorkTemplate) -> Option<Instant> {
-        if self.parent != stock.parent {
+    fn good_until(&self, work_template: &WorkTemplate) -> Option<Instant> {
+        if self.parent != work_template.parent {
             return None;
         }
-        let is_same = self.contents == stock.contents;
+        let is_same = self.contents == work_template.contents;
         Some(if is_same { self.at + OLDEST } else { self.undisturbed_until() })
     }
 }

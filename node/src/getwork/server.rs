@@ -129,7 +129,7 @@ impl GetworkServer {
             tracing::warn!(%address, "getwork sends passwords unencrypted: use a tunnel or a private \
                                       network");
         }
-        let house = Arc::new(ServerState {
+        let server_state = Arc::new(ServerState {
             dispatcher: Dispatcher::new(backend, first_extra_nonce),
             credentials: Credentials::new(config, reward_to),
             wrong_passwords: Rates::new(WRONG_PASSWORDS, WRONG_PASSWORDS_HERE),
@@ -137,12 +137,12 @@ impl GetworkServer {
         });
         let slots = Slots::new("getwork", connections, CONNECTIONS_OF_ONE.min(connections.div_ceil(2)));
         let figures: Figures = {
-            let house = Arc::clone(&house);
+            let server_state = Arc::clone(&server_state);
             let slots = Arc::clone(&slots);
-            Arc::new(move || house.figures(&slots))
+            Arc::new(move || server_state.figures(&slots))
         };
         let (stop, stopped) = watch::channel(false);
-        let accepting = tokio::spawn(accept(listener, house, slots, stopped)).abort_handle();
+        let accepting = tokio::spawn(accept(listener, server_state, slots, stopped)).abort_handle();
         Ok(Self { address, stop, figures, accepting })
     }
 
@@ -170,7 +170,7 @@ impl GetworkServer {
 
 async fn accept<B: Backend>(
     mut listener: Listener,
-    house: Arc<ServerState<B>>,
+    server_state: Arc<ServerState<B>>,
     slots: Arc<Slots>,
     mut stopped: watch::Receiver<bool>,
 ) {
@@ -180,25 +180,25 @@ async fn accept<B: Backend>(
             () = stopping(&mut stopped) => return,
         };
         let Some(slot) = slots.enter(address).await else { continue };
-        tokio::spawn(serve(socket, address, Arc::clone(&house), slot, stopped.clone()));
+        tokio::spawn(serve(socket, address, Arc::clone(&server_state), slot, stopped.clone()));
     }
 }
 
 async fn serve<B: Backend>(
     socket: TcpStream,
     address: IpAddr,
-    house: Arc<ServerState<B>>,
+    server_state: Arc<ServerState<B>>,
     slot: Slot,
     mut stopped: watch::Receiver<bool>,
 ) {
     // Without this option the socket is slower, but works.
     let _ = socket.set_nodelay(true);
     let service = hyper::service::service_fn(|request| {
-        let house = &house;
+        let server_state = &server_state;
         let slot = &slot;
         async move {
             let _under_way = slot.request();
-            Ok::<_, Infallible>(house.respond(request, address, slot).await)
+            Ok::<_, Infallible>(server_state.respond(request, address, slot).await)
         }
     });
     let connection = hyper::server::conn::http1::Builder::new()

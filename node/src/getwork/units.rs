@@ -80,7 +80,7 @@ pub(super) struct Units {
 
 #[derive(Debug)]
 struct Issued {
-    stock: Arc<WorkTemplate>,
+    work_template: Arc<WorkTemplate>,
     extra_nonce: u64,
     solved: Vec<u32>,
 }
@@ -115,20 +115,20 @@ impl Units {
     }
 
     /// Issues a new work unit from a template, using the next extra nonce.
-    pub(super) fn issue(&mut self, stock: &Arc<WorkTemplate>) -> Unit {
+    pub(super) fn issue(&mut self, work_template: &Arc<WorkTemplate>) -> Unit {
         let extra_nonce = self.next_extra_nonce;
         // The counter may wrap: it begins at a random number, and no server hands out 2^64 units.
         self.next_extra_nonce = extra_nonce.wrapping_add(1);
-        let header = stock.header(extra_nonce);
+        let header = work_template.header(extra_nonce);
         if self.order.len() == REMEMBERED
             && let Some(oldest) = self.order.pop_front()
         {
             self.issued.remove(&oldest);
         }
         let commitment = commitment(&header);
-        self.issued.insert(commitment, Issued { stock: Arc::clone(stock), extra_nonce, solved: Vec::new() });
+        self.issued.insert(commitment, Issued { work_template: Arc::clone(work_template), extra_nonce, solved: Vec::new() });
         self.order.push_back(commitment);
-        Unit { header, target: stock.target }
+        Unit { header, target: work_template.target }
     }
 
     /// Matches a submitted header to its work unit. Fails if the unit is unknown, the header was altered, or
@@ -138,13 +138,13 @@ impl Units {
         let time = little_endian(header, 68);
         let nonce = little_endian(header, 76);
         // Version, parent, time and bits.
-        if header[..36] != issued.stock.header[..36] || header[68..76] != issued.stock.header[68..76] {
+        if header[..36] != issued.work_template.header[..36] || header[68..76] != issued.work_template.header[68..76] {
             return Err(Unfit::Altered);
         }
         if issued.solved.contains(&nonce) {
             return Err(Unfit::Duplicate);
         }
-        let template_id = issued.stock.template_id.clone();
+        let template_id = issued.work_template.template_id.clone();
         let extra_nonce = issued.extra_nonce;
         Ok(Solution { template_id, extra_nonce, time, nonce })
     }
@@ -173,7 +173,7 @@ mod tests {
     use super::*;
     use synod_types::{Address, Height};
 
-    fn stock(id: &str) -> Arc<WorkTemplate> {
+    fn work_template(id: &str) -> Arc<WorkTemplate> {
         let mut header = [7; HEADER_LENGTH];
         header[76..].copy_from_slice(&[0; 4]);
         let view = TemplateView {
@@ -197,9 +197,9 @@ mod tests {
     #[test]
     fn every_unit_is_another_header_and_its_solution_names_its_template() {
         let mut units = Units::new(u64::MAX);
-        let stock = stock("a");
-        let first = units.issue(&stock);
-        let second = units.issue(&stock);
+        let work_template = work_template("a");
+        let first = units.issue(&work_template);
+        let second = units.issue(&work_template);
         assert_ne!(first, second);
         let mut solved = second.header;
         solved[76..].copy_from_slice(&9u32.to_le_bytes());
@@ -214,8 +214,8 @@ mod tests {
     #[test]
     fn what_was_taken_is_a_duplicate_and_what_was_changed_is_told_apart() {
         let mut units = Units::new(5);
-        let stock = stock("a");
-        let header = units.issue(&stock).header;
+        let work_template = work_template("a");
+        let header = units.issue(&work_template).header;
         units.solved(&header);
         assert_eq!(units.find(&header), Err(Unfit::Duplicate));
         for at in [0, 4, 35, 68, 71, 72, 75] {
@@ -233,11 +233,11 @@ mod tests {
     #[test]
     fn the_table_is_bounded_and_forgets_the_oldest() {
         let mut units = Units::new(0);
-        let stock = stock("a");
-        let first = units.issue(&stock).header;
-        let second = units.issue(&stock).header;
+        let work_template = work_template("a");
+        let first = units.issue(&work_template).header;
+        let second = units.issue(&work_template).header;
         for _ in 1..REMEMBERED {
-            units.issue(&stock);
+            units.issue(&work_template);
         }
         assert_eq!(units.find(&first), Err(Unfit::Unknown));
         assert!(units.find(&second).is_ok());

@@ -217,7 +217,9 @@ impl Init {
         drop(progress);
         warnings.splice(0..0, of_nodes);
         warnings.extend(self.machine.warning());
-        warnings.extend(created.then(|| consortium::warnings(&genesis)).into_iter().flatten());
+        if created {
+warnings.extend(consortium::warnings(&genesis));
+}
         for warning in &warnings {
             context.output.warning(warning);
         }

@@ -125,8 +125,14 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
             }
             let mut row = Row::of(item, holder);
             match row.token {
-                Some(token) => tokens.extend((height < end).then_some((token, height))),
-                None => (row.balance, rest) = (narrow(rest), rest + wide(row.fee) - row.amount),
+                Some(token) if height < end => {
+tokens.insert(token, height);
+}
+Some(_) => {}
+                None => {
+row.balance = narrow(rest);
+rest = rest + wide(row.fee) - row.amount;
+}
             }
             if height >= start {
                 opening = rest;

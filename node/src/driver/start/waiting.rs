@@ -92,7 +92,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 ///
 /// # Errors
 /// Fails if the data directory cannot be used, or a server cannot be started.
-pub(crate) async fn wait_for_room(
+pub(crate) async fn wait_for_capacity(
     config: &Config,
     password: Option<&Password>,
     reason: &str,

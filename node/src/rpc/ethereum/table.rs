@@ -151,7 +151,7 @@ const TRACE: Parameter = Parameter::new(
 );
 const TRACE_FILTER: Parameter = Parameter::new(
     "trace_filter",
-    "an object of fromBlock, toBlock, fromAddress, toAddress, mode, after and count, all of them optional",
+    "an object with fromBlock, toBlock, fromAddress, toAddress, mode, after and count, all of them optional",
 );
 const TRACE_TYPES: Parameter = Parameter::new("trace_types", "a list with trace, stateDiff or both");
 const TRANSACTION: Parameter =
