@@ -104,6 +104,9 @@ pub struct Trial {
     /// True if a call simulated in the pending block runs after the pending transactions of other senders
     /// too, and not only after its own sender's.
     pub is_behind_others: bool,
+    /// True if a revert without data is explained by the inner call that halted, which takes a second
+    /// execution. The `eth_*` methods leave this off, because Ethereum tools expect a plain revert.
+    pub explains_inner_halt: bool,
 }
 
 impl Trial {

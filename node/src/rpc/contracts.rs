@@ -12,14 +12,22 @@ use super::types::{AuthorizationView, BlockReference, ErrorCode, LogsFilter, Log
 const TOPICS: usize = 4;
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial =
-        Trial { call: call.arguments.required()?, at: call.arguments.optional()?, ..Trial::default() };
+    let trial = Trial {
+        call: call.arguments.required()?,
+        at: call.arguments.optional()?,
+        explains_inner_halt: true,
+        ..Trial::default()
+    };
     call.execute(move |backend| backend.call(&trial)).await
 }
 
 pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial =
-        Trial { call: call.arguments.required()?, at: call.arguments.optional()?, ..Trial::default() };
+    let trial = Trial {
+        call: call.arguments.required()?,
+        at: call.arguments.optional()?,
+        explains_inner_halt: true,
+        ..Trial::default()
+    };
     call.execute(move |backend| backend.estimate_gas(&trial)).await
 }
 

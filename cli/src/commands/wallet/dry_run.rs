@@ -77,7 +77,11 @@ impl Trial<'_> {
         if view.succeeded {
             return Ok(Some(view));
         }
-        if let Some(sender) = request.from.filter(|_| view.reason == Some(Halt::MayNotDeploy.to_string())) {
+        // The mempool rejects only direct deployments, so a call to a factory can still be forced.
+        if let Some(sender) = request.from
+            && request.to.is_none()
+            && view.reason == Some(Halt::MayNotDeploy.to_string())
+        {
             return Err(refused_locally(&(&Rejection::MayNotDeploy(sender)).into()));
         }
         let directory = Directory { names: &self.session.names, book: self.book };

@@ -169,6 +169,17 @@ fn token_events_are_summarised() {
 }
 
 #[test]
+fn a_dry_run_names_an_inner_halt_but_eth_call_reports_a_revert() {
+    let fixture = Fixture::new();
+    // The init code, 0x6170005ff3, returns 28 KiB of code.
+    let factory = fixture.deploy("0x6170005ff3 216 SHL 0 MSTORE  5 0 0 CREATE  0 0 REVERT");
+    let error = fixture.net.error(&["contract", "send", &factory, "make()", "--from", "dev0"]).to_string();
+    assert!(error.contains("code_bytes"), "{error}");
+    let response = format!("{:?}", ask(&fixture.net.rpc(0), "eth_call", json!([{ "to": factory }])));
+    assert!(response.contains("execution reverted"), "{response}");
+}
+
+#[test]
 fn authorisations_are_listed_and_a_delegated_account_is_not_a_contract() {
     let mut fixture = Fixture::new();
     let delegate = fixture.deploy("STOP");

@@ -11,9 +11,17 @@ impl TraceView {
     /// continued. The result is the deepest visited call that has a failure reason or revert data. If no
     /// visited call has either, the result is the deepest one.
     pub fn find_cause(&self) -> Option<usize> {
-        let mut caller = self.calls.first().filter(|call| !call.succeeded)?;
-        let mut last_children = vec![None; self.calls.len()];
-        for (index, call) in self.calls.iter().enumerate() {
+        TracedCall::find_cause(&self.calls, self.omitted)
+    }
+}
+
+impl TracedCall {
+    /// Applies the rule of [`TraceView::find_cause`] to a list of calls, such as those of a simulation.
+    /// `omitted` is the number of calls that the tracer did not record.
+    pub fn find_cause(calls: &[Self], omitted: u32) -> Option<usize> {
+        let mut caller = calls.first().filter(|call| !call.succeeded)?;
+        let mut last_children = vec![None; calls.len()];
+        for (index, call) in calls.iter().enumerate() {
             // The trace may come from a faulty node. Requiring parents to come first rules out cycles.
             if let Some(parent) = call.parent.map(|parent| parent as usize).filter(|parent| *parent < index) {
                 last_children[parent] = Some(index);
@@ -23,11 +31,11 @@ impl TraceView {
         let mut deepest = 0;
         let mut cause = 0;
         while let Some(index) = last_children[deepest] {
-            let inner = &self.calls[index];
-            if !self.led_to_failure(inner, caller) {
+            let inner = &calls[index];
+            if !Self::led_to_failure(inner, caller, omitted) {
                 break;
             }
-            if has_explanation(inner) || !has_explanation(&self.calls[cause]) {
+            if has_explanation(inner) || !has_explanation(&calls[cause]) {
                 cause = index;
             }
             deepest = index;
@@ -36,20 +44,18 @@ impl TraceView {
         Some(cause)
     }
 
-    fn led_to_failure(&self, inner: &TracedCall, caller: &TracedCall) -> bool {
+    fn led_to_failure(inner: &Self, caller: &Self, omitted: u32) -> bool {
         if inner.succeeded {
             return false;
         }
         // In a truncated trace, the last recorded call may not be the last call. It counts only if it did most of the work.
-        if self.omitted > 0 && inner.gas_used <= caller.gas_used / 2 {
+        if omitted > 0 && inner.gas_used <= caller.gas_used / 2 {
             return false;
         }
         // A caller that halted has its own cause, unless both halted alike, as when both run out of gas.
         caller.halt_reason().is_none_or(|reason| inner.halt_reason() == Some(reason))
     }
-}
 
-impl TracedCall {
     /// Returns why the virtual machine halted this call, or `None` if the call succeeded or reverted.
     pub fn halt_reason(&self) -> Option<&str> {
         self.reason.as_deref().filter(|_| self.output.is_empty())

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use synod_ledger::call_at_block::{At, Bounds, CallError};
-use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError,  PAGE_LOGS, each_matching};
+use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_LOGS, each_matching};
 use synod_ledger::overrides::CallQuery;
 use synod_ledger::simulated_blocks::{Base, Plan, SimulatedBlock, simulate};
 use synod_ledger::state::StateRead;
@@ -14,12 +14,12 @@ use synod_vm::{Estimate, Execution, Host, Refusal as Refused, Status, Transactio
 
 use super::backend::NodeBackend;
 use super::refusals;
+use crate::rpc::Trial;
 use crate::rpc::query_limits::{EVENT_BYTES, EVENT_LOGS, MEMORY_BYTES, TIME};
 use crate::rpc::types::{
     BlockReference, CallView, CodeView, ErrorCode, EstimateView, LogItem, LogView, LogsFilter, LogsPage,
     LogsRequest, Refusal, StorageView, revert_reason,
 };
-use crate::rpc::{Traced, Trial};
 
 /// The hint shown when a contract exceeds the size limit.
 pub(super) const SHRINK: &str = "turn on the compiler's optimiser (solc --optimize), split the contract, or raise the chain rule code_bytes (at most 64 KiB)";
@@ -34,7 +34,7 @@ impl NodeBackend {
         let execution = tried.answer;
         Ok(CallView {
             succeeded: execution.status == Status::Success,
-            reason: self.failure(&execution, || Traced::Trial(trial.clone().into())),
+            reason: self.simulation_failure(&execution, trial),
             gas_used: execution.gas_used,
             created: execution.created,
             logs: execution.logs.iter().map(log).collect(),
@@ -86,8 +86,7 @@ impl NodeBackend {
             Estimate::Gas(gas) => (Some(gas), None),
             Estimate::Fails(execution) => (None, Some(execution)),
         };
-        let reason =
-            failed.as_ref().and_then(|failed| self.failure(failed, || Traced::Trial(trial.clone().into())));
+        let reason = failed.as_ref().and_then(|failed| self.simulation_failure(failed, trial));
         let output = failed.map(|failed| failed.output).unwrap_or_default();
         Ok(EstimateView { gas, output, reason, height: tried.height, block_hash: tried.block_hash })
     }

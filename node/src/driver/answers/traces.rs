@@ -7,8 +7,8 @@ use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
 use super::contracts::{count, log, reason};
-use crate::rpc::Traced;
 use crate::rpc::types::{ErrorCode, Refusal, TraceView, TracedCall};
+use crate::rpc::{Traced, Trial};
 
 /// The maximum number of calls in one trace. `TRACE_BYTES` limits the size of their data.
 const TRACE_CALLS: usize = 10_000;
@@ -42,6 +42,20 @@ impl NodeBackend {
             }
         }
         Ok(trace)
+    }
+
+    /// Returns why a simulated call failed. A proxy or a factory passes an inner halt on as a revert without
+    /// data, so such a call may be simulated again under a tracer.
+    pub(super) fn simulation_failure(&self, execution: &Execution, trial: &Trial) -> Option<String> {
+        let is_empty_revert = execution.status == Status::Revert && execution.output.is_empty();
+        if !is_empty_revert || !trial.explains_inner_halt {
+            return self.failure(execution, || Traced::Trial(trial.clone().into()));
+        }
+        let tracer = CallTracer::new(TRACE_CALLS, TRACE_BYTES).without_logs();
+        let (_, tracer) = self.run(trial, tracer).ok()?;
+        let calls = traced_calls(tracer.records());
+        let cause = TracedCall::find_cause(&calls, count(tracer.omitted()))?;
+        calls[cause].halt_reason().map(str::to_owned)
     }
 
     /// Re-executes an included transaction, or simulates a call, under a tracer.

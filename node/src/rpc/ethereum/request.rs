@@ -161,7 +161,7 @@ impl Unsigned {
         if call.max_fee == 0 {
             overrides.get_or_insert_default().block.base_fee.get_or_insert(U256::ZERO);
         }
-        Ok(Trial { call, at, overrides, authorizations, is_behind_others: false })
+        Ok(Trial { call, at, overrides, authorizations, ..Trial::default() })
     }
 
     /// Converts the request into a simulated call at the block `at`.
