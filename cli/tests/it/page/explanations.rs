@@ -180,6 +180,16 @@ fn a_dry_run_names_an_inner_halt_but_eth_call_reports_a_revert() {
 }
 
 #[test]
+fn a_contract_that_lacks_funds_is_named_instead_of_its_payee() {
+    let mut fixture = Fixture::new();
+    let payer = fixture.deploy("0 0 0 0 1 CALLER 0 CALL  0 0 REVERT");
+    let hash = fixture.send(json!({ "to": payer }));
+    let printed = fixture.stdout(&["chain", "tx", &hash]);
+    assert!(printed.contains(&format!(" in {payer}")), "{printed}");
+    fixture.explorer_shows("tx", &hash, &["insufficient balance", &short(&payer)]);
+}
+
+#[test]
 fn authorisations_are_listed_and_a_delegated_account_is_not_a_contract() {
     let mut fixture = Fixture::new();
     let delegate = fixture.deploy("STOP");

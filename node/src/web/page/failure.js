@@ -26,13 +26,16 @@ export async function failureFacts({ id, transaction, receipt }) {
   if (!cause || cause.depth === 0)
     return [reasonRow(failureReason(transaction.to, { output: receipt.output, reason: trace.reason }))];
 
+  // A call that used none of its gas never started, for example because its caller lacked the funds.
+  const neverStarted = Number(cause.gas) > 0 && Number(cause.gas_used) === 0;
+  const origin = neverStarted ? trace.calls[cause.parent] : cause;
   const innerReason = failureReason(cause.code_address, cause);
   // A receipt holds only the beginning of long revert data.
   if (cause.output.startsWith(receipt.output))
-    return [reasonRow(innerReason), ["Failed in", callTarget(cause)]];
+    return [reasonRow(innerReason), ["Failed in", callTarget(origin)]];
   return [
     reasonRow(failureReason(transaction.to, receipt)),
-    ["Inner failure", callTarget(cause), ": ", make("span", { class: "bad" }, innerReason)],
+    ["Inner failure", callTarget(origin), ": ", make("span", { class: "bad" }, innerReason)],
   ];
 }
 

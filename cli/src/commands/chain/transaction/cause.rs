@@ -63,8 +63,14 @@ impl Explanation {
         } else {
             outer_reason(None)
         };
+        // A call that used none of its gas never started, for example because its caller lacked the funds.
+        let never_started = call.gas > 0 && call.gas_used == 0;
+        let origin = match call.parent {
+            Some(parent) if never_started => trace.calls.get(parent as usize).unwrap_or(call),
+            _ => call,
+        };
         let cause =
-            InnerCall { address: call.address, code_address: call.code_address, failure: inner_reason };
+            InnerCall { address: origin.address, code_address: origin.code_address, failure: inner_reason };
         Some(Self { failure, cause: Some(cause) })
     }
 }
