@@ -190,6 +190,15 @@ fn a_contract_that_lacks_funds_is_named_instead_of_its_payee() {
 }
 
 #[test]
+fn an_unknown_inner_error_is_shown_with_all_its_data() {
+    let mut fixture = Fixture::new();
+    let inner = fixture.deploy("0xdeadbeef 224 SHL 0 MSTORE  7 68 MSTORE  100 0 REVERT");
+    let wrapper = fixture.deploy(&format!("0 0 0 0 0 {inner} GAS CALL  4 0 REVERT"));
+    let hash = fixture.send(json!({ "to": wrapper }));
+    fixture.both_show(&hash, &["0xdeadbeef", &format!("{:064x}", 7)]);
+}
+
+#[test]
 fn authorisations_are_listed_and_a_delegated_account_is_not_a_contract() {
     let mut fixture = Fixture::new();
     let delegate = fixture.deploy("STOP");

@@ -81,6 +81,7 @@ impl fmt::Display for Explanation {
         if let Some(cause) = &self.cause {
             if cause.failure != self.failure {
                 row!(formatter, "           after an inner call failed: {}", cause.failure)?;
+                write_data(formatter, "", &cause.failure)?;
             }
             let code = format_address(&cause.code_address);
             if cause.code_address == cause.address {
@@ -89,10 +90,13 @@ impl fmt::Display for Explanation {
                 row!(formatter, "           in {code} (for {})", format_address(&cause.address))?;
             }
         }
-        if let Some(data) = self.failure.truncated_data() {
-            let ellipsis = if data.len() > MAX_DATA_CHARS { "…" } else { "" };
-            row!(formatter, "  error    {data:.MAX_DATA_CHARS$}{ellipsis}")?;
-        }
-        Ok(())
+        write_data(formatter, "error", &self.failure)
     }
+}
+
+/// Prints the revert data of an unknown error, if the error's message shows only the beginning.
+fn write_data(formatter: &mut fmt::Formatter<'_>, label: &str, reason: &Reason) -> fmt::Result {
+    let Some(data) = reason.truncated_data() else { return Ok(()) };
+    let ellipsis = if data.len() > MAX_DATA_CHARS { "…" } else { "" };
+    row!(formatter, "  {label:<8} {data:.MAX_DATA_CHARS$}{ellipsis}")
 }
