@@ -199,6 +199,21 @@ fn an_unknown_inner_error_is_shown_with_all_its_data() {
 }
 
 #[test]
+fn approvals_of_nfts_are_summarised() {
+    let mut fixture = Fixture::new();
+    let single = keccak256("Approval(address,address,uint256)");
+    let for_all = keccak256("ApprovalForAll(address,address,bool)");
+    // The first and third events withdraw an approval.
+    let collection = fixture.deploy(&format!(
+        "6 0 CALLER {single} 0 0 LOG4  7 0xbeef CALLER {single} 0 0 LOG4  \
+         0xbeef CALLER {for_all} 32 0 LOG3  1 0 MSTORE  0xbeef CALLER {for_all} 32 0 LOG3"
+    ));
+    let hash = fixture.send(json!({ "to": collection }));
+    let printed = fixture.both_show(&hash, &["NFT #7", "unlimited"]);
+    assert_eq!(printed.matches("  approval ").count(), 2, "{printed}");
+}
+
+#[test]
 fn authorisations_are_listed_and_a_delegated_account_is_not_a_contract() {
     let mut fixture = Fixture::new();
     let delegate = fixture.deploy("STOP");

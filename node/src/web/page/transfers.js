@@ -8,6 +8,8 @@ import { TRANSFER, tokenAmount, tokenAt } from "./tokens.js";
 
 /** The first topic of `Approval(address,address,uint256)`. */
 const APPROVAL = "0x8c5be1e5ebec7d5bd14f71427d1e84f3dd0314c0f7b2291e5b200ac8c7c3b925";
+/** The first topic of `ApprovalForAll(address,address,bool)`, which ERC-721 and ERC-1155 tokens emit. */
+const APPROVAL_FOR_ALL = "0x17307eab39ab6107e8899845ad3d59bd9653f200f220920489ca2b5937696c31";
 /** The smallest allowance that is called unlimited. Some tokens count down even from the maximum. */
 const UNLIMITED = 1n << 255n;
 /** How many transfers, and how many approvals, a transaction's summary shows. */
@@ -15,7 +17,7 @@ const MAX_SHOWN = 20;
 
 /** The summary rows for the token transfers and approvals among a transaction's logs. */
 export async function tokenFacts(logs) {
-  const approvals = logs.filter((log) => log.topics[0] === APPROVAL && hasAmount(log));
+  const approvals = logs.filter(isApproval);
   return [
     await summary("Token transfers", "more transfer", logs.filter(isTransfer), transfer),
     await summary("Approvals", "more approval", approvals, approval),
@@ -29,21 +31,34 @@ export function isTransfer(log) {
 /** Describes a transfer: "12 GLD of gold minted to bob". */
 export async function transfer(log) {
   const [from, to] = log.topics.slice(1, 3).map(addressIn);
-  const amount = hasAmount(log)
-    ? tokenAmount(await tokenAt(log.address), log.data)
-    : [`NFT #${short(String(BigInt(log.topics[3])))} of `, account(log.address)];
+  const amount = await quantity(log);
   if (BigInt(from) === 0n) return [amount, " minted to ", account(to)];
   if (BigInt(to) === 0n) return [amount, " burnt from ", account(from)];
   return [amount, " from ", account(from), " to ", account(to)];
 }
 
-async function approval({ address, topics, data }) {
-  const [owner, spender] = topics.slice(1).map(addressIn);
-  const amount =
-    BigInt(data) >= UNLIMITED
-      ? ["an ", make("b", null, "unlimited"), " amount of ", account(address)]
-      : tokenAmount(await tokenAt(address), data);
+function isApproval(log) {
+  const [topic, , spender] = log.topics;
+  if (topic === APPROVAL_FOR_ALL) return hasAmount(log) && BigInt(log.data) !== 0n;
+  if (topic !== APPROVAL) return false;
+  // Many NFTs clear the approval on every transfer, by approving the zero address.
+  return hasAmount(log) || (log.topics.length === 4 && BigInt(spender) !== 0n);
+}
+
+async function approval(log) {
+  const [owner, spender] = log.topics.slice(1, 3).map(addressIn);
+  const isUnlimited = log.topics[0] === APPROVAL_FOR_ALL || (hasAmount(log) && BigInt(log.data) >= UNLIMITED);
+  const amount = isUnlimited
+    ? ["an ", make("b", null, "unlimited"), " amount of ", account(log.address)]
+    : await quantity(log);
   return [account(owner), " allows ", account(spender), " to spend ", amount];
+}
+
+/** The amount or the NFT that a transfer or an approval names. */
+async function quantity(log) {
+  return hasAmount(log)
+    ? tokenAmount(await tokenAt(log.address), log.data)
+    : [`NFT #${short(String(BigInt(log.topics[3])))} of `, account(log.address)];
 }
 
 /** Whether a log has the ERC-20 layout. ERC-721 has a token ID in a fourth topic instead of an amount. */

@@ -17,6 +17,8 @@ use crate::wallet::tokens::{Token, known_decimals};
 
 /// The first topic of `Approval(address,address,uint256)`.
 const APPROVAL: B256 = b256!("8c5be1e5ebec7d5bd14f71427d1e84f3dd0314c0f7b2291e5b200ac8c7c3b925");
+/// The first topic of `ApprovalForAll(address,address,bool)`, which ERC-721 and ERC-1155 tokens emit.
+const APPROVAL_FOR_ALL: B256 = b256!("17307eab39ab6107e8899845ad3d59bd9653f200f220920489ca2b5937696c31");
 /// Token allowances of at least 2^255 are displayed as "unlimited". Testing for `U256::MAX` would not be
 /// enough, because some tokens reduce even that allowance when it is spent.
 const UNLIMITED: U256 = U256::from_limbs([0, 0, 0, 1 << 63]);
@@ -51,14 +53,14 @@ enum Quantity {
 
 impl TokenEvents {
     pub(super) fn of(logs: &[LogView], node: &Node, names: &Names, home: &Home) -> Self {
-        let with_topic = |topic: B256| -> Vec<TokenEvent> {
+        let with_topic = |topics: &[B256]| -> Vec<TokenEvent> {
             logs.iter()
-                .filter(|log| log.topics.first() == Some(&topic))
+                .filter(|log| log.topics.first().is_some_and(|topic| topics.contains(topic)))
                 .filter_map(TokenEvent::decode)
                 .collect()
         };
-        let transfers = with_topic(TRANSFER);
-        let approvals = with_topic(APPROVAL);
+        let transfers = with_topic(&[TRANSFER]);
+        let approvals = with_topic(&[APPROVAL, APPROVAL_FOR_ALL]);
         let shown = transfers.iter().take(MAX_SHOWN).chain(approvals.iter().take(MAX_SHOWN));
         let addresses: BTreeSet<Address> = shown.map(|event| event.token).collect();
         // Amounts stay in the smallest unit if the node does not respond, or contradicts the wallet's stored decimals.
@@ -90,6 +92,9 @@ impl TokenEvent {
         let amount = B256::try_from(&log.data[..]).ok().map(|word| U256::from_be_bytes(word.0));
         let quantity = match log.topics[..] {
             [TRANSFER, _, _, id] => Quantity::Nft(U256::from_be_bytes(id.0)),
+            // Many NFTs clear the approval on every transfer, by approving the zero address.
+            [APPROVAL, _, spender, id] if !spender.is_zero() => Quantity::Nft(U256::from_be_bytes(id.0)),
+            [APPROVAL_FOR_ALL, _, _] if !amount?.is_zero() => Quantity::Unlimited,
             [APPROVAL, _, _] if amount? >= UNLIMITED => Quantity::Unlimited,
             [TRANSFER | APPROVAL, _, _] => Quantity::Amount(amount?),
             _ => return None,
