@@ -214,6 +214,15 @@ fn approvals_of_nfts_are_summarised() {
 }
 
 #[test]
+fn an_amount_without_decimals_is_not_shown_as_whole_tokens() {
+    let mut fixture = Fixture::new();
+    let topic = keccak256("Transfer(address,address,uint256)");
+    let token = fixture.deploy(&format!("500 0 MSTORE  CALLER 0 {topic} 32 0 LOG3"));
+    let hash = fixture.send(json!({ "to": token }));
+    fixture.both_show(&hash, &["500 of the smallest unit"]);
+}
+
+#[test]
 fn authorisations_are_listed_and_a_delegated_account_is_not_a_contract() {
     let mut fixture = Fixture::new();
     let delegate = fixture.deploy("STOP");

@@ -13,8 +13,7 @@ import { included, mayPay, pay } from "./pay.js";
 import { payer } from "./send.js";
 import { shapeOf, typeName } from "./shape.js";
 import { plain } from "./text.js";
-import { wholeTokens } from "./token.js";
-import { shortfall } from "./tokens.js";
+import { shortfall, wholeTokens } from "./tokens.js";
 
 /** The ERC-20 functions that return an amount of tokens. */
 const AMOUNT_FUNCTIONS = ["totalSupply()", "balanceOf(address)", "allowance(address,address)"];

@@ -1,11 +1,11 @@
 // Recognises a token contract, and shows the name, symbol, decimals and supply that it reports.
 
 import { make } from "./dom.js";
-import { grouped, shifted } from "./format.js";
+import { grouped } from "./format.js";
 import { commonFunctions } from "./interfaces.js";
 import { chain } from "./live.js";
 import { quoted } from "./text.js";
-import { callContract, numberIn, textIn, tokenAt, unitOf } from "./tokens.js";
+import { callContract, numberIn, textIn, tokenAt, wholeTokens } from "./tokens.js";
 import { inTurns } from "./turns.js";
 
 const NAME = "0x06fdde03";
@@ -52,11 +52,6 @@ export function tokenSummary(token, signal) {
     ],
     token.supply !== null && ["Total supply", supply],
   ];
-}
-
-/** An amount in whole tokens: "12.5 GLD". */
-export function wholeTokens({ symbol, decimals }, value) {
-  return `${shifted(value, decimals)} ${unitOf(symbol)}`;
 }
 
 /** The ABI entries of the read functions in the token's standard. */

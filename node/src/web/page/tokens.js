@@ -87,16 +87,23 @@ export async function shortfall({ to: address, data }, { succeeded, logs }) {
 }
 
 /** An amount in a token's unit, and a link to the token. */
-export function tokenAmount({ address, symbol, decimals }, value) {
+export function tokenAmount(token, value) {
+  const { address, symbol } = token;
   const title = `This token claims the symbol ${quoted(symbol)}. Any token can claim any symbol, so check the address.`;
   return [
-    make("span", { class: "money", title }, `${shifted(value, decimals)} ${unitOf(symbol)}`),
+    make("span", { class: "money", title }, wholeTokens(token, value)),
     make("span", { class: "quiet token" }, " of ", account(address)),
   ];
 }
 
+/** An amount in whole tokens, such as "12.5 GLD", or in the smallest unit if the decimals are unknown. */
+export function wholeTokens({ symbol, decimals, hasDecimals, isNft }, value) {
+  const unit = hasDecimals || isNft ? unitOf(symbol) : "of the smallest unit";
+  return `${shifted(value, decimals)} ${unit}`;
+}
+
 /** The unit for a token's amounts: its symbol, if that is a plain word that cannot be mistaken for the native coin. */
-export function unitOf(symbol) {
+function unitOf(symbol) {
   return /^[a-z][a-z0-9]{0,11}$/i.test(symbol) && !/^(syn|gwei|wei)$/i.test(symbol) ? symbol : "tokens";
 }
 
