@@ -1,9 +1,9 @@
 //! Serialises an optional account address in a configuration file as text.
 
-use synod_types::Address;
-use synod_types::address::{format_address, parse_address};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serializer};
+use synod_types::Address;
+use synod_types::address::{format_address, parse_address};
 
 pub(crate) fn serialize<S: Serializer>(value: &Option<Address>, serializer: S) -> Result<S::Ok, S::Error> {
     match value {

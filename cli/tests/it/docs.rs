@@ -311,6 +311,7 @@ fn grouped(number: u32) -> String {
 fn every_setting_names_the_flag_that_the_command_has() {
     let help = help(&["node"]);
     let section = help.split("The node:\n").nth(1).unwrap();
+    let section = section.split("Global options:\n").next().unwrap();
     let flags = section.lines().filter_map(|line| line.trim_start().split(' ').next());
     let offered: BTreeSet<&str> = flags.filter(|word| word.starts_with("--")).collect();
     let named = KEYS.iter().map(|key| key.flag).filter(|flag| !flag.is_empty());

@@ -133,7 +133,8 @@ impl Modules {
     /// Returns the module to which a path leads that is written in the module `from`.
     fn resolve(&self, from: &str, path: &str) -> String {
         let mut module = from.to_owned();
-        for name in path.split("::") {
+        // A glob import ends with an empty name.
+        for name in path.split_terminator("::") {
             let child = format!("{module}::{name}");
             module = match name {
                 "crate" => name.to_owned(),

@@ -15,7 +15,7 @@
 use super::config::{KIB, MESSAGE_LIMIT, Timeouts};
 use super::disorder::{Disorder, Message};
 use super::event::{Budget, EventSender, NetworkEvent};
-use super::frame::{self, FrameError, Hello, };
+use super::frame::{self, FrameError, Hello};
 use super::handshake;
 use super::link::Link;
 use super::metrics::{Carrier, Metrics};

@@ -226,7 +226,10 @@ impl<B: Backend> Dispatcher<B> {
             let oldest = stocks.iter().min_by_key(|(_, cached)| cached.made_at).map(|(account, _)| *account);
             oldest.map(|oldest| stocks.remove(&oldest));
         }
-        stocks.insert(account, Cached { work_template: Arc::clone(&work_template), made_at: Instant::now(), base });
+        stocks.insert(
+            account,
+            Cached { work_template: Arc::clone(&work_template), made_at: Instant::now(), base },
+        );
         Ok(work_template)
     }
 

@@ -126,7 +126,10 @@ impl Units {
             self.issued.remove(&oldest);
         }
         let commitment = commitment(&header);
-        self.issued.insert(commitment, Issued { work_template: Arc::clone(work_template), extra_nonce, solved: Vec::new() });
+        self.issued.insert(
+            commitment,
+            Issued { work_template: Arc::clone(work_template), extra_nonce, solved: Vec::new() },
+        );
         self.order.push_back(commitment);
         Unit { header, target: work_template.target }
     }
@@ -138,7 +141,9 @@ impl Units {
         let time = little_endian(header, 68);
         let nonce = little_endian(header, 76);
         // Version, parent, time and bits.
-        if header[..36] != issued.work_template.header[..36] || header[68..76] != issued.work_template.header[68..76] {
+        if header[..36] != issued.work_template.header[..36]
+            || header[68..76] != issued.work_template.header[68..76]
+        {
             return Err(Unfit::Altered);
         }
         if issued.solved.contains(&nonce) {

@@ -107,7 +107,9 @@ pub(crate) fn hint_for(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::WeakKey => "use another account",
         ErrorCode::Expired => "repeat the request with a later expiry, or without one",
         ErrorCode::GasTooLow => "raise the gas limit",
-        ErrorCode::TooLarge => "lower the gas limit, or split the work into smaller transactions",
+        ErrorCode::TooLarge => {
+            "lower the gas limit, or split the work into smaller transactions or contracts"
+        }
         ErrorCode::Pruned => "use a node that has all blocks",
         ErrorCode::Busy | ErrorCode::Internal | ErrorCode::LimitExceeded | ErrorCode::NotReady => {
             "try again shortly, or use another node"

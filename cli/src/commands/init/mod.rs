@@ -218,8 +218,8 @@ impl Init {
         warnings.splice(0..0, of_nodes);
         warnings.extend(self.machine.warning());
         if created {
-warnings.extend(consortium::warnings(&genesis));
-}
+            warnings.extend(consortium::warnings(&genesis));
+        }
         for warning in &warnings {
             context.output.warning(warning);
         }

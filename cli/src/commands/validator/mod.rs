@@ -34,8 +34,8 @@ mod submission;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use synod_types::PublicKey;
 use synod_types::committee::{CommitteeChange, SignedChange};
-use synod_types::{ PublicKey};
 
 pub(crate) use self::amend::admit_local_node;
 use self::change::{Approvers, CurrentCommittee};

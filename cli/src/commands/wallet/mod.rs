@@ -40,7 +40,10 @@ pub(crate) enum Wallet {
     Password(password::ChangePassword),
     Rename(rename::Rename),
     Remove(remove::Remove),
-    #[command(subcommand, after_help = "Examples:\n  synod wallet contact add landlord 0x305498f8e08BC65DBacb4514475E01AFbE03f575\n  synod wallet contact list")]
+    #[command(
+        subcommand,
+        after_help = "Examples:\n  synod wallet contact add landlord 0x305498f8e08BC65DBacb4514475E01AFbE03f575\n  synod wallet contact list"
+    )]
     Contact(contact::Contact),
     Label(label::Label),
     Balance(balance::Balance),

@@ -126,13 +126,13 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
             let mut row = Row::of(item, holder);
             match row.token {
                 Some(token) if height < end => {
-tokens.insert(token, height);
-}
-Some(_) => {}
+                    tokens.insert(token, height);
+                }
+                Some(_) => {}
                 None => {
-row.balance = narrow(rest);
-rest = rest + wide(row.fee) - row.amount;
-}
+                    row.balance = narrow(rest);
+                    rest = rest + wide(row.fee) - row.amount;
+                }
             }
             if height >= start {
                 opening = rest;

@@ -276,7 +276,8 @@ fn a_peer_counts_as_caught_up_with_only_once_its_heavier_branch_is_executed() {
     let blocks = easy(&config, &[], 3, 1);
     let mut ahead = Story::new(config.clone());
     blocks.iter().for_each(|body| ahead.hear(1, Message::NewBlock(body.clone())));
-    let has_caught_up = |story: &Story| story.replica.status().facts.contains(&("caught_up_with_peers", "1".to_owned()));
+    let has_caught_up =
+        |story: &Story| story.replica.status().facts.contains(&("caught_up_with_peers", "1".to_owned()));
 
     let mut story = Story::new(config);
     story.hear(1, Message::AskTip);

@@ -1,15 +1,19 @@
-//! The namespaces `eth`, `net`, `web3`, `txpool`, `debug` and `trace`, for MetaMask, cast, ethers, viem and other Ethereum tools.
+//! The `eth`, `net`, `web3`, `txpool`, `debug` and `trace` namespaces, for MetaMask, cast, ethers, viem and other
+//! Ethereum tools.
 //!
-//! - [`table`]: all methods and their functions.
-//! - [`mod@reference`]: references to blocks. [`request`], [`overrides`]: calls and event filters.
-//! - [`block`], [`transaction`], [`receipt`]: the answers, in the form of the public execution-apis schemas.
-//! - [`accounts`], [`blocks`], [`calls`], [`fees`], [`logs`], [`network`], [`pool`], [`simulate`], [`submit`]: the methods.
-//! - [`signing`], [`typed_data`]: the well-known accounts of test networks. [`simulators`]: what only anvil and Hardhat
-//!   Network have.
-//! - [`debug`]: traces, written by [`call_tree`], [`prestate`] and [`struct_logs`]. [`creator`]: who made a contract.
-//! - [`parity`]: the `trace_*` methods for indexers.
-//! - [`subscribe`]: new heads, events and pending transactions over WebSocket. [`filters`]: the same for clients that
-//!   poll. Both read events through [`events`].
+//! - [`table`] lists all methods and their handlers.
+//! - [`mod@reference`], [`request`] and [`overrides`] parse block references, calls, log filters and
+//!   overrides.
+//! - [`block`], [`transaction`] and [`receipt`] define the results, following the execution-apis schemas.
+//! - [`accounts`], [`blocks`], [`calls`], [`fees`], [`logs`], [`network`], [`pool`], [`simulate`] and
+//!   [`submit`] contain the handlers.
+//! - [`signing`] and [`typed_data`] sign with the well-known accounts of test networks. [`simulators`] covers
+//!   the methods specific to anvil and Hardhat Network.
+//! - [`debug`] produces traces, in the formats of [`call_tree`], [`prestate`] and [`struct_logs`].
+//!   [`creator`] finds a contract's creator.
+//! - [`parity`] implements the Parity-style `trace_*` methods for indexers.
+//! - [`subscribe`] sends new heads, logs and pending transactions over WebSocket, and [`filters`] offers them
+//!   to clients that poll. Both read logs through [`events`].
 //!
 //! Quantities are hex without leading zeros. Block hashes use the byte order that contracts see from
 //! `BLOCKHASH`, which is the reverse of the order in `synod_*` methods.

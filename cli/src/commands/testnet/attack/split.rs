@@ -15,7 +15,7 @@ use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_types::{BlockHash, Bytes, Height};
 
-use super::super::snapshot::{wallet_paths, scope};
+use super::super::snapshot::{scope, wallet_paths};
 use super::payments::pay_once;
 use super::{client, failure, guard, is_voting};
 use crate::client::Settle;
