@@ -45,7 +45,7 @@ pub struct Started {
 }
 
 /// The time limit for newly started nodes to connect to each other.
-const ACQUAINTANCE: Duration = Duration::from_secs(5);
+const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// The maximum number of attempts to start a node whose port is taken during startup.
 const PORT_ATTEMPTS: usize = 3;
 
@@ -464,10 +464,10 @@ fn wait_for_each_other(endpoints: &Endpoints, left_out: &[String]) {
             std::thread::sleep(Duration::from_millis(10));
         }
     };
-    until(ACQUAINTANCE, process::is_ready);
+    until(CONNECT_GRACE_PERIOD, process::is_ready);
     // The last members connect a little later than the first quorum. Keep this wait short, because a member
     // that lost its vote journal reports a problem indefinitely.
-    until(ACQUAINTANCE / 5, process::is_calm);
+    until(CONNECT_GRACE_PERIOD / 5, process::is_calm);
 }
 
 /// Stops this network's fault proxy, if it is running.

@@ -280,7 +280,7 @@ fn a_peer_counts_as_caught_up_with_only_once_its_heavier_branch_is_executed() {
         |story: &Story| story.replica.status().facts.contains(&("caught_up_with_peers", "1".to_owned()));
 
     let mut story = Story::new(config);
-    story.hear(1, Message::AskTip);
+    story.give(Input::Connected(Peer(1)));
     assert!(!has_caught_up(&story));
     story.hear(1, ahead.replica.protocol().own_tip());
     assert!(!has_caught_up(&story));
