@@ -722,6 +722,8 @@ fn a_reconnected_node_settles_nothing_before_it_has_caught_up() {
     assert_eq!(stopped["details"]["reason"], "isolated");
     let shown = home.run(&["chain", "tx", "--json", paid["id"].as_str().unwrap()]).json();
     assert!(shown["warnings"].to_string().contains("no peer"), "{shown}");
+    let printed = home.run(&["chain", "tx", paid["id"].as_str().unwrap()]).stderr;
+    assert_eq!(printed.matches("no peer").count(), 1, "{printed}");
 }
 
 #[test]
