@@ -110,7 +110,7 @@ fn dangerous_recipients_get_warnings(net: &Net) {
     for warning in ["only looks like", "the token's own contract", "the zero address"] {
         assert_eq!(told.matches(warning).count(), 1, "{told}");
     }
-    let is_marked = || said(net, &["wallet", "history", "dev5", "--limit", "1"]).contains("a stranger");
+    let is_marked = || said(net, &["wallet", "history", "dev5", "--limit", "1"]).contains("a third party");
     assert!(!is_marked());
     send("dev6", "dev5", "0");
     assert!(is_marked());
