@@ -16,7 +16,7 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use synod_types::codec::TRANSACTION_LIMIT;
-use synod_types::hash::sha256;
+use synod_types::hash::{sha256, sha256_each};
 use synod_types::{B256, Transaction};
 
 use synod_files::full_disk;
@@ -32,6 +32,8 @@ const SLACK: u64 = 4 * 1024 * 1024;
 /// The maximum size of `pool.log` in bytes, which is enough for any mempool. Data beyond this limit is not
 /// read.
 const LONGEST: u64 = 192 * 1024 * 1024;
+/// The number of transactions that compaction encodes and hashes at a time.
+const REWRITE_GROUP: usize = 32;
 
 /// An error from reading or writing `pool.log`.
 #[derive(Debug, thiserror::Error)]
@@ -83,9 +85,14 @@ impl PoolLog {
             Self { path: path.to_owned(), file, genesis, length: length as u64, sync, failed: false };
         if length == 0 {
             log.begin()?;
-        } else if whole_length != log.length {
-            log.file.set_len(log.length)?;
+        } else {
+            if whole_length != log.length {
+                log.file.set_len(log.length)?;
+            }
+            // The previous process may have been killed between a write and its sync. A client that submits
+            // one of those transactions again is acknowledged without a further write.
             log.sync_file()?;
+            log.sync_folder()?;
         }
         log.file.seek(SeekFrom::Start(log.length))?;
         let torn_bytes = whole_length.saturating_sub(length as u64);
@@ -101,8 +108,7 @@ impl PoolLog {
         if self.failed {
             return Err(JournalError::Failed);
         }
-        let mut frames = Vec::new();
-        transactions.iter().for_each(|one| frames.extend_from_slice(&frame(one.as_ref())));
+        let frames = frames(transactions);
         if self.length + frames.len() as u64 > LONGEST {
             return Err(JournalError::Full);
         }
@@ -148,10 +154,12 @@ impl PoolLog {
         let fresh = write::replace_with(&self.path, durability, |fresh| {
             let mut writer = io::BufWriter::new(fresh);
             writer.write_all(&head(self.genesis))?;
-            for transaction in live {
-                let frame = frame(&transaction.to_bytes());
-                writer.write_all(&frame)?;
-                length += frame.len() as u64;
+            let mut live = live.into_iter().map(Transaction::to_bytes).peekable();
+            while live.peek().is_some() {
+                let group: Vec<_> = live.by_ref().take(REWRITE_GROUP).collect();
+                let frames = frames(&group);
+                writer.write_all(&frames)?;
+                length += frames.len() as u64;
             }
             writer.flush()
         })?;
@@ -187,9 +195,18 @@ fn head(genesis: B256) -> Vec<u8> {
     [MAGIC.as_slice(), genesis.as_slice()].concat()
 }
 
-fn frame(bytes: &[u8]) -> Vec<u8> {
-    let length = u32::try_from(bytes.len()).expect("transactions are at most 128 KiB");
-    [&length.to_be_bytes(), &sha256(&[bytes])[..8], bytes].concat()
+/// Returns the concatenated frames of encoded transactions.
+fn frames<B: AsRef<[u8]>>(transactions: &[B]) -> Vec<u8> {
+    let encodings = transactions.iter().map(B::as_ref);
+    let checksums = sha256_each(encodings.clone(), |bytes, message| message.extend_from_slice(bytes));
+    let mut frames = Vec::with_capacity(encodings.clone().map(|bytes| FRAME_HEAD + bytes.len()).sum());
+    for (bytes, checksum) in encodings.zip(checksums) {
+        let length = u32::try_from(bytes.len()).expect("transactions are at most 128 KiB");
+        frames.extend_from_slice(&length.to_be_bytes());
+        frames.extend_from_slice(&checksum[..8]);
+        frames.extend_from_slice(bytes);
+    }
+    frames
 }
 
 /// Parses the log, and returns the transactions in its complete frames and the offset at which those frames
