@@ -135,16 +135,25 @@ impl Verifier {
         verdicts
     }
 
-    /// Queues a verification job, and returns the channel that receives its results.
-    fn hand_over(&self, placed: &[Placed<'_>]) -> Receiver<Verdicts> {
+    /// Queues a batch for one of the pool's threads, and returns the channel that receives its results.
+    /// Blocks while the queue is full.
+    pub fn queue(&self, transactions: Vec<Transaction>) -> Receiver<Verdicts> {
         let (sender, receiver) = bounded(1);
         let reply = Box::new(move |verdicts| {
             // The caller may have gone.
             let _ = sender.send(verdicts);
         });
-        let transactions = placed.iter().map(|(_, one)| Transaction::clone(one)).collect();
         assert!(self.jobs().send(Job { transactions, reply }).is_ok(), "the threads outlive the verifier");
         receiver
+    }
+
+    fn hand_over(&self, placed: &[Placed<'_>]) -> Receiver<Verdicts> {
+        self.queue(placed.iter().map(|(_, one)| Transaction::clone(one)).collect())
+    }
+
+    /// Returns the number of threads in the pool.
+    pub fn threads(&self) -> usize {
+        self.threads.len()
     }
 
     /// Returns true if all verifier threads are still running. A thread that has panicked never completes its

@@ -46,7 +46,7 @@ const PERIOD: Duration = Duration::from_secs(10);
 /// The maximum number of senders remembered as recently active in one `PERIOD`. When the limit is reached,
 /// the next period starts early.
 const SENDERS: usize = 65_536;
-/// The maximum number of submissions that share one disk sync.
+/// The maximum number of submissions that are released together.
 const GROUP: usize = 1_024;
 /// The longest time spent collecting submissions into one batch.
 const LINGER: Duration = Duration::from_millis(25);
@@ -66,6 +66,9 @@ pub(super) enum Client {
 pub(super) struct Backlog<T> {
     quiet: VecDeque<(Instant, T)>,
     busy: VecDeque<(Instant, T)>,
+    /// The priority of each submission that is being verified. These submissions are about to enter the
+    /// mempool, so they already count towards the limit.
+    verifying: VecDeque<Client>,
     entered: VecDeque<(Instant, Client, TransactionId)>,
     /// The throughput samples: for each recent block, when it arrived and how many transactions of this
     /// node's clients it included. The samples span at most [`HORIZON`].
@@ -81,8 +84,17 @@ pub(super) struct Backlog<T> {
 
 impl<T> Backlog<T> {
     pub(super) fn new(now: Instant) -> Self {
-        let (quiet, busy, entered, taken, linger, senders) = Default::default();
-        Self { quiet, busy, entered, taken, progress: now, linger, senders, period: now }
+        Self {
+            quiet: VecDeque::new(),
+            busy: VecDeque::new(),
+            verifying: VecDeque::new(),
+            entered: VecDeque::new(),
+            taken: VecDeque::new(),
+            progress: now,
+            linger: Duration::ZERO,
+            senders: Default::default(),
+            period: now,
+        }
     }
 
     /// Returns true if no tracked transaction is waiting for a block.
@@ -117,6 +129,16 @@ impl<T> Backlog<T> {
         quiet.chain(self.busy.drain(..busy).map(|(_, one)| (Client::Busy, one))).collect()
     }
 
+    /// Counts released submissions towards the limit while their signatures are verified.
+    pub(super) fn begin_verifying(&mut self, clients: impl Iterator<Item = Client>) {
+        self.verifying.extend(clients);
+    }
+
+    /// Stops counting the oldest `count` submissions of [`Self::begin_verifying`].
+    pub(super) fn end_verifying(&mut self, count: usize) {
+        self.verifying.drain(..count);
+    }
+
     /// Returns true if backpressure allows more of the queued submissions into the mempool now.
     pub(super) fn has_more(&self, now: Instant) -> bool {
         self.next_group(now) != (0, 0)
@@ -127,13 +149,15 @@ impl<T> Backlog<T> {
     fn next_group(&self, now: Instant) -> (usize, usize) {
         let limit = self.taken.iter().map(|(_, count)| count).sum::<usize>().max(SHORTEST);
         let is_stalled = !self.is_empty() && self.progress + STALL <= now;
-        let room = if is_stalled { GROUP } else { limit.saturating_sub(self.entered.len()).min(GROUP) };
+        let counted = self.entered.len() + self.verifying.len();
+        let room = if is_stalled { GROUP } else { limit.saturating_sub(counted).min(GROUP) };
         // Quiet senders leave half of the capacity to busy senders, which a flood of new accounts would
         // otherwise starve.
         let mut quiet = self.quiet.len().min(room - self.busy.len().min(room / 2));
         let busy = self.busy.len().min(room - quiet);
         if quiet < self.quiet.len() {
-            let used = self.entered.iter().filter(|(_, client, _)| *client == Client::Quiet).take(RESERVE);
+            let clients = self.entered.iter().map(|(_, client, _)| client).chain(&self.verifying);
+            let used = clients.filter(|client| **client == Client::Quiet).take(RESERVE);
             quiet = quiet.max(RESERVE - used.count()).min(self.quiet.len());
         }
         (quiet, busy)

@@ -115,3 +115,20 @@ fn only_a_crowd_is_collected() {
     node.block(1);
     assert_eq!(node.backlog.linger(node.now), Duration::ZERO);
 }
+
+#[test]
+fn submissions_count_towards_the_limit_while_they_are_verified() {
+    let now = Instant::now();
+    let mut backlog = Backlog::new(now);
+    for sender in 0..3 * SHORTEST as u64 {
+        assert!(backlog.hold(address(sender), sender, now).is_ok());
+    }
+    let group = backlog.release(now);
+    backlog.begin_verifying(group.iter().map(|(client, _)| *client));
+    assert_eq!(group.len(), SHORTEST);
+    assert!(!backlog.has_more(now));
+
+    // None of them entered the mempool, so their capacity is free again.
+    backlog.end_verifying(group.len());
+    assert_eq!(backlog.release(now).len(), SHORTEST);
+}

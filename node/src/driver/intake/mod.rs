@@ -25,6 +25,7 @@ mod backlog;
 mod batches;
 mod demand;
 mod direct;
+mod pipeline;
 mod pool_sync;
 mod shared_pool;
 mod signatures;
@@ -48,6 +49,7 @@ use self::batches::Batches;
 pub(super) use self::demand::DemandReport;
 use self::direct::Outgoing;
 pub(super) use self::direct::{Proposer, Route};
+use self::pipeline::Pipeline;
 use self::pool_sync::PoolSync;
 pub(super) use self::shared_pool::{Refused, SharedPool};
 pub(super) use self::signatures::SignatureCheck;
@@ -139,6 +141,7 @@ impl Intake {
             _running: runs,
             log,
             backlogs: [Instant::now(); 2].map(Backlog::new),
+            pipeline: Pipeline::default(),
             is_paced: has_committee,
             stop: stop.clone(),
         };

@@ -47,10 +47,14 @@ impl SignatureCheck {
         self.verifier.is_whole()
     }
 
-    /// Verifies locally submitted transactions and inserts them into the mempool. Blocks until verification
-    /// is complete.
-    pub(super) fn take_local(&self, transactions: Vec<Transaction>) -> Vec<Inserted> {
-        self.admit(self.verify(transactions), Origin::Local)
+    /// Returns the pool of threads that verifies signatures.
+    pub(super) fn verifier(&self) -> &Verifier {
+        &self.verifier
+    }
+
+    /// Inserts locally submitted transactions into the mempool, given the results of their verification.
+    pub(super) fn take_local(&self, verdicts: Verdicts) -> Vec<Inserted> {
+        self.admit(verdicts, Origin::Local)
     }
 
     /// Reinserts the transactions from `pool.log` after a restart, omitting those that were replaced.

@@ -1,21 +1,27 @@
 //! Runs the `submissions` thread, which verifies clients' transactions, inserts them into the mempool and
 //! writes them to `pool.log`.
 //!
-//! A client is told that its transaction is pending only after the log is synced. Because a single thread
-//! does all of this, the guarantee also holds for a client that submits the same transaction concurrently.
-//! Submissions that arrive together share one verification batch and one sync.
+//! ```text
+//!   clients ──► backlog ──► verification threads ──► mempool ──► pool.log ──► responses
+//!                           (several batches at once)
+//! ```
+//!
+//! A client is told that its transaction is pending only after the log is synced. A single thread inserts,
+//! syncs and responds, so the guarantee also holds for a duplicate: its first copy was synced earlier, or
+//! is part of the same sync. Batches that are verified at the same time share one sync.
 
 use std::thread::JoinHandle;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
-use crossbeam_channel::{Receiver, TrySendError, never, select};
+use crossbeam_channel::{Receiver, Select, TrySendError};
 use synod_types::{Transaction, TransactionId, VerifiedTransaction};
 use tokio::sync::{oneshot, watch};
 
 use super::Intake;
 use super::backlog::{Backlog, Client};
 use super::direct::Outgoing;
+use super::pipeline::Pipeline;
 use super::shared_pool::{Inserted, Refused};
 use crate::driver::stop::Stop;
 use crate::mempool::journal::{JournalError, PoolLog};
@@ -32,11 +38,27 @@ const HEAVY_PER_BLOCK: u64 = 64;
 /// A submitted transaction with at most this gas limit never goes to the separate queue for high-gas
 /// transactions, however low the block gas limit is.
 const ORDINARY_GAS: u64 = 100_000;
+/// The `submissions` thread verifies a group of up to this many transactions itself. A lone payment then
+/// needs no thread hand-off, and does not wait behind peers' batches.
+const INLINE_GROUP: usize = 32;
+/// A group with more transactions than this is divided among idle verification threads. Smaller batches
+/// cost more per signature.
+const SPLIT_ABOVE: usize = 512;
+
+type Response = Result<Submitted, Refused>;
+
+/// The submissions whose signatures are verified together.
+pub(super) struct Batch {
+    /// The index of the backlog that released the submissions.
+    lane: usize,
+    clients: Vec<Client>,
+    replies: Vec<oneshot::Sender<Response>>,
+}
 
 /// A client's transaction, with the channel for the response.
 pub(super) struct Submission {
     pub(super) transaction: Transaction,
-    pub(in crate::driver) reply: oneshot::Sender<Result<Submitted, Refused>>,
+    pub(in crate::driver) reply: oneshot::Sender<Response>,
 }
 
 /// The result of successfully submitting a transaction.
@@ -86,7 +108,7 @@ impl Intake {
 /// Waits for the result of a submitted transaction, or fails when the `submissions` thread exits. The exit
 /// must be watched separately, because a submission that is still queued then never gets a reply.
 async fn answered(
-    answer: oneshot::Receiver<Result<Submitted, Refused>>,
+    answer: oneshot::Receiver<Response>,
     mut running: watch::Receiver<()>,
 ) -> Result<Submitted, Refused> {
     tokio::select! {
@@ -103,6 +125,7 @@ pub(super) struct Submissions {
     /// Two backpressure queues, one for ordinary transactions and one for high-gas transactions. A block
     /// holds few high-gas transactions, so their queue moves slowly and must not hold up ordinary ones.
     pub(super) backlogs: [Backlog<Submission>; 2],
+    pub(super) pipeline: Pipeline<Batch>,
     /// True if the node limits its clients' submission rate to the chain's throughput. False under proof of
     /// work, where long waits are normal and fees decide what stays in the mempool.
     pub(super) is_paced: bool,
@@ -125,45 +148,77 @@ impl Submissions {
     }
 
     fn run(mut self, submitted: &Receiver<Submission>, moves: &Receiver<()>) {
-        let idle = never();
-        let mut next_group = Instant::now();
-        loop {
-            let pause = self.intake.demand.until_tick();
-            let first = select! {
-                recv(submitted) -> one => one.ok(),
-                recv(if self.backlogs.iter().all(Backlog::is_empty) { &idle } else { moves }) -> _ => {
-                    self.note_tip();
-                    None
-                }
-                recv(self.stop.signal()) -> _ => return,
-                default(pause) => None,
-            };
-            // Wait briefly for more submissions, because larger batches are cheaper to verify and sync.
-            if first.is_some() {
-                std::thread::sleep(next_group.saturating_duration_since(Instant::now()).min(pause));
+        // Submissions are collected until this time, because larger batches are cheaper to verify and sync.
+        let mut collect_until = Instant::now();
+        while !self.stop.is_stopping() {
+            if moves.try_recv().is_ok() {
+                self.note_tip();
             }
-            self.hold(first);
-            while !self.stop.is_stopping() {
-                let now = Instant::now();
-                if moves.try_recv().is_ok() {
-                    self.note_tip();
-                }
+            let now = Instant::now();
+            if collect_until <= now {
                 self.hold(submitted.try_iter().take(QUEUE));
-                for lane in 0..self.backlogs.len() {
-                    let backlog = &mut self.backlogs[lane];
-                    let group = backlog.release(now);
-                    backlog.overdue(now).into_iter().for_each(refuse);
-                    if !group.is_empty() {
-                        next_group = now + backlog.linger(now);
-                        self.take_group(lane, group);
-                    }
+                collect_until = now + self.release_groups(now);
+            }
+            self.admit_verified();
+            self.intake.demand.tick();
+            self.wait(submitted, moves, collect_until);
+        }
+    }
+
+    /// Blocks until the thread may have work to do.
+    fn wait(&self, submitted: &Receiver<Submission>, moves: &Receiver<()>, collect_until: Instant) {
+        let now = Instant::now();
+        let mut timeout = self.intake.demand.until_tick();
+        let mut events = Select::new();
+        events.recv(self.stop.signal());
+        if let Some(verdicts) = self.pipeline.oldest() {
+            events.recv(verdicts);
+        }
+        if !self.backlogs.iter().all(Backlog::is_empty) {
+            events.recv(moves);
+        }
+        // New submissions wake the thread only if it can start to verify them.
+        if now < collect_until {
+            timeout = timeout.min(collect_until - now);
+        } else if self.can_release(now) {
+            return;
+        } else if self.has_capacity() {
+            events.recv(submitted);
+        }
+        // The caller checks every source of work, so it does not matter which one is ready.
+        let _ = events.ready_timeout(timeout);
+    }
+
+    /// Returns true if the pipeline accepts another group. One group more than there are verification
+    /// threads keeps them busy while this thread syncs the log.
+    fn has_capacity(&self) -> bool {
+        self.pipeline.len() <= self.intake.signatures.verifier().threads()
+    }
+
+    fn can_release(&self, now: Instant) -> bool {
+        self.has_capacity() && self.backlogs.iter().any(|backlog| backlog.has_more(now))
+    }
+
+    /// Starts to verify the submissions that backpressure allows, and rejects those that have waited too
+    /// long. Returns how long to collect submissions for the next group.
+    fn release_groups(&mut self, now: Instant) -> Duration {
+        let mut linger = Duration::ZERO;
+        while self.has_capacity() {
+            for lane in 0..self.backlogs.len() {
+                let backlog = &mut self.backlogs[lane];
+                let group = backlog.release(now);
+                backlog.overdue(now).into_iter().for_each(refuse);
+                if !group.is_empty() {
+                    linger = backlog.linger(now);
+                    self.begin_verifying(lane, group);
                 }
-                self.intake.demand.tick();
-                if !self.backlogs.iter().any(|backlog| backlog.has_more(Instant::now())) {
-                    break;
-                }
+            }
+            if !self.backlogs.iter().any(|backlog| backlog.has_more(now)) {
+                return linger;
             }
         }
+        // The pipeline is full. The waiting submissions follow as soon as it has capacity.
+        Duration::ZERO
     }
 
     fn note_tip(&mut self) {
@@ -182,32 +237,53 @@ impl Submissions {
         }
     }
 
-    fn take_group(&mut self, lane: usize, group: Vec<(Client, Submission)>) {
-        let (transactions, replies): (Vec<_>, Vec<_>) =
-            group.into_iter().map(|(client, one)| (one.transaction, (client, one.reply))).unzip();
-        let inserted = self.intake.signatures.take_local(transactions);
-        let is_new = |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
-        let fresh = inserted.iter().flatten().filter(|(_, insertion)| is_new(insertion));
-        let fresh: Vec<Outgoing> = fresh.map(|(verified, _)| encoded(verified)).collect();
-        // Gossip makes no durability guarantee, so it need not wait for the sync.
-        self.intake.gossip(&fresh);
-        let answers = self.answers(lane, replies.iter().map(|(client, _)| *client).zip(inserted));
-        let fresh: Vec<Bytes> = fresh.into_iter().map(|(_, bytes)| bytes).collect();
+    /// Adds a group of submissions, which must not be empty, to the pipeline.
+    fn begin_verifying(&mut self, lane: usize, group: Vec<(Client, Submission)>) {
+        self.backlogs[lane].begin_verifying(group.iter().map(|(client, _)| *client));
+        let verifier = self.intake.signatures.verifier();
+        let idle_threads = verifier.threads().saturating_sub(self.pipeline.len());
+        let batch_count = idle_threads.clamp(1, group.len().div_ceil(SPLIT_ABOVE));
+        let batch_size = group.len().div_ceil(batch_count);
+        let mut rest = group.into_iter().map(|(client, one)| (client, one.transaction, one.reply));
+        for _ in 0..batch_count {
+            let (clients, transactions, replies) = rest.by_ref().take(batch_size).collect();
+            let batch = Batch { lane, clients, replies };
+            if batch_size <= INLINE_GROUP {
+                self.pipeline.push_verified(batch, verifier.verify(transactions));
+            } else {
+                self.pipeline.push(batch, verifier.queue(transactions));
+            }
+        }
+    }
+
+    /// Inserts the verified batches into the mempool in order, syncs them, and responds to their clients.
+    fn admit_verified(&mut self) {
+        let mut records = Vec::new();
+        let mut responses = Vec::new();
+        while let Some((batch, verdicts)) = self.pipeline.pop_verified() {
+            self.backlogs[batch.lane].end_verifying(batch.clients.len());
+            let inserted = self.intake.signatures.take_local(verdicts);
+            let is_new =
+                |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
+            let fresh = inserted.iter().flatten().filter(|(_, insertion)| is_new(insertion));
+            let fresh: Vec<Outgoing> = fresh.map(|(verified, _)| encoded(verified)).collect();
+            // Gossip makes no durability guarantee, so it need not wait for the sync.
+            self.intake.gossip(&fresh);
+            records.extend(fresh.into_iter().map(|(_, bytes)| bytes));
+            let answers = self.answers(batch.lane, batch.clients.into_iter().zip(inserted));
+            responses.extend(batch.replies.into_iter().zip(answers));
+        }
         // Respond only after the sync, so that every acknowledged transaction survives a crash.
-        let kept = self.journal(&fresh).inspect_err(|error| self.stop.fail(error.to_string()));
-        for ((_, reply), answer) in replies.into_iter().zip(answers) {
+        let synced = self.journal(&records).inspect_err(|error| self.stop.fail(error.to_string()));
+        for (reply, response) in responses {
             // The client may have disconnected.
-            let _ = reply.send(if kept.is_ok() { answer } else { answer.and(Err(Refused::Stopping)) });
+            let _ = reply.send(if synced.is_ok() { response } else { response.and(Err(Refused::Stopping)) });
         }
     }
 
     /// Builds the clients' responses for a batch of submissions. Also counts each new executable transaction
     /// towards the backpressure limit.
-    fn answers(
-        &mut self,
-        lane: usize,
-        group: impl Iterator<Item = (Client, Inserted)>,
-    ) -> Vec<Result<Submitted, Refused>> {
+    fn answers(&mut self, lane: usize, group: impl Iterator<Item = (Client, Inserted)>) -> Vec<Response> {
         let now = Instant::now();
         let pool = self.intake.pool.lock();
         let base_fee = self.intake.pool.base_fee();
@@ -251,8 +327,6 @@ fn refuse(submission: Submission) {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[tokio::test]
