@@ -92,7 +92,7 @@ fn lives(config: &Config, password: Option<&Password>) -> Result<(), RunError> {
     let asked = asked_to_end()?;
     loop {
         // Before a restart, all of the old node's tasks must end, because they hold the locks of its disks.
-        let runtime = runtime()?;
+        let runtime = config.runtime()?;
         let ended = live(&runtime, config.clone(), password.cloned(), asked.clone());
         runtime.shutdown_timeout(LINGERING);
         let reason = match ended {
@@ -123,7 +123,7 @@ fn waits_until_asked(
     reason: &str,
     mut asked: watch::Receiver<bool>,
 ) -> Result<bool, RunError> {
-    let runtime = runtime()?;
+    let runtime = config.runtime()?;
     let is_asked = runtime.block_on(async {
         tokio::select! {
             room = wait_for_capacity(config, password, reason) => room.map(|()| false),
@@ -188,7 +188,8 @@ fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
 /// process.
 pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
     logging::start(&config.log, Some(log_file))?;
-    let reason = runtime()?.block_on(async {
+    let runtime = config.runtime()?;
+    let reason = runtime.block_on(async {
         let mut signals = Signals::new()?;
         let member = Box::pin(BenchMember::start(config)).await?;
         let stop = member.stopper();
@@ -206,16 +207,13 @@ pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
         waiting.abort();
         Ok::<_, RunError>(reason)
     })?;
+    drop(runtime);
     logging::flush(LAST_LINES);
     match reason {
         Reason::Failed(reason) => Err(RunError::Stopped(reason)),
         Reason::Forked(reason) => Err(RunError::Forked(reason)),
         Reason::Asked | Reason::Again => Ok(()),
     }
-}
-
-fn runtime() -> std::io::Result<Runtime> {
-    tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()
 }
 
 /// The listeners for the signals that stop the node: SIGTERM, SIGINT and SIGHUP.

@@ -292,6 +292,7 @@ fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Resul
     let config = Config {
         name: format!("node{index}"),
         folder: PathBuf::from("."),
+        threads: None,
         rpc: RpcConfig {
             listen: ports.find(options.rpc_port, number)?,
             native_as_type_2: options.native_as_type_2,

@@ -12,10 +12,11 @@ use rustix::process::{Pid, WaitOptions, kill_process, waitpid};
 use synod_api::client::{self, HttpError, RequestTimeout, Url, http};
 use synod_api::diagnosis::ISOLATED;
 use synod_api::types::StatusView;
+use synod_node::config::{THREADS_VARIABLE, threads_from_environment};
 use synod_node::home::{GENESIS_FILE, LOCK_FILE, is_locked, open_lock};
 
 use crate::error::TestnetError;
-use crate::folder::{Endpoint, file_error};
+use crate::folder::{Endpoint, file_error, read_endpoints};
 use crate::holder;
 use crate::listen::Listen;
 
@@ -83,12 +84,29 @@ pub fn start_with(synod: &Path, endpoint: &Endpoint, arguments: &[&str]) -> Resu
         .arg(log_file(endpoint))
         .args(Listen::arguments(endpoint))
         .args(arguments)
+        .envs(thread_share(endpoint))
         .stdin(lock)
         .stdout(Stdio::null())
         .stderr(stderr)
         .process_group(0)
         .spawn()
         .map_err(|source| TestnetError::Spawn { name: endpoint.name.clone(), source })
+}
+
+/// Returns the environment variable that gives a node its share of this machine's cores. Returns `None` if the
+/// environment or the node's `node.toml` already sets `threads`, or if the network's files cannot be read.
+///
+/// Earlier releases ignore the variable, whereas they would reject a flag or a key in `node.toml`.
+pub fn thread_share(endpoint: &Endpoint) -> Option<(&'static str, String)> {
+    // The node itself reports an invalid file or variable.
+    let config = endpoint.settings().ok()?;
+    let from_environment = threads_from_environment().ok()?;
+    if config.threads.is_some() || from_environment.is_some() {
+        return None;
+    }
+    let node_count = read_endpoints(endpoint.folder.parent()?).ok()?.nodes.len();
+    let share = config.threads().div_ceil(node_count.max(1));
+    Some((THREADS_VARIABLE, share.to_string()))
 }
 
 /// Returns the path of a node's log file.

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use clap::Args;
-use synod_node::config::{LogFormat, Settings};
+use synod_node::config::{LogFormat, Settings, parse_threads};
 use synod_node::network::PeerAddress;
 use synod_testnet::accounts;
 use synod_types::Address;
@@ -44,6 +44,9 @@ pub(crate) struct SettingsOptions {
     /// Address to serve metrics and health checks on
     #[arg(long, value_name = "IP:PORT")]
     pub(crate) web_listen: Option<SocketAddr>,
+    /// Number of cores to size the thread pools for, apart from mining [default: all available cores]
+    #[arg(long, value_name = "COUNT", value_parser = parse_threads)]
+    threads: Option<usize>,
     /// Number of mining threads; 0 turns mining off
     #[arg(long, value_name = "THREADS")]
     pub(crate) mine: Option<usize>,
@@ -97,6 +100,7 @@ impl SettingsOptions {
         let reward_to = self.reward_to.map(|text| recipient(context, &text, testnet)).transpose()?;
         Ok(Settings {
             name: self.name,
+            threads: self.threads,
             rpc: self.rpc_listen,
             cors: self.rpc_cors,
             hosts: self.rpc_hosts,

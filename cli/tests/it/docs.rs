@@ -244,13 +244,13 @@ fn limits() -> String {
         (
             "threads",
             format!(
-                "{} for look-ups, {} for long reads, {} for contracts; a call waits {} for one",
+                "at least {} for look-ups, {} for long reads, {} for contracts; a call waits {} for one",
                 limits.readers,
                 limits.readers,
                 limits.executors,
                 seconds(rpc::limits::THREAD_WAIT)
             ),
-            "",
+            "threads",
         ),
         (
             "slow clients",

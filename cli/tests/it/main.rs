@@ -46,6 +46,8 @@ mod snapshots;
 #[path = "../support/mod.rs"]
 mod support;
 mod switch;
+#[cfg(target_os = "linux")]
+mod threads;
 mod tokens;
 mod tools;
 mod treasurer;

@@ -298,7 +298,7 @@ impl Walk {
         eprintln!("$ synod testnet {line}");
         let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
         command.arg("testnet").args(line.split_whitespace()).arg("--json").current_dir(self.net.0.path());
-        command.env_clear().env("SYNOD_HOME", &self.home);
+        command.env_clear().envs(crate::support::inherited_threads()).env("SYNOD_HOME", &self.home);
         command.env("SYNOD_RPC_LISTEN", format!("127.0.0.1:{}", self.ports + 50));
         command
     }

@@ -54,6 +54,7 @@ impl Home {
         let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
         command.args(line).env_clear().env("SYNOD_HOME", self.folder()).current_dir(self.folder());
         command.env("SYNOD_PASSWORD_FILE", self.folder().join("password")).stdin(Stdio::null());
+        command.envs(inherited_threads());
         if let Some(rpc) = &self.rpc {
             command.env("SYNOD_RPC", rpc);
         }
@@ -100,6 +101,11 @@ impl Home {
     pub fn unresolved(&self) -> Vec<Value> {
         self.run(&["wallet", "payments", "--json"]).json()["payments"].as_array().unwrap().clone()
     }
+}
+
+/// Returns this test run's `SYNOD_THREADS`, for a command whose environment is cleared.
+pub fn inherited_threads() -> Option<(&'static str, String)> {
+    std::env::var("SYNOD_THREADS").ok().map(|count| ("SYNOD_THREADS", count))
 }
 
 pub fn ran(output: Output) -> Ran {

@@ -26,6 +26,7 @@ impl Config {
         };
         let name_length = self.name.chars().count();
         demand((1..=64).contains(&name_length), "name", "must have 1 to 64 characters")?;
+        self.check_threads()?;
         self.p2p.check()?;
         demand(
             !self.mining.enabled || self.mining.reward_to.is_some(),

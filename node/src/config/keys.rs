@@ -41,6 +41,8 @@ macro_rules! keys {
 keys! {
     name: "the node's display name", "--name", "";
     folder: "the data directory, which holds the genesis, the keys and the chain", "", "";
+    threads: "the number of cores for which the [thread pools](#threads) are sized; if unset, all available cores",
+        "--threads", "SYNOD_THREADS";
     rpc.listen: "the listen address of the JSON-RPC server, for HTTP and WebSocket", "--rpc-listen", "SYNOD_RPC_LISTEN";
     rpc.cors: "the web origins that may call the RPC from a browser (CORS), such as `http://localhost:3000`; \
          `*` allows all", "--rpc-cors", "";
@@ -53,7 +55,7 @@ keys! {
     rpc.max_subscriptions: "the maximum number of subscriptions per WebSocket connection", "", "";
     rpc.max_filter_values: "the maximum number of contract addresses in a log filter, and of values for each topic", "", "";
     rpc.calls_per_second: "the rate limit per remote machine, or per caller if tokens are required; bursts may be twice as \
-         large, and further calls are delayed", "", "";
+         large, and further calls are delayed; a value above 20,000 also raises the limit for the same machine", "", "";
     rpc.native_as_type_2: "present native transactions as unsigned type 2 transactions, which all Ethereum tools can parse", "", "";
     pool.max_per_account: "the maximum number of pending transactions per account in the mempool; at least 64", "", "";
     p2p.listen: "the addresses on which the node listens for peers; at most 8", "--p2p-listen", "SYNOD_P2P_LISTEN";

@@ -41,12 +41,14 @@ impl RpcConfig {
     pub(crate) fn limits(&self) -> RpcLimits {
         let usual = RpcLimits::default();
         let rate = |per_second: u32| Rate { per_second, burst: per_second.saturating_mul(2) };
+        let above_loopback = self.calls_per_second.filter(|calls| *calls > usual.loopback_rate.per_second);
         RpcLimits {
             batch: self.max_batch.unwrap_or(usual.batch),
             calls: self.max_calls.map_or(usual.calls, |most| most as usize),
             subscriptions: self.max_subscriptions.unwrap_or(usual.subscriptions),
             filter_values: self.max_filter_values.map_or(usual.filter_values, |most| most as usize),
             rate: self.calls_per_second.map_or(usual.rate, rate),
+            loopback_rate: above_loopback.map_or(usual.loopback_rate, rate),
             ..usual
         }
     }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use synod_types::address::parse_address;
 
+use super::threads::{self, THREADS_VARIABLE};
 use super::{Config, Settings};
 use crate::files::{self, FileError};
 use crate::getwork::Password;
@@ -166,6 +167,7 @@ impl Config {
         let mine = variable("SYNOD_MINE").map(|text| text.parse()).transpose();
         let reward_to = variable("SYNOD_REWARD_TO").map(|text| parse_address(&text)).transpose();
         self.apply(Settings {
+            threads: threads::parse_variable(&variable(THREADS_VARIABLE).unwrap_or_default())?,
             hosts: Vec::from_iter(variable("SYNOD_RPC_HOSTS")),
             peers: Vec::from_iter(variable("SYNOD_PEERS")),
             announce: Vec::from_iter(variable("SYNOD_P2P_ANNOUNCE")),

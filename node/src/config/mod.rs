@@ -20,6 +20,7 @@ mod span;
 mod storage;
 #[cfg(test)]
 mod tests;
+mod threads;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -38,6 +39,7 @@ pub use self::saved_peers::save_peers;
 pub use self::settings::Settings;
 pub use self::span::Span;
 pub use self::storage::{Keep, Size, StorageConfig};
+pub use self::threads::{THREADS_VARIABLE, parse_threads, threads_from_environment};
 use crate::address_text;
 use crate::getwork::GetworkConfig;
 
@@ -51,6 +53,10 @@ pub struct Config {
     /// The data directory, which holds `genesis.json`, the keys and the chain.
     #[serde(default = "default_folder")]
     pub folder: PathBuf,
+    /// The number of cores for which the thread pools are sized, or `None` for all available cores.
+    /// [`Config::threads()`] returns the effective value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub threads: Option<usize>,
     /// The settings of the JSON-RPC server.
     #[serde(default)]
     pub rpc: RpcConfig,
@@ -110,7 +116,8 @@ pub struct RpcConfig {
     /// The maximum number of contract addresses in a log filter, and of values for each topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_filter_values: Option<u32>,
-    /// The rate limit per remote machine, or per caller if access tokens are required.
+    /// The rate limit per remote machine, or per caller if access tokens are required. A value above the
+    /// limit for loopback clients raises that limit too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub calls_per_second: Option<u32>,
     /// True if the Ethereum RPC methods present Synod's native (ed25519-signed) transactions as EIP-1559
@@ -193,6 +200,7 @@ impl Default for Config {
         Self {
             name: default_name(),
             folder: default_folder(),
+            threads: None,
             rpc: RpcConfig::default(),
             pool: PoolConfig::default(),
             p2p: P2pConfig::default(),

@@ -13,6 +13,8 @@ use super::{Config, LogFormat};
 pub struct Settings {
     /// Overrides the setting `name`.
     pub name: Option<String>,
+    /// Overrides the setting `threads`.
+    pub threads: Option<usize>,
     /// Overrides the setting `rpc.listen`.
     pub rpc: Option<SocketAddr>,
     /// Overrides the setting `rpc.cors`.
@@ -46,6 +48,7 @@ impl Config {
     pub fn apply(&mut self, settings: Settings) {
         let Settings {
             name,
+            threads,
             rpc,
             cors,
             hosts,
@@ -61,6 +64,7 @@ impl Config {
             log_level,
         } = settings;
         self.name = name.unwrap_or_else(|| std::mem::take(&mut self.name));
+        self.threads = threads.or(self.threads);
         self.rpc.listen = rpc.unwrap_or(self.rpc.listen);
         self.p2p.map_port |= map_port;
         self.web.listen = web.unwrap_or(self.web.listen);

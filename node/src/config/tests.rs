@@ -116,7 +116,10 @@ fn the_table_has_every_key() {
     let mut keys = BTreeSet::new();
     for name in offered("") {
         // Only sections are left out while they have their defaults.
-        match toml::Value::try_from(Config::default()).expect("a table").get(&name) {
+        match toml::Value::try_from(Config { threads: Some(1), ..Config::default() })
+            .expect("a table")
+            .get(&name)
+        {
             None | Some(toml::Value::Table(_)) => {
                 keys.extend(offered(&format!("[{name}]")).iter().map(|key| format!("{name}.{key}")));
             }
@@ -332,5 +335,43 @@ fn peers_host_names_and_mining_come_from_the_environment() {
     assert!(read("SYNOD_REWARD_TO", &format!("0x{:040}", 1)).unwrap().mining.reward_to.is_some());
     for name in ["SYNOD_MINE", "SYNOD_REWARD_TO"] {
         assert!(read(name, "yes").unwrap_err().to_string().starts_with(name));
+    }
+}
+
+#[test]
+fn threads_come_from_the_flag_then_the_environment_then_the_file() {
+    assert_eq!(load("threads = 3", &[("SYNOD_THREADS", " ")]).expect("valid").threads(), 3);
+    let mut config = load("threads = 3", &[("SYNOD_THREADS", "5")]).expect("valid");
+    assert_eq!(config.threads(), 5);
+    config.apply(Settings { threads: Some(7), ..Settings::default() });
+    assert_eq!(config.runtime().expect("a runtime").metrics().num_workers(), 7);
+}
+
+#[test]
+fn an_invalid_thread_count_is_rejected_with_the_range() {
+    for count in ["0", "257"] {
+        let error = load(&format!("threads = {count}"), &[]).expect_err(count);
+        assert!(error.contains("threads: must be from 1 to 256"), "{error}");
+    }
+    for count in ["0", "257", "-1", "all"] {
+        let error = load("", &[("SYNOD_THREADS", count)]).expect_err(count);
+        assert!(error.contains("SYNOD_THREADS") && error.contains("1 to 256"), "{error}");
+    }
+}
+
+#[test]
+fn rpc_pools_grow_with_the_threads_within_bounds() {
+    let pools = |threads| {
+        let limits = RpcConfig::default().limits().with_threads(threads);
+        (limits.readers, limits.executors, limits.parsers)
+    };
+    assert_eq!([1, 8, 256].map(pools), [(4, 2, 1), (8, 4, 2), (16, 8, 4)]);
+}
+
+#[test]
+fn the_call_rate_can_raise_the_loopback_limit_but_not_lower_it() {
+    for (calls, expected) in [(9, 20_000), (50_000, 50_000)] {
+        let rpc = RpcConfig { calls_per_second: Some(calls), ..RpcConfig::default() };
+        assert_eq!(rpc.limits().loopback_rate.per_second, expected);
     }
 }

@@ -1,7 +1,8 @@
-//! Handles large RPC messages on a dedicated thread, so that parsing them never delays the consensus traffic
+//! Handles large RPC messages on dedicated threads, so that parsing them never delays the consensus traffic
 //! on the node's main runtime.
 
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
@@ -10,12 +11,21 @@ use tokio::task::JoinSet;
 /// a millisecond.
 pub(super) const LARGE_BYTES: usize = 32 * 1024;
 
-/// The runtime for large messages. It has a single thread, so parsing uses at most one core.
+/// The number of threads with which [`RUNTIME`] starts.
+static THREADS: AtomicUsize = AtomicUsize::new(1);
+
+/// The runtime for large messages. Its threads limit the number of cores that parsing can use.
 static RUNTIME: LazyLock<std::io::Result<Runtime>> = LazyLock::new(|| {
-    Builder::new_multi_thread().worker_threads(1).thread_name("rpc-large").enable_time().build()
+    let threads = THREADS.load(Ordering::Relaxed);
+    Builder::new_multi_thread().worker_threads(threads).thread_name("rpc-large").enable_time().build()
 });
 
-/// Runs `work` for a message of `bytes` bytes, on the dedicated thread if the message is large. Dropping the
+/// Requests at least `threads` dedicated threads. The call has no effect after the process's first large message.
+pub(super) fn reserve_threads(threads: usize) {
+    THREADS.fetch_max(threads, Ordering::Relaxed);
+}
+
+/// Runs `work` for a message of `bytes` bytes, on a dedicated thread if the message is large. Dropping the
 /// future cancels the work. Returns `None` if the work panicked or the thread could not be started.
 pub(super) async fn run<T: Send + 'static>(
     bytes: usize,

@@ -18,6 +18,8 @@ pub const SMALL_RESPONSE_BYTES: usize = 64 * 1024;
 /// The number of extra threads in each RPC thread pool. They are reserved for callers that have no call
 /// running in the pool, so that one busy caller cannot block the others.
 pub const SPARE_THREADS: usize = 4;
+/// The number of cores beyond which the RPC thread pools do not grow.
+const MAX_POOL_CORES: usize = 16;
 /// The maximum number of JSON objects and arrays in a call's parameters. `VALUES` limits the number of
 /// values.
 pub(super) const CONTAINERS: usize = 25_000;
@@ -125,6 +127,9 @@ pub struct RpcLimits {
     pub executors: usize,
     /// The maximum number of contract calls queued for an executor thread.
     pub waiting_executions: usize,
+    /// The number of threads that parse large messages. All servers in a process share these threads, whose
+    /// number is fixed when the first large message arrives.
+    pub parsers: usize,
     /// The rate limit per non-loopback address, or per caller with an access token.
     pub rate: Rate,
     /// The rate limit for loopback addresses, if the node requires no access token.
@@ -144,6 +149,20 @@ impl RpcLimits {
     /// counted separately.
     pub fn explorer_tabs(&self) -> usize {
         (self.websockets as usize / 4).max(1)
+    }
+
+    /// Enlarges the thread pools for a node that may use `threads` cores. The pools never shrink, because
+    /// reads also wait for the disk and for certificates. Their growth is limited, because each running call
+    /// may use [`CALL_MEMORY`].
+    #[must_use]
+    pub fn with_threads(self, threads: usize) -> Self {
+        let cores = threads.min(MAX_POOL_CORES);
+        Self {
+            readers: self.readers.max(cores),
+            executors: self.executors.max(cores / 2),
+            parsers: self.parsers.max(cores / 4),
+            ..self
+        }
     }
 
     /// Lowers the connection limit, for a system that allows fewer open files. WebSockets and long polls each
@@ -191,6 +210,7 @@ impl Default for RpcLimits {
             waiting_reads: 256,
             executors: 2,
             waiting_executions: 256,
+            parsers: 1,
             rate: Rate { per_second: 500, burst: 1_000 },
             loopback_rate: Rate { per_second: 20_000, burst: 40_000 },
             head_timeout: Duration::from_secs(30),

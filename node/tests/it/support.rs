@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use jsonrpsee_core::client::ClientT;
 use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
 use serde_json::Value;
-use synod_node::config::{Config, MiningConfig};
+use synod_node::config::{Config, MiningConfig, threads_from_environment};
 use synod_node::driver::{Node, Reason};
 use synod_node::identity::write_plain;
 use synod_node::network::{NetworkKey, PeerAddress};
@@ -108,7 +108,8 @@ pub(crate) struct RunningNode {
 
 impl RunningNode {
     pub(crate) async fn start(config: &Config) -> Self {
-        let node = Node::start(config.clone(), None).await.unwrap();
+        let threads = config.threads.or(threads_from_environment().unwrap());
+        let node = Node::start(Config { threads, ..config.clone() }, None).await.unwrap();
         let url = format!("http://127.0.0.1:{}", config.rpc.listen.port());
         let rpc = HttpClientBuilder::default().max_request_size(64 << 20).build(url).unwrap();
         Self { rpc, stop: Box::new(node.stopper()), ended: tokio::spawn(node.run()) }

@@ -155,6 +155,7 @@ impl Started {
         let config = Config {
             name: "bench".to_owned(),
             folder: folder.to_owned(),
+            threads: synod_node::config::threads_from_environment().map_err(|error| failed(&error))?,
             rpc: RpcConfig { listen: rpc, ..RpcConfig::default() },
             pool: Default::default(),
             p2p: P2pConfig { listen: vec![p2p], ..P2pConfig::default() },
@@ -166,7 +167,7 @@ impl Started {
             storage: StorageConfig { sync, ..StorageConfig::default() },
             log: Default::default(),
         };
-        let runtime = tokio::runtime::Runtime::new().map_err(|error| failed(&error))?;
+        let runtime = config.runtime().map_err(|error| failed(&error))?;
         let node = runtime.block_on(RunningNode::start(config, None)).map_err(|error| failed(&error))?;
         let stop = Box::new(node.stopper());
         let running = runtime.spawn(node.run());

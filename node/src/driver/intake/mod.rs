@@ -31,9 +31,8 @@ mod shared_pool;
 mod signatures;
 mod submissions;
 
-use std::num::NonZero;
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::Instant;
 
 use alloy_primitives::Bytes;
@@ -88,6 +87,8 @@ pub(super) type EncodeBatch = fn(Vec<Bytes>) -> Bytes;
 /// The arguments of [`Intake::start`].
 pub(super) struct Parts<'a> {
     pub(super) genesis: &'a Genesis,
+    /// The number of threads that verify signatures.
+    pub(super) threads: usize,
     pub(super) limits: PoolLimits,
     pub(super) log: PoolLog,
     /// The chain tip at startup.
@@ -114,13 +115,12 @@ impl Intake {
     /// # Errors
     /// Fails if the operating system cannot provide a thread or randomness.
     pub(super) fn start(parts: Parts<'_>) -> std::io::Result<(Self, IntakeWorkers)> {
-        let Parts { genesis, limits, log, head, network, encode, board, clock, stop } = parts;
+        let Parts { genesis, threads, limits, log, head, network, encode, board, clock, stop } = parts;
         let has_committee = genesis.ordering.has_committee();
         let (outgoing, queued) = bounded(OUTGOING);
         let (submissions, submitted) = bounded(submissions::QUEUE);
         let (moved, moves) = bounded(1);
 
-        let threads = thread::available_parallelism().map_or(1, NonZero::get);
         let verifier = Verifier::start(threads, Rules::from(genesis).chain_for_signatures())?;
         let pool = Arc::new(SharedPool::new(genesis, limits, head, moved, clock));
         let demand = Arc::new(DemandReport::new(Arc::clone(&pool), board, clock)?);

@@ -239,6 +239,7 @@ impl<'a> Startup<'a> {
         let encode = waiting_message;
         let parts = intake::Parts {
             genesis,
+            threads: config.threads(),
             limits,
             log,
             head: &head,

@@ -49,7 +49,7 @@ impl Opening<'_> {
             cors: settings.cors.clone(),
             hosts: settings.hosts.clone(),
             tokens: self.web.tokens(),
-            limits: settings.limits().with_connections(self.shares.rpc),
+            limits: settings.limits().with_connections(self.shares.rpc).with_threads(self.config.threads()),
             ..RpcConfig::new(settings.listen)
         }
     }

@@ -93,7 +93,7 @@ fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Runs the duplicate node until the original node stops.
 fn run(config: Config, connected: &Sender<()>, stop: &Stop) -> Result<(), NodeError> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
+    let runtime = config.runtime();
     runtime.map_err(NodeError::System)?.block_on(async {
         let twin = Node::start(config, None).await?;
         while twin.network.peers().is_empty() && !stop.is_stopping() {

@@ -57,6 +57,7 @@ impl Members {
             let child = Command::new(&synod)
                 .args(["bench", "member", "--config"])
                 .arg(node.folder.join("node.toml"))
+                .envs(process::thread_share(node))
                 // The pipe stays open while this process lives, and a member ends when it closes.
                 .stdin(Stdio::piped())
                 .stdout(Stdio::null())

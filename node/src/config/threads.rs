@@ -1,0 +1,74 @@
+//! The setting `threads`, from which a node sizes its thread pools.
+//!
+//! The default is determined at each start and is never written to `node.toml`, because the file may move to
+//! another machine, and earlier releases reject the key.
+
+use std::num::NonZero;
+
+use tokio::runtime::{Builder, Runtime};
+
+use super::{Config, ConfigError};
+
+/// The environment variable that overrides the setting `threads`.
+pub const THREADS_VARIABLE: &str = "SYNOD_THREADS";
+/// The highest value of the setting `threads`.
+const MAX_THREADS: usize = 256;
+
+impl Config {
+    /// Returns the number of cores for which the thread pools are sized: the setting `threads`, or else the
+    /// cores that this process may use under its CPU affinity and cgroup quota. The result is at least 1.
+    pub fn threads(&self) -> usize {
+        let available = || std::thread::available_parallelism().map_or(1, NonZero::get);
+        self.threads.unwrap_or_else(available).clamp(1, MAX_THREADS)
+    }
+
+    /// Builds the tokio runtime for a node with this configuration. The runtime may have a single worker, so
+    /// no task may block while it waits for another task.
+    ///
+    /// # Errors
+    /// Fails if the operating system cannot provide the runtime's resources.
+    pub fn runtime(&self) -> std::io::Result<Runtime> {
+        Builder::new_multi_thread().worker_threads(self.threads()).enable_all().build()
+    }
+
+    pub(super) fn check_threads(&self) -> Result<(), ConfigError> {
+        match self.threads {
+            None | Some(1..=MAX_THREADS) => Ok(()),
+            Some(_) => Err(ConfigError::Value { key: "threads", problem: accepted_values() }),
+        }
+    }
+}
+
+/// Parses a value of the setting `threads`.
+///
+/// # Errors
+/// Fails with a description of the accepted values.
+pub fn parse_threads(text: &str) -> Result<usize, String> {
+    match text.trim().parse::<usize>() {
+        Ok(threads @ 1..=MAX_THREADS) => Ok(threads),
+        _ => Err(accepted_values()),
+    }
+}
+
+/// Reads [`THREADS_VARIABLE`], for a configuration that is not loaded from a file. Returns `None` if the
+/// variable is unset or empty.
+///
+/// # Errors
+/// Fails with [`ConfigError::Environment`] if the value is invalid.
+pub fn threads_from_environment() -> Result<Option<usize>, ConfigError> {
+    let value = std::env::var_os(THREADS_VARIABLE).unwrap_or_default();
+    parse_variable(&value.to_string_lossy())
+}
+
+pub(super) fn parse_variable(value: &str) -> Result<Option<usize>, ConfigError> {
+    if value.trim().is_empty() {
+        return Ok(None);
+    }
+    let invalid =
+        |problem| ConfigError::Environment { variable: THREADS_VARIABLE, value: value.to_owned(), problem };
+    parse_threads(value).map(Some).map_err(invalid)
+}
+
+fn accepted_values() -> String {
+    format!("must be from 1 to {MAX_THREADS}; leave it unset to use the available cores")
+}
