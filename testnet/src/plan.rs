@@ -27,6 +27,8 @@ use crate::ports::Ports;
 
 /// The maximum number of nodes in a test network.
 pub const MOST_NODES: usize = 16;
+/// The block gas limit, and the gas target per second, of a network with [`Options::roomy`].
+pub const ROOMY_GAS: u64 = 1_000_000_000;
 
 /// The options for creating a test network.
 #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
@@ -214,8 +216,8 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
     }
     let mut fees = Fees::default();
     if options.roomy {
-        fees.target_gas_per_second = 1_000_000_000;
-        limits.block_gas.0 = 1_000_000_000;
+        fees.target_gas_per_second = ROOMY_GAS;
+        limits.block_gas.0 = ROOMY_GAS;
     }
     let (bits, limit_bits) = targets(options);
     let mut pow = ProofOfWork { limit_bits, ..ProofOfWork::of_new_network(options.ordering, bits) };

@@ -1,5 +1,6 @@
 //! Runs one node as a process: starts it detached, checks whether it is ready, and sends it signals.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
@@ -281,9 +282,36 @@ fn is_in_state(pid: i32, letter: char) -> bool {
 
 /// Returns a process's user plus system CPU time, or `None` if there is no such process.
 pub fn cpu_time(pid: i32) -> Option<Duration> {
+    parse_cpu_time(&std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
+}
+
+/// The CPU time that one thread has used.
+#[derive(Debug, Clone)]
+pub struct ThreadTime {
+    /// The thread's name, which Linux truncates to 15 bytes.
+    pub name: String,
+    /// The thread's user plus system CPU time.
+    pub time: Duration,
+}
+
+/// Returns the CPU times of a process's threads by thread id, or `None` if `/proc` has no such process.
+pub fn thread_times(pid: i32) -> Option<BTreeMap<i32, ThreadTime>> {
+    let tasks = std::fs::read_dir(format!("/proc/{pid}/task")).ok()?;
+    // A thread that exits during the listing is skipped.
+    let threads = tasks.flatten().filter_map(|task| {
+        let stat = std::fs::read_to_string(task.path().join("stat")).ok()?;
+        let (id, rest) = stat.split_once(" (")?;
+        let (name, _) = rest.rsplit_once(')')?;
+        let thread = ThreadTime { name: name.to_owned(), time: parse_cpu_time(&stat)? };
+        Some((id.parse::<i32>().ok()?, thread))
+    });
+    Some(threads.collect())
+}
+
+/// Extracts the user plus system CPU time from the `stat` file of a process or thread.
+fn parse_cpu_time(stat: &str) -> Option<Duration> {
     // Linux reports these times in hundredths of a second, whatever its internal clock rate is.
     const TICK_MS: u64 = 10;
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // The process name, in brackets, may contain any characters, so the fields begin after the last bracket.
     let fields: Vec<&str> = stat.rsplit(')').next()?.split_whitespace().collect();
     let ticks = |at: usize| fields.get(at)?.parse::<u64>().ok();

@@ -333,3 +333,66 @@ fn a_mined_network_is_refused_with_the_reason() {
     assert_ne!(ran.code, 0);
     assert!(ran.stderr.contains("mined chain"), "{ran:?}");
 }
+
+#[test]
+fn a_single_member_with_many_accounts_reports_its_rules_and_processor_time() {
+    let home = Home::new();
+    let line = "bench transfers --nodes 1 --accounts 2000 --rate 500 --for 1 --senders 40 --no-sync --json";
+    let result = measure(&home, &line.split(' ').collect::<Vec<_>>(), each_step_commits);
+    let step = &result["steps"][0];
+    assert_eq!(result["nodes"], 1, "{result}");
+    assert_eq!(step["sent"], step["counted"], "{result}");
+    if cfg!(target_os = "linux") {
+        assert!(step["busy"]["total"]["mean_us_per_transfer"].as_f64() > Some(0.0), "{result}");
+        let threads = step["busy"]["threads"].as_array().unwrap();
+        assert!(threads.iter().any(|group| group["name"] != "(exited)"), "{result}");
+    }
+
+    // The suggested flags must create a network with the benchmark's rules.
+    let rules = &result["rules"];
+    assert_eq!(rules["default_transfers_per_second"], 2_380);
+    let init = format!("init net --difficulty 1000000 --json {}", rules["init_flags"].as_str().unwrap());
+    home.run(&init.split(' ').collect::<Vec<_>>()).json();
+    let genesis = synod_node::home::read_genesis(&home.folder().join("net")).unwrap();
+    assert_eq!(rules["target_gas_per_second"], genesis.fees.target_gas_per_second);
+    assert_eq!(rules["block_gas"], genesis.limits.block_gas.0);
+}
+
+#[test]
+fn a_running_network_cannot_be_resized() {
+    let node = support::node::FakeNode::start();
+    for flag in ["--nodes", "--accounts"] {
+        let ran = Home::beside(&node).run(&["bench", "transfers", flag, "4"]);
+        assert!(ran.code == 2 && ran.stderr.contains("running network"), "{ran:?}");
+    }
+}
+
+#[test]
+fn values_out_of_range_are_rejected() {
+    for (bench, flag, value) in [
+        ("log", "--bytes", "0"),
+        ("log", "--bytes", "4194305"),
+        ("mine", "--milliseconds", "49"),
+        ("contracts", "--blocks", "0"),
+        ("transfers", "--nodes", "17"),
+        ("transfers", "--accounts", "0"),
+    ] {
+        let ran = Home::new().run(&["bench", bench, flag, value]);
+        assert!(ran.code == 2 && ran.stderr.contains(flag), "{ran:?}");
+    }
+}
+
+#[test]
+fn the_vm_benchmark_leads_with_the_mean_of_real_contracts_only() {
+    let home = Home::new();
+    let line = ["bench", "vm", "erc-20", "fibonacci", "--milliseconds", "1"];
+    let ran = home.run(&line);
+    assert!(ran.stdout.starts_with("real contracts: "), "{ran:?}");
+
+    let result = home.run(&[&line[..], &["--interpreted", "--json"]].concat()).json();
+    let speed = |figures: &Value| figures["million_gas_per_second"].as_f64().unwrap();
+    let programs = result["programs"].as_array().unwrap();
+    assert_eq!(programs.len(), 3, "{result}");
+    let expected = (speed(&programs[1]) * speed(&programs[2])).sqrt();
+    assert!((speed(&result["contracts"]) / expected - 1.0).abs() < 1e-6, "{result}");
+}

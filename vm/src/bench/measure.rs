@@ -1,6 +1,7 @@
 //! Measures a program's speed in this VM and in revm, in alternating rounds.
 
 use super::Program;
+use crate::tracer::{Limited, NoTracer};
 use crate::transaction::Vm;
 use std::time::Duration;
 
@@ -30,9 +31,36 @@ impl Measured {
 /// # Panics
 /// Panics if the program's transaction is invalid, or if revm uses a different amount of gas.
 pub fn measure(program: &Program, round: Duration, clock: &dyn Fn() -> Duration) -> Measured {
+    measure_with(program, round, clock, false)
+}
+
+/// Like [`measure`], but interprets all code, as RPC calls do, instead of translating frequently executed code.
+///
+/// # Panics
+/// Panics in the same cases as [`measure`].
+pub fn measure_interpreted(program: &Program, round: Duration, clock: &dyn Fn() -> Duration) -> Measured {
+    measure_with(program, round, clock, true)
+}
+
+fn measure_with(
+    program: &Program,
+    round: Duration,
+    clock: &dyn Fn() -> Duration,
+    is_interpreted: bool,
+) -> Measured {
     let Program { name, world, block, transaction } = program;
     let mut vm = Vm::new();
-    let gas = vm.execute(world, block, transaction).unwrap_or_else(|why| panic!("{name}: {why}")).gas_used;
+    let never_expires = || false;
+    let mut execute = || {
+        if is_interpreted {
+            // The VM does not use translated code under a tracer that can abort the execution.
+            let mut tracer = Limited::new(NoTracer, usize::MAX, &never_expires);
+            vm.execute_traced(world, block, transaction, &mut tracer)
+        } else {
+            vm.execute(world, block, transaction)
+        }
+    };
+    let gas = execute().unwrap_or_else(|why| panic!("{name}: {why}")).gas_used;
     #[cfg(feature = "beside-revm")]
     let (mut revm, envelope) = {
         use ::revm::ExecuteEvm;
@@ -46,7 +74,7 @@ pub fn measure(program: &Program, round: Duration, clock: &dyn Fn() -> Duration)
     let mut ours = Vec::new();
     let mut theirs = Vec::new();
     for _ in 0..ROUNDS {
-        ours.push(time(round, clock, || drop(std::hint::black_box(vm.execute(world, block, transaction)))));
+        ours.push(time(round, clock, || drop(std::hint::black_box(execute()))));
         #[cfg(feature = "beside-revm")]
         theirs.push(time(round, clock, || {
             use ::revm::ExecuteEvm;

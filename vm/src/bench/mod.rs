@@ -24,7 +24,7 @@ use serde_json::Value;
 
 pub use cold_code::cold_code;
 pub use contracts::{TOKEN, token_data, transfer_data};
-pub use measure::{Measured, geometric_mean, measure};
+pub use measure::{Measured, geometric_mean, measure, measure_interpreted};
 pub use precompiles::{SlowCalls, precompiles};
 
 /// A benchmark case: a transaction, with the state and block in which it runs.
@@ -45,6 +45,11 @@ pub fn programs() -> Vec<Program> {
     let mut all = loops::programs();
     all.extend(contracts::programs());
     all
+}
+
+/// Returns those of the [`programs`] that call real contracts: the token transfers and the swaps.
+pub fn contract_programs() -> Vec<Program> {
+    contracts::programs()
 }
 
 /// Converts a file of Ethereum state tests into benchmark programs. The tests' forks are ignored.

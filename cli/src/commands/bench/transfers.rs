@@ -12,9 +12,11 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::json;
 use synod_api::types::StatusView;
+use synod_testnet::plan::MOST_NODES;
 use synod_types::TransactionId;
 use synod_types::genesis::Ordering;
 
+use super::fee_rules::FeeRules;
 use super::load::connection::Connection;
 use super::load::holders::{self, Holders};
 use super::load::lane::Item;
@@ -28,6 +30,11 @@ use crate::progress::Progress;
 
 /// The number of connections to each node.
 const LANES: usize = 4;
+/// The default number of members, which is also the fewest that PBFT allows.
+const DEFAULT_NODES: usize = 4;
+/// The total number of connections to a smaller network that the benchmark starts. Each connection waits for
+/// the response to its batch, so [`LANES`] connections cannot saturate a member that has the machine to itself.
+const SMALL_NETWORK_LANES: usize = 32;
 /// The number of probe payments per second. They come from otherwise idle accounts, and measure the latency
 /// that an ordinary user sees during the load.
 const LONE_RATE: u32 = 4;
@@ -39,9 +46,12 @@ const LONE_SENDERS: u32 = 30 * LONE_RATE;
 const READINGS: usize = 5;
 
 /// Measure the throughput and time to finality of signed transfers on a whole network
+///
+/// The benchmark's network has a higher fee target, block gas limit and RPC rate limit than the defaults. Its
+/// nodes divide the cores among them, unless SYNOD_THREADS is set.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod bench transfers\n  synod bench transfers --rate 5000,15000 --for 60 --no-sync --json\n  synod bench transfers --token --rate 12000\n  synod bench transfers --rpc http://127.0.0.1:8545"
+    after_help = "Examples:\n  synod bench transfers\n  synod bench transfers --rate 5000,15000 --for 60 --no-sync --json\n  synod bench transfers --token --rate 12000\n  synod bench transfers --nodes 1 --rate 40000 --for 10\n  synod bench transfers --accounts 1000000 --rate 8000\n  synod bench transfers --rpc http://127.0.0.1:8545"
 )]
 pub(crate) struct Transfers {
     /// Transfers to send per second; each value is one load step
@@ -53,6 +63,12 @@ pub(crate) struct Transfers {
     /// Number of sending accounts
     #[arg(long, default_value_t = 4_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     senders: u32,
+    /// Number of members; fewer than 4 run Paxos instead of PBFT [default: 4]
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=MOST_NODES as i64))]
+    nodes: Option<u8>,
+    /// Add this many accounts to the state, and pay each of them in turn [default: the senders pay each other]
+    #[arg(long, conflicts_with = "token", value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
+    accounts: Option<u32>,
     /// Send ERC-20 transfers in Ethereum transactions, instead of SYN in native transactions
     #[arg(long)]
     token: bool,
@@ -71,6 +87,10 @@ struct TransfersResult {
     /// True if the nodes sync to disk, or `None` if the benchmark did not start the network.
     synced: Option<bool>,
     senders: u32,
+    /// The number of genesis accounts that receive the transfers, or `None` if the senders pay each other.
+    accounts: Option<u32>,
+    /// The raised gas rules, or `None` if the benchmark did not start the network.
+    rules: Option<FeeRules>,
     /// True if the load consists of ERC-20 token transfers.
     token: bool,
     #[serde(serialize_with = "crate::duration::as_seconds")]
@@ -117,9 +137,20 @@ impl Transfers {
         let scratch = Scratch::new(self.folder.clone())?;
         let disk = DiskSync::measure(&scratch)?;
         let named = context.named_nodes()?;
+        if !named.is_empty() && (self.nodes.is_some() || self.accounts.is_some()) {
+            let failure = Failure::usage("bench", "--nodes and --accounts cannot change a running network");
+            return Err(
+                failure.hint("omit --rpc and unset SYNOD_RPC, so that the benchmark starts a network")
+            );
+        }
+        let nodes = self.nodes.map_or(DEFAULT_NODES, usize::from);
+        let accounts = self.accounts.unwrap_or(0);
+        let is_small = nodes < DEFAULT_NODES;
+        let lanes_per_node = if is_small { SMALL_NETWORK_LANES.div_ceil(nodes) } else { LANES };
         let network = if named.is_empty() {
-            progress.say("starting four members");
-            Network::start(&scratch.path, Ordering::Pbft, None, !self.no_sync)?
+            progress.say("starting the members");
+            let ordering = if is_small { Ordering::Paxos } else { Ordering::Pbft };
+            Network::start_with_accounts(&scratch.path, ordering, Some(nodes), !self.no_sync, accounts)?
         } else {
             Network::running(named.iter().map(|node| node.url().clone()).collect())
         };
@@ -131,11 +162,17 @@ impl Transfers {
         }
         let terms = Terms::of(&status, &mut connection)?;
         progress.say("funding the paying accounts");
-        let funded = |count| match self.token {
+        let funded = |count, recipients: u32| match self.token {
             true => Holders::funded(count, &terms, &network).map(Senders::Token),
-            false => Payers::funded(count, &terms, &network).map(Senders::Native),
+            false => Payers::funded(count, &terms, &network)
+                .map(|payers| Senders::Native(payers.paying(recipients))),
         };
-        let mut payers = funded(self.senders)?;
+        let mut payers = funded(self.senders, accounts)?;
+        if accounts > 0 {
+            // A node that has just built its genesis state may still have all accounts in memory.
+            progress.say("restarting the members with empty caches");
+            network.restart()?;
+        }
         // Every node verifies every signature, and the local nodes share this machine's cores.
         let read_limit = || {
             let readings = (0..READINGS).filter(|_| named.is_empty());
@@ -152,8 +189,9 @@ impl Transfers {
             let warm_up = (steady / 4).min(Duration::from_secs(2));
             let [count, lone] =
                 [rate, LONE_RATE].map(|rate| (f64::from(rate) * (warm_up + steady).as_secs_f64()) as u32);
-            let (mut lanes, mut ids) = payers.transfers(&terms, rate, count, network.nodes.len() * LANES);
-            let mut others = funded(lone.min(LONE_SENDERS))?;
+            let (mut lanes, mut ids) =
+                payers.transfers(&terms, rate, count, network.nodes.len() * lanes_per_node);
+            let mut others = funded(lone.min(LONE_SENDERS), 0)?;
             let (mut lone_lanes, lone_ids) = others.transfers(&terms, LONE_RATE, lone, network.nodes.len());
             lone_lanes.iter_mut().flatten().for_each(|item| item.number += count);
             lanes.extend(lone_lanes);
@@ -179,6 +217,8 @@ impl Transfers {
             nodes: network.nodes.len(),
             synced: named.is_empty().then_some(!self.no_sync),
             senders: self.senders,
+            accounts: self.accounts,
+            rules: named.is_empty().then(FeeRules::raised),
             token: self.token,
             seconds: self.length,
             disk,
@@ -190,7 +230,7 @@ impl Transfers {
         let lines: Vec<String> = result.steps.iter().map(StepResult::line).collect();
         let kept =
             result.steps.iter().filter(|step| step.kept_up()).map(|step| step.offered_per_second).max();
-        let text = format!(
+        let mut text = format!(
             "at most {best:.0} transfers final per second{}; {}\n{}\n{} under {}, {}; {}",
             result.limit_per_second.map_or(String::new(), |limit| format!(
                 ", {:.0} % of the {limit:.0} that {}",
@@ -202,6 +242,7 @@ impl Transfers {
             )),
             lines.join("\n"),
             match result.synced {
+                Some(_) if result.nodes == 1 => "1 node".to_owned(),
                 Some(_) => format!("{} nodes", result.nodes),
                 None => format!("sent to {} of a running network's nodes,", result.nodes),
             },
@@ -213,6 +254,12 @@ impl Transfers {
             },
             result.disk,
         );
+        if accounts > 0 {
+            text.push_str(&format!("\n{} senders paid {accounts} other accounts in turn", self.senders));
+        }
+        if let Some(rules) = &result.rules {
+            text.push_str(&format!("\n{rules}"));
+        }
         Ok(Figures::new(&result, text))
     }
 }

@@ -9,7 +9,10 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
-use synod_vm::bench::{Program, cold_code, geometric_mean, measure, official, precompiles, programs};
+use synod_vm::bench::{
+    Program, cold_code, contract_programs, geometric_mean, measure, measure_interpreted, official,
+    precompiles, programs,
+};
 
 use super::Figures;
 use crate::failure::{Failure, Outcome};
@@ -21,7 +24,7 @@ const COMPARE: &str = "cargo run --release -p synod-cli --features beside-revm -
 /// Measure the virtual machine: loops, token transfers, a swap, official programs, precompiles
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod bench vm\n  synod bench vm loop --milliseconds 500\n  synod bench vm precompile"
+    after_help = "Examples:\n  synod bench vm\n  synod bench vm loop --milliseconds 500\n  synod bench vm --interpreted\n  synod bench vm precompile"
 )]
 pub(crate) struct VmBench {
     /// Directory of programs in Ethereum's state test format, such as ipsilon/evm-benchmarks [default:
@@ -33,6 +36,9 @@ pub(crate) struct VmBench {
     /// Duration of each of the nine measurement rounds, in milliseconds
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=60_000))]
     milliseconds: u64,
+    /// Interpret all code, as RPC calls do, instead of translating frequently executed code
+    #[arg(long)]
+    interpreted: bool,
 }
 
 /// The measurements of one benchmark program.
@@ -54,9 +60,22 @@ struct Slowest {
     million_gas_per_second: f64,
 }
 
+/// The geometric means over the measured programs that call real contracts.
+#[derive(Debug, Serialize)]
+struct ContractMeans {
+    count: usize,
+    million_gas_per_second: f64,
+    /// The speed as a multiple of revm's speed, or `null` in a build without revm.
+    ratio: Option<f64>,
+}
+
 /// The measurements of all programs and precompiled contracts.
 #[derive(Debug, Serialize)]
 struct Lines {
+    /// True if no code was translated.
+    interpreted: bool,
+    /// The means of the real contracts, or `null` if none was measured.
+    contracts: Option<ContractMeans>,
     programs: Vec<Line>,
     precompiles: Vec<Slowest>,
     /// The geometric mean of the speed ratios against revm, or `null` in a build without revm.
@@ -92,7 +111,7 @@ impl VmBench {
         let mut lines = Vec::new();
         for program in &all {
             progress.say(program.name.as_str());
-            lines.push(line(program, round));
+            lines.push(line(program, round, self.interpreted));
         }
         let begin = Instant::now();
         let mut precompiles = Vec::new();
@@ -102,14 +121,37 @@ impl VmBench {
             precompiles.push(Slowest { precompile: contract.name, million_gas_per_second });
         }
         let ratios: Vec<f64> = lines.iter().filter_map(|line| line.ratio).collect();
-        let lines = Lines { programs: lines, precompiles, geometric_mean: geometric_mean(&ratios) };
+        let lines = Lines {
+            interpreted: self.interpreted,
+            contracts: contract_means(&lines),
+            programs: lines,
+            precompiles,
+            geometric_mean: geometric_mean(&ratios),
+        };
         Ok(Figures::new(&lines, lines.to_string()))
     }
 }
 
-fn line(program: &Program, round: Duration) -> Line {
+fn contract_means(lines: &[Line]) -> Option<ContractMeans> {
+    let names: Vec<String> = contract_programs().into_iter().map(|program| program.name).collect();
+    let contracts: Vec<&Line> = lines.iter().filter(|line| names.contains(&line.program)).collect();
+    let speeds: Vec<f64> = contracts.iter().map(|line| line.million_gas_per_second).collect();
+    let ratios: Vec<f64> = contracts.iter().filter_map(|line| line.ratio).collect();
+    Some(ContractMeans {
+        count: contracts.len(),
+        million_gas_per_second: geometric_mean(&speeds)?,
+        ratio: geometric_mean(&ratios),
+    })
+}
+
+fn line(program: &Program, round: Duration, is_interpreted: bool) -> Line {
     let begin = Instant::now();
-    let measured = measure(program, round, &|| begin.elapsed());
+    let clock = || begin.elapsed();
+    let measured = if is_interpreted {
+        measure_interpreted(program, round, &clock)
+    } else {
+        measure(program, round, &clock)
+    };
     Line {
         program: program.name.clone(),
         gas: measured.gas,
@@ -142,6 +184,13 @@ fn read(folder: &Path) -> Outcome<Vec<Program>> {
 
 impl fmt::Display for Lines {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(ContractMeans { count, million_gas_per_second, ratio }) = &self.contracts {
+            write!(formatter, "real contracts: {million_gas_per_second:.0} Mgas/s")?;
+            if let Some(ratio) = ratio {
+                write!(formatter, ", {ratio:.2} times as fast as revm")?;
+            }
+            writeln!(formatter, " (geometric mean of {count})\n")?;
+        }
         if let Some(lowest) = self.precompiles.iter().map(|one| one.million_gas_per_second).reduce(f64::min) {
             writeln!(formatter, "{:28} slowest Mgas/s", "precompile")?;
             for Slowest { precompile, million_gas_per_second } in &self.precompiles {
@@ -164,8 +213,13 @@ impl fmt::Display for Lines {
             let ratio = line.ratio.map_or("-".to_owned(), |ratio| format!("{ratio:.2}"));
             writeln!(formatter, "{:28} {gas:>11} {time:>12.1} {speed:>9.0}  {ratio:>11}", line.program)?;
         }
+        if self.interpreted {
+            writeln!(formatter, "all code was interpreted, as in RPC calls")?;
+        }
         match self.geometric_mean {
-            Some(mean) => write!(formatter, "geometric mean: {mean:.2} times as fast as revm"),
+            Some(mean) => {
+                write!(formatter, "geometric mean of all programs: {mean:.2} times as fast as revm")
+            }
             None => write!(formatter, "to compare with revm: {COMPARE}"),
         }
     }

@@ -10,9 +10,12 @@
 //! - [`connection`], [`follower`]: calls over a keep-alive connection, and a subscription to final blocks.
 //! - [`lane`]: one connection that submits on a schedule.
 //! - [`payers`], [`holders`]: funded accounts and their transfers, of coins and of a token respectively.
+//! - [`recipients`]: the accounts that make a state large.
 //! - [`step`]: load at a fixed rate for a fixed time, and its results.
+//! - [`busy`]: the CPU time of the nodes' threads during a step.
 //! - [`window`]: load with a fixed number of transfers in flight.
 
+pub(super) mod busy;
 pub(super) mod connection;
 pub(super) mod follower;
 pub(super) mod holders;
@@ -20,5 +23,6 @@ pub(super) mod lane;
 pub(super) mod members;
 pub(super) mod network;
 pub(super) mod payers;
+pub(super) mod recipients;
 pub(super) mod step;
 pub(super) mod window;

@@ -1,20 +1,26 @@
 //! The network under test: either a temporary network that the benchmark starts and deletes, or an existing
 //! network.
 
-use std::path::Path;
-use std::time::Duration;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use synod_node::ports::block;
-use synod_testnet::folder::Endpoint;
+use synod_testnet::folder::{Endpoint, Folder};
 use synod_testnet::network::Testnet;
-use synod_testnet::plan::Options;
+use synod_testnet::plan::{Options, Plan};
 use synod_testnet::process;
 use synod_types::committee::usual_members;
 use synod_types::genesis::Ordering;
 
+use super::recipients;
 use crate::client::interrupt;
 use crate::failure::{Failure, Outcome};
 use synod_api::client::Url;
+
+/// The nodes' RPC rate limit. The default limit would cap the load on a network with few members.
+const CALLS_PER_SECOND: u32 = 1_000_000;
+/// The timeout for nodes with a large genesis to become ready.
+const LARGE_START_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The network under load.
 pub(crate) struct Network {
@@ -41,18 +47,43 @@ impl Network {
         nodes: Option<usize>,
         sync: bool,
     ) -> Outcome<Self> {
+        Self::start_with_accounts(folder, ordering, nodes, sync, 0)
+    }
+
+    /// Like [`Network::start`], but adds `accounts` [`recipients`] to the genesis.
+    ///
+    /// # Errors
+    /// Fails if the members do not start.
+    pub(crate) fn start_with_accounts(
+        folder: &Path,
+        ordering: Ordering,
+        nodes: Option<usize>,
+        sync: bool,
+        accounts: u32,
+    ) -> Outcome<Self> {
         // From here on, Ctrl-C must stop the processes.
         interrupt::arm();
-        let synod = std::env::current_exe().map_err(|error| {
-            Failure::failed("bench", format!("cannot find the path of this program: {error}"))
-        })?;
-        let testnet = Testnet::new(&synod, &folder.join("testnet"));
+        let testnet = Testnet::new(&this_program()?, &folder.join("testnet"));
         let options = options(ordering, nodes.unwrap_or_else(|| usual_members(ordering)), sync)?;
-        let mut own = Own { testnet, endpoints: Vec::new() };
+        let endpoints = create(testnet.root(), &options, accounts)?;
+        let mut own = Own { testnet, endpoints };
+        if accounts > 0 {
+            own.start_large()?;
+        }
         own.endpoints = own.testnet.up(&options).map_err(failed)?.endpoints.nodes;
         let urls = own.endpoints.iter().map(|node| Url::parse(&node.rpc));
         let nodes = urls.collect::<Result<_, _>>().map_err(|error| Failure::failed("bench", error))?;
         Ok(Self { nodes, own: Some(own) })
+    }
+
+    /// Restarts the nodes that the benchmark started, which empties their caches.
+    ///
+    /// # Errors
+    /// Fails if a node does not stop or start.
+    pub(crate) fn restart(&self) -> Outcome<()> {
+        let Some(own) = &self.own else { return Ok(()) };
+        own.testnet.down(false).map_err(failed)?;
+        own.start_large()
     }
 
     /// Targets a network that is already running at these RPC addresses.
@@ -72,6 +103,34 @@ impl Network {
         let endpoints = self.own.iter().flat_map(|own| &own.endpoints);
         let time = |node: &Endpoint| process::running_pid(node).and_then(process::cpu_time);
         endpoints.map(|node| (node.name.clone(), time(node).unwrap_or_default())).collect()
+    }
+}
+
+impl Own {
+    /// Starts all nodes and waits until they are ready. With a large genesis, this can take longer than
+    /// [`Testnet::up`] waits.
+    fn start_large(&self) -> Outcome<()> {
+        let synod = this_program()?;
+        let mut children = Vec::new();
+        for node in &self.endpoints {
+            children.push((process::start(&synod, node).map_err(failed)?, node));
+        }
+        let begun = Instant::now();
+        while !self.endpoints.iter().all(process::is_ready) {
+            for (child, node) in &mut children {
+                if matches!(child.try_wait(), Ok(Some(_))) {
+                    // For a node that has exited, this call fails at once with the end of its log.
+                    process::wait_ready(child, node).map_err(failed)?;
+                }
+            }
+            if begun.elapsed() > LARGE_START_TIMEOUT {
+                let failure = Failure::failed("bench", "the nodes did not load the state in time");
+                return Err(failure.hint("choose fewer --accounts or --nodes"));
+            }
+            go_on()?;
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        Ok(())
     }
 }
 
@@ -109,6 +168,27 @@ pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<O
         native_as_type_2: false,
         consortium: Default::default(),
     })
+}
+
+/// Writes the files of a new network to `root`, with `accounts` recipients in its genesis.
+fn create(root: &Path, options: &Options, accounts: u32) -> Outcome<Vec<Endpoint>> {
+    let folder = Folder::lock(root).map_err(failed)?;
+    if folder.has_network() {
+        let failure = Failure::failed("bench", format!("{} already holds a test network", root.display()));
+        return Err(failure.hint("choose another --folder, or delete that directory"));
+    }
+    folder.clear_leftovers().map_err(failed)?;
+    let mut plan = Plan::new(options).map_err(failed)?;
+    plan.genesis.alloc.extend(recipients::balances(accounts));
+    for node in &mut plan.nodes {
+        node.config.rpc.calls_per_second = Some(CALLS_PER_SECOND);
+    }
+    Ok(folder.write(&plan, options).map_err(failed)?.nodes)
+}
+
+fn this_program() -> Outcome<PathBuf> {
+    std::env::current_exe()
+        .map_err(|error| Failure::failed("bench", format!("cannot find the path of this program: {error}")))
 }
 
 /// Finds a range of free ports for the nodes, and returns its first port.

@@ -15,6 +15,7 @@ use synod_types::{
 use super::connection::Connection;
 use super::lane::{self, Item};
 use super::network::{Network, go_on};
+use super::recipients;
 use crate::failure::{Failure, Outcome};
 
 /// The initial balance of each sending account, in SYN.
@@ -37,6 +38,8 @@ pub(crate) struct Terms {
 pub(crate) struct Payers {
     pub(crate) keys: Vec<(SecretKey, Address)>,
     next_nonce: Vec<u64>,
+    /// The number of genesis [`recipients`] that are paid in turn, or 0 if the senders pay each other.
+    recipients: u32,
 }
 
 impl Payers {
@@ -52,7 +55,12 @@ impl Payers {
         };
         let keys: Vec<_> = (0..count).map(key).collect();
         fund(&keys.iter().map(|(_, address)| *address).collect::<Vec<_>>(), terms, network)?;
-        Ok(Self { keys, next_nonce: vec![0; count as usize] })
+        Ok(Self { keys, next_nonce: vec![0; count as usize], recipients: 0 })
+    }
+
+    /// Directs the transfers to this many genesis [`recipients`]. With 0, the senders pay each other.
+    pub(crate) fn paying(self, recipients: u32) -> Self {
+        Self { recipients, ..self }
     }
 
     /// Signs `count` transfers in parallel. The accounts send in turn, and each account always uses the same
@@ -65,8 +73,13 @@ impl Payers {
         lanes: usize,
     ) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
         take_turns(&mut self.next_nonce, rate, count, lanes, |payer, payee, nonce| {
-            let (id, transaction) =
-                terms.transfer(&self.keys[payer].0, nonce, self.keys[payee].1, U256::from(1));
+            // The turn follows from the nonce, so a later load step continues with unpaid recipients.
+            let turn = nonce * self.keys.len() as u64 + payer as u64;
+            let to = match self.recipients {
+                0 => self.keys[payee].1,
+                accounts => recipients::address(turn % u64::from(accounts)),
+            };
+            let (id, transaction) = terms.transfer(&self.keys[payer].0, nonce, to, U256::from(1));
             (id, item(&transaction, Duration::ZERO, 0).hex)
         })
     }
@@ -230,4 +243,27 @@ pub(crate) fn item(transaction: &Transaction, due: Duration, number: u32) -> Ite
 pub(crate) fn nonce(connection: &mut Connection, address: Address) -> Outcome<u64> {
     let account: AccountView = connection.call("synod_account", json!([format_address(&address)]))?;
     Ok(account.nonce)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn successive_steps_pay_every_genesis_recipient_before_any_is_paid_again() {
+        let terms = Terms { chain_id: 1, genesis: B256::ZERO, max_fee: 1, max_tip: 1 };
+        let keys = (0..3).map(|dev| (dev_key(dev), Address::ZERO)).collect();
+        let mut payers = Payers { keys, next_nonce: vec![0; 3], recipients: 12 };
+        let mut sent = String::new();
+        for _step in 0..2 {
+            let (lanes, _) = payers.transfers(&terms, 1, 6, 1);
+            for item in &lanes[0] {
+                sent.push_str(&String::from_utf8_lossy(&item.hex));
+            }
+        }
+        for (address, _) in recipients::balances(12) {
+            let hex = alloy_primitives::hex::encode(address);
+            assert_eq!(sent.matches(hex.as_str()).count(), 1, "{address}");
+        }
+    }
 }

@@ -10,6 +10,7 @@ use synod_ledger::log::bench::Percentiles;
 use synod_types::TransactionId;
 
 use super::super::Micros;
+use super::busy::{self, Busy};
 use super::connection::Connection;
 use super::follower::Follower;
 use super::lane::{self, Item, Sent};
@@ -83,6 +84,8 @@ pub(crate) struct StepResult {
     pub(crate) cpu: Vec<Cpu>,
     /// The load generator's own CPU use, in cores.
     pub(crate) load_cpu: f64,
+    /// The members' CPU time per transfer, in total and by thread, or `None` if it could not be measured.
+    pub(crate) busy: Option<Busy>,
 }
 
 /// A node's CPU use.
@@ -114,11 +117,17 @@ impl StepResult {
             0 => String::new(),
             untaken => format!(", {untaken} not accepted in time"),
         };
+        let busy = self
+            .busy
+            .as_ref()
+            .map_or("processor time per transfer: not available".to_owned(), Busy::to_string);
+        let new_line = "\n                   ";
+        let busy = busy.replace('\n', new_line);
         format!(
             "{:>7}/s offered: {:>8.0}/s final, p50 {:.1} ms, p99 {:.1} ms; {} of {} counted in {} \
              blocks, {} twice, {} lost{untaken}\n                   a lone payment p50 {:.1} ms, \
              longest {:.1} ms; {} temporary rejections\n                   submit p99 {:.1} ms, \
-             other calls p50 {:.2} ms, p99 {:.1} ms; processors: {cpu}",
+             other calls p50 {:.2} ms, p99 {:.1} ms; processors: {cpu}{new_line}{busy}",
             self.offered_per_second,
             self.committed_per_second,
             ms(self.final_after.p50),
@@ -168,6 +177,8 @@ impl Step<'_> {
         let to = begun + self.warm_up + self.steady;
         let give_up = to + TIMEOUT;
 
+        let mut threads_before = Vec::new();
+        let mut threads_after = Vec::new();
         let (sent, probes, cpu, load_cpu) = std::thread::scope(|scope| {
             let sending: Vec<_> = self
                 .lanes
@@ -185,9 +196,11 @@ impl Step<'_> {
             sleep_until(from)?;
             let nodes_before = self.network.cpu();
             let load_before = own_cpu();
+            threads_before = busy::read(self.network);
             sleep_until(to)?;
             let nodes_after = self.network.cpu();
             let load_after = own_cpu();
+            threads_after = busy::read(self.network);
             let share = |before: Duration, after: Duration| {
                 after.saturating_sub(before).as_secs_f64() / self.steady.as_secs_f64()
             };
@@ -244,6 +257,7 @@ impl Step<'_> {
             rpc: Percentiles::of(probes).into(),
             cpu,
             load_cpu,
+            busy: Busy::between(&threads_before, &threads_after, self.steady, steady),
         })
     }
 
