@@ -5,7 +5,7 @@ case "$target" in /*) ;; *) target="$root/$target" ;; esac
 synod="$target/release/synod"
 if [ -x "$synod" ]; then quiet=--quiet; else
   quiet=
-  echo "building synod; this takes some minutes the first time" >&2
+  echo "building synod; the first build takes about 14 minutes on two cores" >&2
 fi
 # Build from the repository's root, so that cargo finds the repository's configuration.
-(cd "$root" && cargo build $quiet --release --bin synod)
+(cd "$root" && cargo build $quiet --locked --release --bin synod)
