@@ -8,10 +8,12 @@
 //! - [`contracts`] serves calls, gas estimates, logs and storage, and [`traces`] runs calls under a tracer.
 //! - [`code_size`] finds the size of a contract that exceeds the limit.
 //! - [`not_ready`] is the backend of a node that cannot start yet.
+//! - [`any_backend`] combines both backends in one type for the RPC server.
 //! - [`refusals`] converts errors into RPC errors.
 //! - [`metrics`] and [`health`] collect the values for `/metrics`.
 //! - [`peer_history`] records whether the node has ever had a peer.
 
+mod any_backend;
 mod backend;
 mod code_size;
 mod contracts;
@@ -26,6 +28,7 @@ mod rules;
 mod status;
 mod traces;
 
+pub(super) use any_backend::AnyBackend;
 pub(super) use backend::{NodeBackend, OrderingBackend, Prove};
 pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};

@@ -7,7 +7,7 @@ use prometheus_client::registry::Registry;
 use super::opening::Opening;
 use crate::config::Config;
 use crate::diagnosis::ISOLATED;
-use crate::driver::answers::{HealthFigures, MinersFigures, NodeBackend, NodeFigures};
+use crate::driver::answers::{AnyBackend, HealthFigures, MinersFigures, NodeBackend, NodeFigures};
 use crate::driver::error::{NodeError, random};
 use crate::driver::guard::Guard;
 use crate::getwork::GetworkServer;
@@ -29,7 +29,8 @@ impl Servers {
         backend: Arc<NodeBackend>,
         mut registry: Registry,
     ) -> Result<Self, NodeError> {
-        let rpc = RpcServer::start(opening.rpc(), Arc::clone(&backend)).await?;
+        let running = AnyBackend::Running(Arc::clone(&backend));
+        let rpc = RpcServer::start(opening.rpc(), Arc::new(running)).await?;
         let getwork = serve_getwork(opening.config, opening.shares, &backend).await?;
         registry.register_collector(Box::new(NodeFigures(Arc::clone(&backend))));
         registry.register_collector(Box::new(HealthFigures(Arc::clone(&backend))));

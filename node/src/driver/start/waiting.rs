@@ -13,6 +13,7 @@ use tokio::sync::watch;
 
 use super::opening::Opening;
 use crate::config::Config;
+use crate::driver::answers::AnyBackend;
 use crate::driver::answers::not_ready::RepairBackend;
 use crate::driver::error::{NodeError, random};
 use crate::driver::maintenance::peers::Peers;
@@ -52,7 +53,7 @@ pub(in crate::driver) async fn before_start(
     let (network, events) = network::start(settings, &mut registry).await?;
     tokio::spawn(read(events, network.clone(), table.clone()));
     let backend = RepairBackend::new(config, genesis, network.name(), Some(network.clone()), said.clone());
-    let rpc = RpcServer::start(opening.rpc(), Arc::new(backend)).await?;
+    let rpc = RpcServer::start(opening.rpc(), Arc::new(AnyBackend::Waiting(Box::new(backend)))).await?;
     web.show(Arc::new(registry), Arc::new(move || ReadyView::not_yet(said.borrow().clone())));
     loop {
         let attempt = Arc::clone(&attempt);
@@ -148,7 +149,7 @@ async fn serve_until_room(
     let backend = RepairBackend::new(config, genesis, peer, None, said)
         .concerned_by(concern)
         .with_head(last_stored_block(&config.folder));
-    let rpc = RpcServer::start(opening.rpc(), Arc::new(backend)).await?;
+    let rpc = RpcServer::start(opening.rpc(), Arc::new(AnyBackend::Waiting(Box::new(backend)))).await?;
     until_room(config, faults::are_possible(config, genesis)).await;
     rpc.stop().await;
     web.stop().await;
