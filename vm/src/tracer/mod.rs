@@ -1,16 +1,18 @@
 //! Tracers observe a transaction's call tree, its individual instructions, or the state that it accesses.
 //!
-//! The VM is monomorphised for each [`Tracer`], so [`NoTracer`] has no overhead. [`Limited`] aborts execution
-//! that uses too much time or memory.
+//! The VM is compiled separately for [`NoTracer`], which therefore has no overhead. It calls every other
+//! [`Tracer`] through a trait object. [`Limited`] aborts execution that uses too much time or memory.
 
 mod accessed;
 mod calls;
+mod erased;
 mod limited;
 mod steps;
 mod transfers;
 
 pub use accessed::{Accessed, AccessedAccount};
 pub use calls::{CallRecord, CallTracer, LogOrder};
+pub(crate) use erased::Erased;
 pub use limited::Limited;
 pub use steps::{SlotAccess, StepOptions, StepRecord, StepTracer};
 pub use transfers::TransferTracer;
@@ -99,6 +101,9 @@ pub trait Tracer {
     /// True if the VM should report the accessed state through [`Self::accessed`].
     const ACCESSES: bool = false;
 
+    /// True if the VM should call none of the hooks, and run at full speed.
+    const DISABLED: bool = false;
+
     /// Returns true to abort execution. The VM polls this at every jump, and whenever a frame starts or
     /// resumes. `memory_bytes` is the combined memory size of all frames.
     ///
@@ -135,4 +140,5 @@ pub struct NoTracer;
 
 impl Tracer for NoTracer {
     const STEPS: bool = false;
+    const DISABLED: bool = true;
 }

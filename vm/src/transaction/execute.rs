@@ -9,7 +9,7 @@ use crate::host::Host;
 use crate::interpreter::{CallRequest, CreateRequest, create_address};
 use crate::journal::{AccountId, Journal};
 use crate::machine::{End, Machine, Status};
-use crate::tracer::{CallKind, NoTracer, Tracer};
+use crate::tracer::{CallKind, Erased, NoTracer, Tracer};
 use alloy_primitives::{Address, Bytes, U256};
 use std::collections::BTreeSet;
 use synod_types::ethereum::Authorization;
@@ -53,6 +53,39 @@ impl Vm {
         transaction: &Transaction,
         tracer: &mut T,
     ) -> Result<Execution, Refusal> {
+        let job = Job { rules, host, block, transaction, reports_accesses: T::ACCESSES };
+        if T::DISABLED {
+            self.run_untraced(job)
+        } else if T::STEPS {
+            self.run_with_steps(job, Erased::new(tracer))
+        } else {
+            self.run_without_steps(job, Erased::new(tracer))
+        }
+    }
+
+    // The next three functions are neither generic nor inlined, so only this crate compiles the interpreter.
+
+    #[inline(never)]
+    fn run_untraced(&mut self, job: Job<'_>) -> Result<Execution, Refusal> {
+        self.run_job(job, &mut NoTracer)
+    }
+
+    #[inline(never)]
+    fn run_with_steps(&mut self, job: Job<'_>, mut tracer: Erased<'_, true>) -> Result<Execution, Refusal> {
+        self.run_job(job, &mut tracer)
+    }
+
+    #[inline(never)]
+    fn run_without_steps(
+        &mut self,
+        job: Job<'_>,
+        mut tracer: Erased<'_, false>,
+    ) -> Result<Execution, Refusal> {
+        self.run_job(job, &mut tracer)
+    }
+
+    fn run_job<T: Tracer>(&mut self, job: Job<'_>, tracer: &mut T) -> Result<Execution, Refusal> {
+        let Job { rules, host, block, transaction, reports_accesses } = job;
         let unpriced = block.free.then(|| Transaction {
             max_fee_per_gas: U256::ZERO,
             max_tip_per_gas: U256::ZERO,
@@ -74,10 +107,20 @@ impl Vm {
             blob_hashes: transaction.blobs.as_ref().map_or(&[], |blobs| &blobs.hashes),
         };
         let machine = Machine { buffers: &mut self.buffers, journal, environment, tracer };
-        let execution = Run { machine, transaction, sender, price }.execute();
+        let execution = Run { machine, transaction, sender, price, reports_accesses }.execute();
         self.buffers.reset();
         Ok(execution)
     }
+}
+
+/// A transaction to execute, and the conditions under which it runs.
+struct Job<'a> {
+    rules: Rules,
+    host: &'a dyn Host,
+    block: &'a Block,
+    transaction: &'a Transaction,
+    /// The value of [`Tracer::ACCESSES`] for the caller's tracer.
+    reports_accesses: bool,
 }
 
 /// The execution state of a transaction that has passed validation.
@@ -87,6 +130,7 @@ struct Run<'r, 'm, 'h, T> {
     sender: AccountId,
     /// The effective gas price, in wei per gas.
     price: U256,
+    reports_accesses: bool,
 }
 
 impl<T: Tracer> Run<'_, '_, '_, T> {
@@ -200,7 +244,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
         let coinbase = journal.load(&block.coinbase);
         journal.credit(coinbase, tip);
 
-        if T::ACCESSES {
+        if !T::DISABLED && self.reports_accesses {
             let warm = warm_without_a_list(&mut journal, self.transaction, block);
             tracer.accessed(journal.accessed(&warm));
         }
