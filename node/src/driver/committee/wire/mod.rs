@@ -393,7 +393,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
 fn take_vote(now: &Now, heights: &PeerTable, from: PeerName, data: &[u8]) -> Option<()> {
     let current = now.current();
     let data = Some(data).filter(|data| data.len() <= SHORT)?;
-    let Ok(Wire::Ordering { epoch, message }) = codec::decode::<Wire, SHORT>(data) else { return None };
+    // A different limit would compile the decoders of all protocols a second time.
+    let Ok(Wire::Ordering { epoch, message }) = codec::decode::<Wire, WIRE_LIMIT>(data) else { return None };
     let is_heavy = message.has_body() && data.len() > SHORT_WITH_BODY;
     if epoch != current.epoch() || message.as_certified().is_some() || is_heavy {
         return None;
