@@ -164,30 +164,30 @@ impl<'a, B: Backend> Call<'a, B> {
     }
 
     /// Runs `execute` on the thread pool for contract execution, and serialises the result.
-    pub(super) async fn execute<T, F>(self, execute: F) -> Answer
+    pub(super) fn execute<T, F>(self, execute: F) -> impl Future<Output = Answer>
     where
         T: Serialize,
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
-        self.answer_on(Lane::Executions, as_json(execute)).await
+        self.answer_on(Lane::Executions, as_json(execute))
     }
 
     /// Runs `look` on the thread pool for short queries, and serialises the result.
-    pub(super) async fn look_up<T, F>(self, look: F) -> Answer
+    pub(super) fn look_up<T, F>(self, look: F) -> impl Future<Output = Answer>
     where
         T: Serialize,
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
-        self.answer_on(Lane::LookUps, as_json(look)).await
+        self.answer_on(Lane::LookUps, as_json(look))
     }
 
     /// Runs `read` on the thread pool for general reads, and serialises the result.
-    pub(super) async fn read<T, F>(self, read: F) -> Answer
+    pub(super) fn read<T, F>(self, read: F) -> impl Future<Output = Answer>
     where
         T: Serialize,
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
-        self.answer_on(Lane::Reads, as_json(read)).await
+        self.answer_on(Lane::Reads, as_json(read))
     }
 
     /// Runs a read and serialises its result, both on the thread pool for `lane`.

@@ -1,5 +1,7 @@
 //! A bounded pool of threads for reads, so that a slow disk never blocks the async executor.
 
+use std::any::Any;
+
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -42,6 +44,10 @@ impl Readers {
     }
 }
 
+/// A read whose closure and result types are hidden, so that tokio's task code is compiled only once.
+type BoxedRead = Box<dyn FnOnce() -> Result<BoxedValue, Refusal> + Send>;
+type BoxedValue = Box<dyn Any + Send>;
+
 impl Seat<'_> {
     /// Runs `read` on a blocking thread. A panic fails only this call, with an internal error.
     pub(super) async fn run<T, F>(self, read: F) -> Result<T, Refusal>
@@ -49,6 +55,12 @@ impl Seat<'_> {
         T: Send + 'static,
         F: FnOnce() -> Result<T, Refusal> + Send + 'static,
     {
+        let read: BoxedRead = Box::new(move || read().map(|value| Box::new(value) as BoxedValue));
+        let value = self.run_boxed(read).await?;
+        Ok(*value.downcast::<T>().expect("the read returned a value of this type"))
+    }
+
+    async fn run_boxed(self, read: BoxedRead) -> Result<BoxedValue, Refusal> {
         let Self { runtime, seat, _place } = self;
         let reading = runtime.spawn_blocking(move || {
             let answer = read();
