@@ -36,6 +36,7 @@ pub mod port_mapping;
 pub mod rpc;
 pub mod run;
 mod serving;
+mod tasks;
 #[doc(hidden)]
 pub mod test_time;
 #[cfg(test)]

@@ -182,7 +182,8 @@ impl WebServer {
                 None => Router::new().route("/", get(page::off)),
             });
         let slots = Slots::new("web", connections, connections);
-        let accepting = tokio::spawn(accept(listener, router, tokens.clone(), slots, stopped)).abort_handle();
+        let accepting =
+            crate::tasks::spawn(accept(listener, router, tokens.clone(), slots, stopped)).abort_handle();
         Ok(Self { address, stop, pages, page, tokens, accepting })
     }
 
@@ -283,7 +284,7 @@ async fn accept(
         };
         let Some(slot) = slots.enter(address).await else { continue };
         let visitor = visitor(address, slot, &unread);
-        tokio::spawn(serve(socket, router.clone(), tokens.clone(), stopped.clone(), visitor));
+        crate::tasks::spawn(serve(socket, router.clone(), tokens.clone(), stopped.clone(), visitor));
     }
 }
 

@@ -102,7 +102,7 @@ impl Default for Stop {
 }
 
 pub(super) fn spawn_until_stop(stop: Stop, task: impl Future<Output = ()> + Send + 'static) {
-    tokio::spawn(async move {
+    crate::tasks::spawn(async move {
         tokio::select! {
             () = task => {}
             _ = stop.stopped() => {}

@@ -142,7 +142,7 @@ impl GetworkServer {
             Arc::new(move || server_state.figures(&slots))
         };
         let (stop, stopped) = watch::channel(false);
-        let accepting = tokio::spawn(accept(listener, server_state, slots, stopped)).abort_handle();
+        let accepting = crate::tasks::spawn(accept(listener, server_state, slots, stopped)).abort_handle();
         Ok(Self { address, stop, figures, accepting })
     }
 
@@ -180,7 +180,7 @@ async fn accept<B: Backend>(
             () = stopping(&mut stopped) => return,
         };
         let Some(slot) = slots.enter(address).await else { continue };
-        tokio::spawn(serve(socket, address, Arc::clone(&server_state), slot, stopped.clone()));
+        crate::tasks::spawn(serve(socket, address, Arc::clone(&server_state), slot, stopped.clone()));
     }
 }
 

@@ -68,7 +68,7 @@ impl PortMapper {
     pub(crate) fn start(maps_port: bool, network: Network, status: NatStatus) -> Self {
         let (stop, stopped) = oneshot::channel();
         let mapper = Mapper { maps_port, network, status, lease: None };
-        Self { stop, task: tokio::spawn(mapper.run(stopped)) }
+        Self { stop, task: crate::tasks::spawn(mapper.run(stopped)) }
     }
 
     /// Stops the task and removes the port mapping. If the router does not respond, the mapping expires with

@@ -138,7 +138,7 @@ impl RequestChecks {
             return;
         }
         let Ok(slot) = Arc::clone(&self.drains).try_acquire_owned() else { return };
-        tokio::spawn(async move {
+        crate::tasks::spawn(async move {
             let reading = async {
                 while let Some(Ok(frame)) = body.frame().await {
                     left = left.saturating_sub(frame.data_ref().map_or(0, Bytes::len));

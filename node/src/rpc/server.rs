@@ -106,7 +106,7 @@ impl RpcServer {
         let shared = Arc::new(Shared::new(config, module.into(), stop_handle.clone(), running));
         let slots = Arc::clone(&shared.slots);
         let page = PageCalls::new(&shared);
-        let accepting = tokio::spawn(accept(listener, shared, stop_handle));
+        let accepting = crate::tasks::spawn(accept(listener, shared, stop_handle));
         Ok(Self { address, stop, accepting, slots, page, over })
     }
 
@@ -236,7 +236,7 @@ async fn accept(mut listener: Listener, shared: Arc<Shared>, stop: StopHandle) {
         };
         // If no slot is free, the socket is closed at once, so that present clients keep theirs.
         let Some(slot) = shared.slots.enter(address).await else { continue };
-        tokio::spawn(serve(socket, address, slot, Arc::clone(&shared)));
+        crate::tasks::spawn(serve(socket, address, slot, Arc::clone(&shared)));
     }
 }
 

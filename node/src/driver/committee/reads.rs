@@ -106,7 +106,7 @@ impl Reads {
         };
         if must_serve {
             let reads = self.clone();
-            tokio::spawn(async move { reads.serve().await });
+            crate::tasks::spawn(async move { reads.serve().await });
         }
         verdict.await.unwrap_or_else(|_| Err(Refusal::internal()))
     }

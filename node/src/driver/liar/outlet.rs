@@ -37,7 +37,7 @@ impl LyingOutlet {
     /// Wraps the honest effect handler. Must be called inside the node's tokio runtime.
     pub(in crate::driver) fn new(honest: CommitteeOutlet, liar: Liar) -> Self {
         let (later, held_back) = mpsc::channel(HELD_BACK);
-        tokio::spawn(send_late(honest.writer.clone(), held_back));
+        crate::tasks::spawn(send_late(honest.writer.clone(), held_back));
         Self { honest, liar, began: Instant::now(), later }
     }
 

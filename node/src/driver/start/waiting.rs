@@ -51,7 +51,7 @@ pub(in crate::driver) async fn before_start(
     let mut registry = Registry::default();
     let table = PeerTable::default();
     let (network, events) = network::start(settings, &mut registry).await?;
-    tokio::spawn(read(events, network.clone(), table.clone()));
+    crate::tasks::spawn(read(events, network.clone(), table.clone()));
     let backend = RepairBackend::new(config, genesis, network.name(), Some(network.clone()), said.clone());
     let rpc = RpcServer::start(opening.rpc(), Arc::new(AnyBackend::Waiting(Box::new(backend)))).await?;
     web.show(Arc::new(registry), Arc::new(move || ReadyView::not_yet(said.borrow().clone())));

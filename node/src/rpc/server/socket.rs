@@ -54,7 +54,7 @@ pub(super) fn open(
         return refuse(StatusCode::BAD_REQUEST, &refusal);
     };
     connection.slot.keep();
-    tokio::spawn(async move {
+    crate::tasks::spawn(async move {
         if let Ok(upgraded) = hyper::upgrade::on(request).await {
             let mut builder = handshake.into_builder(BufStream::new(TokioIo::new(upgraded)).compat());
             builder.set_max_message_size(calls.limits.message_bytes as usize);
