@@ -14,8 +14,8 @@ use ark_ec::short_weierstrass::{Affine, Projective};
 use ark_ec::{AffineRepr, CurveGroup, VariableBaseMSM};
 use ark_ff::{BigInt, BigInteger, Field, One, PrimeField, Zero};
 
-pub(super) type G1 = ark_bls12_381::g1::Config;
-pub(super) type G2 = ark_bls12_381::g2::Config;
+type G1 = ark_bls12_381::g1::Config;
+type G2 = ark_bls12_381::g2::Config;
 
 const ELEMENT_BYTES: usize = 64;
 /// The number of leading zero bytes that pad a 48-byte field element to 64 bytes.
@@ -25,7 +25,7 @@ const PAIRING_GAS: u64 = 37_700;
 const PAIR_GAS: u64 = 32_600;
 
 /// A BLS12-381 group (G1 or G2), with its encoded sizes and its gas costs from EIP-2537.
-pub(super) trait Group: WBConfig<ScalarField = Fr, BaseField: Field<BasePrimeField = Fq>> {
+trait Group: WBConfig<ScalarField = Fr, BaseField: Field<BasePrimeField = Fq>> {
     const COORDINATE_BYTES: usize;
     const POINT_BYTES: usize = 2 * Self::COORDINATE_BYTES;
     const ADD_GAS: u64;
@@ -68,8 +68,28 @@ impl Group for G2 {
     ];
 }
 
+/// Defines a non-generic function for each precompile. The table of precompiles is a constant, so a generic
+/// function in it would be compiled again, with all its curve arithmetic, in every crate that names a fork.
+macro_rules! instantiate {
+    ($($name:ident = $generic:expr;)*) => {$(
+        #[inline(never)]
+        pub(super) fn $name(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+            $generic(input, gas, output)
+        }
+    )*};
+}
+
+instantiate! {
+    add_g1 = add::<G1>;
+    add_g2 = add::<G2>;
+    map_g1 = map::<G1>;
+    map_g2 = map::<G2>;
+    sum_of_multiples_g1 = sum_of_multiples::<G1>;
+    sum_of_multiples_g2 = sum_of_multiples::<G2>;
+}
+
 /// Runs the point addition precompile. The points must be on the curve, but need not be in the subgroup.
-pub(super) fn add<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+fn add<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, G::ADD_GAS)?;
     if input.len() != 2 * G::POINT_BYTES {
         return Err(Halt::PrecompileFailed);
@@ -80,7 +100,7 @@ pub(super) fn add<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Res
 }
 
 /// Runs the multi-scalar multiplication precompile. The scalars may exceed the group order.
-pub(super) fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let terms = pieces(input, G::POINT_BYTES + SCALAR_BYTES)?;
     let discount = u64::from(G::DISCOUNTS[terms.len().min(G::DISCOUNTS.len()) - 1]);
     let left = charge(gas, (terms.len() as u64).saturating_mul(G::MULTIPLY_GAS * discount) / 1_000)?;
@@ -122,7 +142,7 @@ pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u6
 }
 
 /// Maps an element of the field to a point of the subgroup (RFC 9380).
-pub(super) fn map<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+fn map<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let left = charge(gas, G::MAP_GAS)?;
     if input.len() != G::COORDINATE_BYTES {
         return Err(Halt::PrecompileFailed);

@@ -46,13 +46,13 @@ pub const OSAKA: [Precompile; 17] = [
     bn254::pairing,
     blake2::compress,
     point_evaluation::verify,
-    bls12_381::add::<bls12_381::G1>,
-    bls12_381::sum_of_multiples::<bls12_381::G1>,
-    bls12_381::add::<bls12_381::G2>,
-    bls12_381::sum_of_multiples::<bls12_381::G2>,
+    bls12_381::add_g1,
+    bls12_381::sum_of_multiples_g1,
+    bls12_381::add_g2,
+    bls12_381::sum_of_multiples_g2,
     bls12_381::pairing,
-    bls12_381::map::<bls12_381::G1>,
-    bls12_381::map::<bls12_381::G2>,
+    bls12_381::map_g1,
+    bls12_381::map_g2,
 ];
 
 /// The address and implementation of Osaka's P-256 signature verification precompile.
