@@ -15,6 +15,7 @@ use crate::listen::{bind_alone, family_name, of_present_families};
 use libp2p::Swarm;
 use libp2p::core::transport::ListenerId;
 use libp2p::futures::StreamExt;
+use libp2p::futures::future::BoxFuture;
 use libp2p::swarm::SwarmEvent;
 use prometheus_client::registry::Registry;
 use std::collections::HashMap;
@@ -41,7 +42,16 @@ pub async fn start(
     config: NetworkConfig,
     registry: &mut Registry,
 ) -> Result<(Network, NetworkEvents), NetworkError> {
-    start_with(config, registry, Lookup::system()).await
+    start_boxed(config, registry).await
+}
+
+/// Hides the future's type, so that the swarm is compiled in this crate instead of in every calling crate.
+#[inline(never)]
+fn start_boxed(
+    config: NetworkConfig,
+    registry: &mut Registry,
+) -> BoxFuture<'_, Result<(Network, NetworkEvents), NetworkError>> {
+    Box::pin(start_with(config, registry, Lookup::system()))
 }
 
 /// Like [`start`], but with a custom DNS resolver.
