@@ -14,8 +14,11 @@ if [ "${1:-}" = --binary ]; then
   shift 2
 fi
 [[ $# -le 1 && ${1:-} != -* ]] || usage
-# shellcheck source=testnet/build.sh
-[ -n "$synod" ] || . "$root/testnet/build.sh"
+if [ -z "$synod" ]; then
+  # Build from the repository's root, so that cargo finds the repository's configuration.
+  (cd "$root" && cargo build --locked --profile dist -p synod-cli)
+  synod=$(cd "$root" && cd "${CARGO_TARGET_DIR:-target}" && pwd)/dist/synod
+fi
 out=${1:-$root/target/archive}
 mkdir -p "$out"
 
