@@ -96,6 +96,7 @@ impl RpcServer {
         config: RpcConfig,
         register: impl FnOnce(&RpcLimits, StopHandle) -> Result<RpcModule<C>, RegisterMethodError>,
     ) -> Result<Self, ServerError> {
+        super::large::reserve_threads(config.limits.parsers);
         let address = config.listen;
         let listener =
             Listener::open("rpc", address).map_err(|error| ServerError::Listen { address, error })?;

@@ -6,7 +6,6 @@
 //! If the node lacks its earliest blocks, a new log and index are built from the archives and the node's own
 //! blocks. They replace the old log and index once they are complete.
 
-use std::num::NonZero;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
@@ -107,7 +106,7 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     let folder = home.folder();
     let genesis = home.genesis();
     let config = Config::read(&folder.join("node.toml")).map_err(of_node)?;
-    let archives = Archives::sorted(paths, genesis.hash())?;
+    let archives = Archives::sorted(paths, genesis.hash(), config.threads())?;
     let log = open_own_log(&config, genesis, &mut |_| {})?;
     let stores = open_stores(&config, genesis, log, &Stop::new())?;
     let certificates =
@@ -211,10 +210,12 @@ struct Archives {
     paths: Vec<PathBuf>,
     genesis: B256,
     first: Height,
+    /// The number of threads that verify the signatures in the archives.
+    threads: usize,
 }
 
 impl Archives {
-    fn sorted(paths: &[PathBuf], genesis: B256) -> Result<Self, ArchiveError> {
+    fn sorted(paths: &[PathBuf], genesis: B256, threads: usize) -> Result<Self, ArchiveError> {
         let mut found = Vec::new();
         for path in paths {
             let first = if let Some(Entry::Block(block)) = Archive::open(path, genesis)?.next()? {
@@ -226,7 +227,7 @@ impl Archives {
         }
         found.sort();
         let first = found.first().map_or(Height(u64::MAX), |(first, _)| *first);
-        Ok(Self { paths: found.into_iter().map(|(_, path)| path).collect(), genesis, first })
+        Ok(Self { paths: found.into_iter().map(|(_, path)| path).collect(), genesis, first, threads })
     }
 
     /// Calls `each` for every entry of every archive. Returns true if the last file is truncated.
@@ -251,7 +252,7 @@ impl Archives {
         own: Option<&Reader<Blocks>>,
         reached: Reached<'_>,
     ) -> Result<Proven, ArchiveError> {
-        let mut prover = Prover::above(target)?;
+        let mut prover = Prover::above(target, self.threads)?;
         let is_cut = self.read(|entry| match entry {
             Entry::Certificate(one) if one.statement.height <= prover.proven => Ok(()),
             Entry::Certificate(one) if one.statement.height < prover.tip.height => Ok(()),
@@ -326,7 +327,7 @@ impl Target {
         proven: Height,
         reached: Reached<'_>,
     ) -> Result<(), ArchiveError> {
-        let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
+        let threads = archives.threads;
         let verifier = Verifier::start(threads, self.ledger.rules().chain_for_signatures())
             .map_err(NodeError::System)?;
         let mut head = self.ledger.head().height();

@@ -3,7 +3,6 @@
 
 use std::collections::VecDeque;
 use std::fmt::Display;
-use std::num::NonZero;
 
 use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Succession};
 use synod_consensus_core::pow::header::{MEDIAN_SPAN, check_work, is_too_early, median_time};
@@ -35,6 +34,8 @@ pub(super) struct Prover {
     /// The certificates whose signatures [`Prover::check_deferred`] has yet to verify. `None` if each
     /// certificate is verified immediately.
     deferred: Option<Vec<(Committee, Certificate)>>,
+    /// The number of threads that verify the deferred certificates; at least 1.
+    threads: usize,
 }
 
 /// How archived blocks are verified: by finality certificates or by proof of work. If the committee or the
@@ -53,6 +54,7 @@ impl Prover {
     /// to batch them, so call [`Prover::check_deferred`] before relying on its `proven` height.
     pub(super) fn above<H: BlockHistory<Error: Into<NodeError>>>(
         reader: &Reader<H>,
+        threads: usize,
     ) -> Result<Self, ArchiveError> {
         let head = reader.head();
         let header = |height| reader.header_at(Height(height)).map_err(of_node);
@@ -76,6 +78,7 @@ impl Prover {
             signatures: LatestSignatures::default(),
             by,
             deferred: Some(Vec::new()),
+            threads,
         })
     }
 
@@ -106,7 +109,14 @@ impl Prover {
             None if block.header.bits == 0 => By::Certificates(None, None),
             None => By::Work(None, VecDeque::new()),
         };
-        Ok(Self { tip, proven: tip.height, signatures: LatestSignatures::default(), by, deferred: None })
+        Ok(Self {
+            tip,
+            proven: tip.height,
+            signatures: LatestSignatures::default(),
+            by,
+            deferred: None,
+            threads: 1,
+        })
     }
 
     pub(super) fn knows_rules(&self) -> bool {
@@ -194,13 +204,13 @@ impl Prover {
         Ok(())
     }
 
-    /// Verifies the signatures of the deferred certificates, using all cores.
+    /// Verifies the signatures of the deferred certificates in parallel.
     pub(super) fn check_deferred(&mut self) -> Result<(), ArchiveError> {
         let deferred = self.deferred.as_mut().map(std::mem::take).unwrap_or_default();
         let check = |(committee, one): &(Committee, Certificate)| {
             one.verify(committee).map_err(|error| wrong_certificate(one.statement.height, &error))
         };
-        let share = DEFERRED.div_ceil(std::thread::available_parallelism().map_or(1, NonZero::get));
+        let share = DEFERRED.div_ceil(self.threads);
         std::thread::scope(|scope| {
             let threads: Vec<_> =
                 deferred.chunks(share).map(|some| scope.spawn(|| some.iter().try_for_each(check))).collect();
