@@ -73,6 +73,11 @@ impl Config {
     /// function `variable` returns.
     #[doc(hidden)]
     pub fn read_with(path: &Path, variable: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
+        Self::read_file(path, &variable)
+    }
+
+    /// Implements [`Self::read_with`] without generics, so that only this crate compiles the TOML decoder.
+    fn read_file(path: &Path, variable: &dyn Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
         let text = files::read_text(path, FILE_LIMIT)?;
         // Text copied from a web page or a word processor may have unusual spaces.
         let text = files::toml(&text);
