@@ -1,4 +1,4 @@
-//! Provides SHA-256 for single messages and batches, and the Merkle root of a list.
+//! Provides SHA-256 for single messages and batches, the Merkle root of a list, and SHA-512 for signatures.
 
 mod lanes;
 pub mod words;
@@ -31,6 +31,27 @@ pub fn sha256(parts: &[&[u8]]) -> B256 {
         hasher.update(part);
     }
     B256::new(hasher.finalize().into())
+}
+
+/// Returns the SHA-512 hash of the concatenated `parts`, with the assembly in `ring`, which is faster than
+/// `sha2` on this architecture.
+#[cfg(target_arch = "x86_64")]
+pub(crate) fn sha512(parts: &[&[u8]]) -> [u8; 64] {
+    let mut hasher = ring::digest::Context::new(&ring::digest::SHA512);
+    for part in parts {
+        hasher.update(part);
+    }
+    hasher.finish().as_ref().try_into().expect("a SHA-512 hash has 64 bytes")
+}
+
+/// Returns the SHA-512 hash of the concatenated `parts`.
+#[cfg(not(target_arch = "x86_64"))]
+pub(crate) fn sha512(parts: &[&[u8]]) -> [u8; 64] {
+    let mut hasher = sha2::Sha512::new();
+    for part in parts {
+        hasher.update(part);
+    }
+    hasher.finalize().into()
 }
 
 /// Returns one SHA-256 hash per item, of the bytes that `write` produces for the item. Short messages of

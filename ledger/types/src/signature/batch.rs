@@ -7,8 +7,8 @@
 //! ```
 //!
 //! `ed25519-zebra` checks the same equation, but computes each key's point again in every batch. That square
-//! root
-//! is a third of the work, and accounts sign more than once. All curve arithmetic is `curve25519-dalek`'s.
+//! root is a third of the work, and accounts sign more than once. All curve arithmetic is
+//! `curve25519-dalek`'s.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -17,9 +17,9 @@ use curve25519_dalek::edwards::CompressedEdwardsY;
 use curve25519_dalek::traits::{IsIdentity, VartimeMultiscalarMul};
 use curve25519_dalek::{EdwardsPoint, Scalar};
 use rand_core::CryptoRng;
-use sha2::{Digest, Sha512};
 
 use super::{Claim, verify};
+use crate::hash::sha512;
 use crate::keys::PublicKey;
 
 /// The largest batch size for which signatures are verified individually, because batching would not be
@@ -101,15 +101,11 @@ impl<'a> Term<'a> {
 /// Decodes a signature's R and s, and computes its challenge k. Returns `None` if R is not a curve point, or
 /// if s is not below the group order.
 pub(super) fn parts(claim: &Claim<'_>) -> Option<(EdwardsPoint, Scalar, Scalar)> {
-    let r = claim.signature.0.first_chunk()?;
+    let r = claim.signature.0.first_chunk::<32>()?;
     let s = claim.signature.0.last_chunk()?;
-    let hash = Sha512::new().chain_update(r).chain_update(claim.key.0).chain_update(claim.message);
+    let hash = sha512(&[r, &claim.key.0, claim.message]);
     let s = Scalar::from_canonical_bytes(*s).into_option()?;
-    Some((
-        CompressedEdwardsY(*r).decompress()?,
-        s,
-        Scalar::from_bytes_mod_order_wide(&hash.finalize().into()),
-    ))
+    Some((CompressedEdwardsY(*r).decompress()?, s, Scalar::from_bytes_mod_order_wide(&hash)))
 }
 
 /// Verifies `terms` as a batch, bisecting on failure, and records each signature's result in `verdicts`.
