@@ -24,6 +24,9 @@ const HOLD: Duration = Duration::from_millis(1_500);
 /// How long the proposer of the latest block is assumed to remain the leader. If no block arrives within this
 /// time, transactions are gossiped instead of being sent directly to it.
 const SILENCE: Duration = Duration::from_millis(400);
+/// Under heavy load, blocks are larger and further apart. The last interval between two blocks, up to this
+/// limit, is therefore added to [`SILENCE`]. Falling back to gossip would only add to the load.
+const LONGEST_BLOCK_INTERVAL: Duration = Duration::from_millis(400);
 /// If the block proposer fails to include directly sent transactions in time, the node gossips all
 /// transactions for this long before it tries direct sending again.
 const DISTRUST: Duration = Duration::from_secs(30);
@@ -45,17 +48,31 @@ pub(in crate::driver) enum Proposer {
 /// The current proposer, if known. There is none under proof of work, or under protocols in which every
 /// member proposes.
 #[derive(Debug, Default)]
-pub(in crate::driver) struct Route(Mutex<Option<(Proposer, Instant)>>);
+pub(in crate::driver) struct Route(Mutex<Option<LastBlock>>);
+
+#[derive(Debug, Clone, Copy)]
+struct LastBlock {
+    proposer: Proposer,
+    at: Instant,
+    /// The time since the previous block, at most [`LONGEST_BLOCK_INTERVAL`].
+    interval: Duration,
+}
 
 impl Route {
     /// Records the proposer of the block that was just executed, or `None` if the proposer is unknown.
     pub(in crate::driver) fn set(&self, proposer: Option<Proposer>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = proposer.zip(Some(Instant::now()));
+        self.set_at(proposer, Instant::now());
+    }
+
+    fn set_at(&self, proposer: Option<Proposer>, at: Instant) {
+        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let interval = last.map_or(Duration::ZERO, |last| (at - last.at).min(LONGEST_BLOCK_INTERVAL));
+        *last = proposer.map(|proposer| LastBlock { proposer, at, interval });
     }
 
     pub(super) fn proposer(&self, now: Instant) -> Option<Proposer> {
-        let (proposer, at) = (*self.0.lock().unwrap_or_else(PoisonError::into_inner))?;
-        (now < at + SILENCE).then_some(proposer)
+        let last = (*self.0.lock().unwrap_or_else(PoisonError::into_inner))?;
+        (now < last.at + last.interval + SILENCE).then_some(last.proposer)
     }
 }
 
@@ -186,6 +203,17 @@ mod tests {
         let before = Instant::now();
         route.set(LEADER);
         assert_eq!((route.proposer(before), route.proposer(Instant::now() + SILENCE)), (LEADER, None));
+    }
+
+    #[test]
+    fn a_longer_block_interval_extends_the_wait_up_to_a_limit() {
+        let route = Route::default();
+        let first = Instant::now();
+        let second = first + 10 * LONGEST_BLOCK_INTERVAL;
+        route.set_at(LEADER, first);
+        route.set_at(LEADER, second);
+        assert_eq!(route.proposer(second + SILENCE), LEADER);
+        assert_eq!(route.proposer(second + SILENCE + LONGEST_BLOCK_INTERVAL), None);
     }
 
     #[test]
