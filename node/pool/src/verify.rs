@@ -85,13 +85,15 @@ impl Verifier {
         let mut seed = [0; 32];
         getrandom::fill(&mut seed).map_err(std::io::Error::other)?;
         let mut seeds = ChaCha20Rng::from_seed(seed);
+        // A thread that merges waiting jobs must leave work for the other threads.
+        let merge_limit = CHUNK.max(LARGEST_CHUNK / threads.max(1));
         let threads = (0..threads.max(1)).map(|index| {
             let shared = Arc::clone(&shared);
             let queue = queue.clone();
             let randomness = ChaCha20Rng::from_rng(&mut seeds);
             std::thread::Builder::new()
                 .name(format!("verify-{index}"))
-                .spawn(move || work(&shared, &queue, randomness))
+                .spawn(move || work(&shared, &queue, merge_limit, randomness))
         });
         let threads = threads.collect::<std::io::Result<_>>()?;
         Ok(Self { jobs: Some(jobs), threads, shared, seeds: Mutex::new(seeds) })
@@ -177,12 +179,12 @@ impl Drop for Verifier {
     }
 }
 
-fn work(shared: &Shared, queue: &Receiver<Job>, mut randomness: ChaCha20Rng) {
+fn work(shared: &Shared, queue: &Receiver<Job>, merge_limit: usize, mut randomness: ChaCha20Rng) {
     while let Ok(job) = queue.recv() {
         // Waiting jobs are checked together, because large batches are faster.
         let mut jobs = vec![job];
         let mut count = jobs[0].transactions.len();
-        while count < CHUNK
+        while count < merge_limit
             && let Ok(more) = queue.try_recv()
         {
             count += more.transactions.len();

@@ -1,11 +1,11 @@
 //! Shares the mempool between the node's threads, together with its chain tip and this node's payloads in
 //! flight.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crossbeam_channel::Sender;
+use foldhash::{HashMap, HashMapExt};
 use synod_ledger::Executed;
 use synod_ledger::execution::committee::record_in_force;
 use synod_ledger::execution::{LeftOut, Rules, fees, intrinsic_gas, permission};

@@ -130,7 +130,39 @@ pub fn payload_of(
     fee_recipient: Address,
     selected: &[VerifiedTransaction],
 ) -> Option<Payload> {
-    let transactions = selected.iter().map(|one| one.transaction().clone()).collect();
-    let payload = Decoded { time, proposer, fee_recipient, transactions };
-    Payload::new(codec::encode(&payload).into()).ok()
+    let transactions: Vec<&Transaction> = selected.iter().map(VerifiedTransaction::transaction).collect();
+    let length: usize = transactions.iter().map(|transaction| transaction.encoded_length()).sum();
+    let mut bytes = Vec::with_capacity(FRAME + length);
+    codec::encode_into(&mut bytes, &BorrowedPayload { time, proposer, fee_recipient, transactions });
+    Payload::new(bytes.into()).ok()
+}
+
+/// A payload that borrows its transactions. Its encoding equals that of [`synod_types::Payload`].
+#[derive(serde::Serialize)]
+struct BorrowedPayload<'a> {
+    time: UnixMillis,
+    #[serde(with = "codec::fixed")]
+    proposer: Address,
+    #[serde(with = "codec::fixed")]
+    fee_recipient: Address,
+    transactions: Vec<&'a Transaction>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mempool::fixture::{Terms, verified};
+
+    #[test]
+    fn a_built_payload_has_the_canonical_encoding() {
+        let selected = [0, 1].map(|nonce| verified(&Terms { nonce, ..Terms::default() }));
+        let expected = Decoded {
+            time: UnixMillis(7),
+            proposer: Address::repeat_byte(1),
+            fee_recipient: Address::repeat_byte(2),
+            transactions: selected.iter().map(|one| one.transaction().clone()).collect(),
+        };
+        let built = payload_of(expected.time, expected.proposer, expected.fee_recipient, &selected);
+        assert_eq!(built.expect("the payload is small").bytes().to_vec(), codec::encode(&expected));
+    }
 }
