@@ -104,7 +104,15 @@ pub struct LoggedHistory<D: Disk> {
     /// The height of the last block of the current chain that has been synced to disk.
     committed: Height,
     /// The blocks of the current chain that are not committed yet.
-    staged: BTreeMap<Height, Block>,
+    staged: BTreeMap<Height, StagedBlock>,
+}
+
+/// An uncommitted block. It is kept in its encoded form, because it is rarely read before the commit.
+#[derive(Debug)]
+struct StagedBlock {
+    header: Header,
+    hash: BlockHash,
+    bytes: Vec<u8>,
 }
 
 /// An error from reading or writing the ledger's block log.
@@ -167,7 +175,7 @@ impl<D: Disk> LoggedHistory<D> {
             return Ok(self.genesis);
         }
         match self.staged.get(&height) {
-            Some(block) => Ok(block.hash()),
+            Some(block) => Ok(block.hash),
             None => match self.base.filter(|base| base.height == height) {
                 Some(base) => Ok(base.hash),
                 None => Ok(self.log.block_at(height)?.block.hash),
@@ -191,7 +199,7 @@ impl<D: Disk> BlockHistory for LoggedHistory<D> {
             staged?;
         }
         self.tip = tip;
-        self.staged.insert(tip.height, block.clone());
+        self.staged.insert(tip.height, StagedBlock { header: block.header, hash: tip.hash, bytes });
         Ok(())
     }
 
@@ -231,14 +239,14 @@ impl<D: Disk> BlockHistory for LoggedHistory<D> {
 
     fn is_on_chain(&self, height: Height, hash: &BlockHash) -> bool {
         match self.staged.get(&height) {
-            Some(block) => block.hash() == *hash,
+            Some(block) => block.hash == *hash,
             None => height <= self.committed && self.log.is_on_chain(Tip { height, hash: *hash }),
         }
     }
 
     fn block_with(&self, hash: &BlockHash) -> Result<Option<Block>, HistoryError> {
-        if let Some(block) = self.staged.values().find(|block| block.hash() == *hash) {
-            return Ok(Some(block.clone()));
+        if let Some(block) = self.staged.values().find(|block| block.hash == *hash) {
+            return Ok(Some(Block::from_bytes(&block.bytes)?));
         }
         let Some(stored) = self.log.block_with(*hash)? else {
             return Ok(None);
@@ -260,13 +268,11 @@ impl<D: Disk> BlockHistory for LoggedHistory<D> {
     }
 
     fn read_at(&self, height: Height) -> Result<Option<Undecoded<HistoryError>>, HistoryError> {
-        if let Some(block) = self.staged.get(&height).cloned() {
-            return Ok(Some(Box::new(move || Ok(block))));
-        }
-        if height == Height(0) || height > self.committed {
-            return Ok(None);
-        }
-        let bytes = self.log.block_at(height)?.bytes;
+        let bytes = match self.staged.get(&height) {
+            Some(block) => block.bytes.clone(),
+            None if height == Height(0) || height > self.committed => return Ok(None),
+            None => self.log.block_at(height)?.bytes,
+        };
         Ok(Some(Box::new(move || Ok(Block::from_bytes(&bytes)?))))
     }
 

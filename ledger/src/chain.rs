@@ -34,15 +34,17 @@ use crate::index::writer::Writer;
 use crate::open_report::OpenError;
 use crate::options::Options;
 use crate::parallel::run_both;
+use crate::prefetch::Workers;
 use crate::prove::AccountProof;
 use crate::reader::{Reader, UNPOISONED};
 use crate::recent::{Executed, Recent, included};
 use crate::replay::{Replayed, Source};
 use crate::state::{State, StateRead, View, leaves};
 use crate::store::StoreError;
-use crate::trie::{Change, Trie};
+use crate::tree::SharedTree;
+use crate::trie::Change;
 use crate::verify::{AlreadyVerified, verify};
-use crate::window::{apply_to_tree, follow, raise};
+use crate::window::{follow, raise};
 
 /// The single writer of the chain, which executes blocks, maintains the state, and stores the blocks in the
 /// log `H`.
@@ -52,9 +54,8 @@ pub struct Ledger<H> {
     pub(crate) options: Arc<Options>,
     pub(crate) history: Arc<Mutex<H>>,
     pub(crate) state: State,
-    pub(crate) trie: Trie,
-    /// The memory threshold, in bytes, above which most of the state tree is evicted from memory.
-    pub(crate) tree_room: usize,
+    pub(crate) tree: SharedTree,
+    pub(crate) workers: Workers,
     pub(crate) vm: Vm,
     pub(crate) recent: Arc<RwLock<Recent>>,
     pub(crate) index: Option<Arc<Index>>,
@@ -203,6 +204,7 @@ impl<H: BlockHistory> Ledger<H> {
             recent: self.recent.clone(),
             index: self.index.clone(),
             options: self.options.clone(),
+            prefetcher: self.workers.prefetcher(),
         }
     }
 
@@ -224,21 +226,11 @@ impl<H: BlockHistory> Ledger<H> {
     /// Builds the next block from `proposal` without appending it. `bits` is the proof-of-work target, or 0
     /// under a committee.
     pub fn build(&mut self, proposal: Proposal, bits: u32) -> Built {
-        let parent = self.head().hash;
         let outcome = self.execute(proposal);
-        let inverse = apply_to_tree(&mut self.trie, &self.state, &leaves::changes(&outcome.diff));
+        let (block, inverse) = self.block_of(&outcome, bits);
         // The changes were applied only to obtain the root. They are undone again, because this block may
         // never be appended.
-        let state_root = self.trie.root();
-        self.trie.apply(&inverse);
-        let transactions: Vec<_> = outcome.included.iter().map(|one| one.transaction().clone()).collect();
-        let roots = Roots {
-            transactions: transactions_root(&transactions),
-            state: state_root,
-            receipts: receipts_root(&outcome.receipts),
-        };
-        let (header, commitment) = seal(&self.rules, parent, &outcome, roots, bits);
-        let block = Block { header, commitment, transactions };
+        self.change_tree(&inverse);
         Built { block, receipts: outcome.receipts, left_out: outcome.left_out }
     }
 
@@ -258,15 +250,18 @@ impl<H: BlockHistory> Ledger<H> {
             let parent = block.header.parent;
             return Err(Refused::NotOnHead { parent, head }.into());
         }
-        let (body, attempt) =
-            run_both(is_large(block), || block.check_body(), || self.attempt(block, remembered));
+        let (body, attempt) = run_both(
+            self.is_worth_a_thread(block.transactions.len()),
+            || block.check_body(),
+            || self.attempt(block, remembered),
+        );
         // A body mismatch takes precedence, because executing the wrong body says nothing about the header's
         // validity (POW-6).
         let verdict = body.map_err(Refused::Body);
         let Attempt { outcome, inverse, difference } = match (verdict, attempt) {
             (Ok(()), Ok(attempt)) => attempt,
             (Err(refused), Ok(Attempt { inverse, .. })) => {
-                self.trie.apply(&inverse);
+                self.change_tree(&inverse);
                 return Err(refused.into());
             }
             (Err(refused), Err(_)) | (Ok(()), Err(refused)) => return Err(refused.into()),
@@ -275,7 +270,7 @@ impl<H: BlockHistory> Ledger<H> {
             .map_or(Ok(()), |difference| Err(Refused::from(difference).into()))
             .and_then(|()| self.log().append(block).map_err(AppendError::History));
         if let Err(error) = logged {
-            self.trie.apply(&inverse);
+            self.change_tree(&inverse);
             return Err(error);
         }
         Ok(self.install(block, outcome))
@@ -287,18 +282,9 @@ impl<H: BlockHistory> Ledger<H> {
     /// # Errors
     /// Fails if the block log fails. The ledger must not be used afterwards (GEN-4).
     pub fn extend(&mut self, proposal: Proposal) -> Result<Extended, H::Error> {
-        let parent = self.head().hash;
         let mut outcome = self.execute(proposal);
-        apply_to_tree(&mut self.trie, &self.state, &leaves::changes(&outcome.diff));
-        let transactions: Vec<_> = outcome.included.iter().map(|one| one.transaction().clone()).collect();
-        let roots = Roots {
-            transactions: transactions_root(&transactions),
-            state: self.trie.root(),
-            receipts: receipts_root(&outcome.receipts),
-        };
-        let (header, commitment) = seal(&self.rules, parent, &outcome, roots, 0);
+        let (block, _) = self.block_of(&outcome, 0);
         let left_out = std::mem::take(&mut outcome.left_out);
-        let block = Block { header, commitment, transactions };
         self.log().append(&block)?;
         Ok(Extended { executed: self.install(&block, outcome), left_out })
     }
@@ -364,10 +350,7 @@ impl<H: BlockHistory> Ledger<H> {
         let head = self.head();
         let account = head.view.account(address);
         let key = leaves::account_key(address);
-        let proof = self
-            .state
-            .stored()
-            .map_or_else(|| self.trie.prove(&key), |stored| self.trie.prove_through(&key, &*stored));
+        let proof = self.tree.lock().prove(&key);
         AccountProof {
             header: head.header,
             commitment: head.commitment.clone(),
@@ -387,15 +370,52 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Returns the memory use of the state tree, in bytes.
     pub fn tree_bytes(&self) -> usize {
-        self.trie.memory_bytes()
+        self.tree.lock().trie.memory_bytes()
     }
 
     /// Executes the transactions of a proposed block on the head block's state, without changing the ledger.
     fn execute(&mut self, proposal: Proposal) -> Outcome {
+        self.workers.load_entries(&proposal.transactions, &self.state.cache());
         let recent = self.recent.read().expect(UNPOISONED);
         let head = recent.head();
         let parent = Parent { hash: head.hash, height: head.height(), ancestors: &*recent };
         execute(&mut self.vm, &self.rules, &head.view, &parent, proposal)
+    }
+
+    /// Applies an executed block's changes to the state tree, and seals the block on top of the head. Also
+    /// returns the changes that restore the tree.
+    fn block_of(&self, outcome: &Outcome, bits: u32) -> (Block, Vec<Change>) {
+        let (inverse, (transactions, transactions_root, receipts)) = self.change_tree_beside(outcome, || {
+            let transactions: Vec<_> = outcome.included.iter().map(|one| one.transaction().clone()).collect();
+            let root = transactions_root(&transactions);
+            (transactions, root, receipts_root(&outcome.receipts))
+        });
+        let roots = Roots { transactions: transactions_root, state: self.tree.lock().trie.root(), receipts };
+        let (header, commitment) = seal(&self.rules, self.head().hash, outcome, roots, bits);
+        (Block { header, commitment, transactions }, inverse)
+    }
+
+    /// Applies an executed block's changes to the state tree, and runs `other`. For a large block, another
+    /// thread changes the tree meanwhile. Returns the changes that restore the tree, and the result of `other`.
+    fn change_tree_beside<T>(&self, outcome: &Outcome, other: impl FnOnce() -> T) -> (Vec<Change>, T) {
+        let Self { tree, workers, .. } = self;
+        let is_parallel = self.is_worth_a_thread(outcome.included.len().min(outcome.diff.accounts.len()));
+        let threads = self.options.threads - usize::from(is_parallel);
+        run_both(
+            is_parallel,
+            || apply_to_tree(tree, workers, &leaves::changes(&outcome.diff), threads),
+            other,
+        )
+    }
+
+    /// Applies `changes` to the state tree.
+    pub(crate) fn change_tree(&self, changes: &[Change]) {
+        apply_to_tree(&self.tree, &self.workers, changes, self.options.threads);
+    }
+
+    /// Returns true if hashing this many transactions or accounts should run on a thread of its own.
+    fn is_worth_a_thread(&self, count: usize) -> bool {
+        self.options.threads > 1 && count >= WORTH_A_THREAD
     }
 
     fn proposal_of(&mut self, block: &Block, remembered: &dyn AlreadyVerified) -> Result<Proposal, Refused> {
@@ -419,13 +439,9 @@ impl<H: BlockHistory> Ledger<H> {
         if let Some((transaction, reason)) = outcome.left_out.first() {
             return Err(Refused::LeftOut { id: transaction.id(), reason: Box::new(reason.clone()) });
         }
-        let (receipts, inverse) = run_both(
-            is_large(block),
-            || receipts_root(&outcome.receipts),
-            || apply_to_tree(&mut self.trie, &self.state, &leaves::changes(&outcome.diff)),
-        );
+        let (inverse, receipts) = self.change_tree_beside(&outcome, || receipts_root(&outcome.receipts));
         let transactions = block.commitment.transactions_root;
-        let roots = Roots { transactions, state: self.trie.root(), receipts };
+        let roots = Roots { transactions, state: self.tree.lock().trie.root(), receipts };
         let built: (Header, Commitment) =
             seal(&self.rules, block.header.parent, &outcome, roots, block.header.bits);
         let difference = compare((&built.0, &built.1), (&block.header, &block.commitment)).err();
@@ -466,17 +482,9 @@ impl<H: BlockHistory> Ledger<H> {
     /// checkpoint.
     fn make_room(&mut self) {
         let (Some(index), recent) = (&self.index, self.recent.read().expect(UNPOISONED)) else { return };
-        let height = follow(index, &self.state, &recent, &self.options);
-        if self.trie.filled_bytes() > self.tree_room {
-            // Paths that changed after the checkpoint cannot be reloaded from disk, so they must stay in
-            // memory.
-            let diffs = recent.diffs_above(height);
-            let keys: Vec<B256> =
-                diffs.iter().flat_map(|diff| leaves::changes(diff)).map(|change| change.key).collect();
-            self.trie = self.trie.cooled(&keys);
-            // Leave headroom above the retained size, so that eviction does not run again after every block.
-            self.tree_room = self.options.cache().tree.max(2 * self.trie.filled_bytes());
-        }
+        let checkpoint = follow(index, &self.state, &recent, &self.options);
+        self.tree.lock().advance(recent.head().height(), checkpoint);
+        self.workers.start_if_needed(&self.tree, &self.options);
     }
 
     /// Returns true if the state at `height` can still be reconstructed from the retained data.
@@ -523,7 +531,7 @@ impl<H: BlockHistory> Ledger<H> {
         }
         for block in dropped {
             let diff = block.diff.clone().expect("only a floor has no diff");
-            apply_to_tree(&mut self.trie, &self.state, &leaves::changes_back(&diff));
+            self.change_tree(&leaves::changes_back(&diff));
             self.state.revert(diff);
         }
     }
@@ -544,10 +552,11 @@ impl<H: BlockHistory> Ledger<H> {
             history: &*history,
             options: &self.options,
         };
-        let Replayed { state, trie, recent, writer, from, .. } = source.replay(self.index.as_ref())?;
+        let Replayed { state, tree, recent, writer, from, .. } = source.replay(self.index.as_ref())?;
         drop(history);
         self.state = state;
-        self.trie = trie;
+        // The workers keep their handles, so the new tree moves in behind the existing lock.
+        std::mem::swap(&mut *self.tree.lock(), &mut *tree.lock());
         self.writer = writer;
         *self.recent.write().expect(UNPOISONED) = recent;
         Ok(from)
@@ -563,12 +572,18 @@ struct Attempt {
     difference: Option<Difference>,
 }
 
-/// The minimum number of transactions in a block for which validation uses a second thread. For smaller
-/// blocks the overhead exceeds the gain.
-const WORTH_A_THREAD: usize = 128;
+/// The minimum number of transactions or changed accounts that are hashed on a second thread. For fewer, the
+/// overhead exceeds the gain.
+const WORTH_A_THREAD: usize = if cfg!(test) { 8 } else { 256 };
 
-fn is_large(block: &Block) -> bool {
-    block.transactions.len() >= WORTH_A_THREAD
+/// Applies changes to the state tree on up to `threads` threads, first loading any missing paths from disk.
+/// Returns the changes that undo the update.
+fn apply_to_tree(tree: &SharedTree, workers: &Workers, changes: &[Change], threads: usize) -> Vec<Change> {
+    let apply = || tree.lock().trie.try_apply(changes, threads);
+    apply().unwrap_or_else(|cold_keys| {
+        workers.load_paths(&cold_keys, tree);
+        apply().expect("only the ledger evicts paths")
+    })
 }
 
 /// Methods for tests and diagnostics.

@@ -13,6 +13,8 @@
 //!   blocks of calls.
 //! - [`logs`] searches contract events over a range of blocks.
 //! - [`trie`] implements the state tree, and [`prove`] provides proofs that can be verified offline.
+//! - `prefetch` loads the state of upcoming blocks on worker threads ([`Prefetcher`]), and `tree` shares the
+//!   state tree with these threads.
 //! - [`log`] is the block log, which is the source of truth, and [`disk`] provides real and simulated disks.
 //!   [`block_log`] is the ledger's interface to the log.
 //! - [`snapshot`] splits a whole state into verifiable chunks, for nodes that join later.
@@ -39,6 +41,7 @@ mod open_report;
 mod options;
 pub mod overrides;
 mod parallel;
+mod prefetch;
 pub mod prove;
 pub mod reader;
 mod rebuild;
@@ -49,6 +52,7 @@ pub mod snapshot;
 pub mod state;
 mod store;
 pub mod testing;
+mod tree;
 pub mod trie;
 pub mod verify;
 mod window;
@@ -61,6 +65,7 @@ pub use epochs::EpochEnd;
 pub use index::check::{check_accounts, check_tables, indexed_height};
 pub use index::home::SimulatedIndex;
 pub use open::{Floor, IndexFound, OpenError, OpenReport, Options, Progress};
+pub use prefetch::Prefetcher;
 pub use prove::AccountProof;
 pub use reader::{HistoryEntry, Located, NoState, Reader};
 pub use recent::{Executed, Included};

@@ -17,6 +17,7 @@ use crate::index::home::Home;
 use crate::index::{Broken, Index};
 pub use crate::open_report::{IndexFound, OpenError, OpenReport, Unusable};
 pub use crate::options::{Options, Progress};
+use crate::prefetch::Workers;
 use crate::replay::{Replayed, Source};
 use crate::store::StoreError;
 
@@ -39,18 +40,20 @@ impl<H: BlockHistory> Ledger<H> {
             None => (None, source.replay(None)?),
         };
         index.iter().for_each(|index| index.arm(&options.on_index_failure));
-        let Replayed { state, trie, recent, writer, from, found } = replayed;
+        let Replayed { state, tree, recent, writer, from, found } = replayed;
         let height = recent.head().height();
         let hash = recent.head().hash;
+        let mut workers = Workers::default();
+        workers.start_if_needed(&tree, &options);
         let ledger = Self {
             beginning: Arc::new(beginning),
             rules: Arc::new(rules),
             randomness: ChaCha20Rng::from_seed(options.seed),
-            tree_room: options.cache().tree,
             options: Arc::new(options),
             history: Arc::new(Mutex::new(history)),
             state,
-            trie,
+            tree,
+            workers,
             vm: Vm::new(),
             recent: Arc::new(RwLock::new(recent)),
             index,

@@ -1,5 +1,6 @@
 //! The settings of a running ledger: the size of its window, its cache, and the location of its index.
 
+use std::num::NonZero;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -38,6 +39,9 @@ pub struct Options {
     /// The cache size for accounts, storage slots, code and the state tree, in bytes. Without an index, the
     /// whole state stays in memory.
     pub cache_bytes: usize,
+    /// The number of threads that prefetch a large state, and the most threads that hash one block's changes.
+    /// The default is the number of available cores.
+    pub threads: usize,
     /// The available state snapshots, other than the snapshot at which the block log begins (`base`). If the
     /// account database is lost, it is rebuilt from the newest snapshot.
     pub snapshots: Bases,
@@ -74,6 +78,7 @@ impl Options {
             index: None,
             simulated: None,
             cache_bytes: Self::CACHE_BYTES,
+            threads: std::thread::available_parallelism().map_or(1, NonZero::get),
             snapshots: Bases::default(),
             base: None,
             floor: None,

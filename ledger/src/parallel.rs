@@ -13,6 +13,7 @@ pub(crate) fn run_both<A: Send, B>(
     std::thread::scope(|scope| {
         let first = scope.spawn(first);
         let second = second();
-        (first.join().expect("it does not panic"), second)
+        // A failed read of the account database unwinds, and must do so on the calling thread too.
+        (first.join().unwrap_or_else(|payload| std::panic::resume_unwind(payload)), second)
     })
 }

@@ -9,6 +9,7 @@ use crate::block_log::BlockHistory;
 use crate::execution::{Beginning, Rules};
 use crate::index::Index;
 use crate::options::Options;
+use crate::prefetch::Prefetcher;
 pub use crate::recent::Located;
 use crate::recent::{Executed, Recent};
 use crate::state::View;
@@ -25,6 +26,7 @@ pub struct Reader<H> {
     pub(crate) recent: Arc<RwLock<Recent>>,
     pub(crate) index: Option<Arc<Index>>,
     pub(crate) options: Arc<Options>,
+    pub(crate) prefetcher: Prefetcher,
 }
 
 impl<H> Clone for Reader<H> {
@@ -36,6 +38,7 @@ impl<H> Clone for Reader<H> {
             recent: self.recent.clone(),
             index: self.index.clone(),
             options: self.options.clone(),
+            prefetcher: self.prefetcher.clone(),
         }
     }
 }
@@ -93,6 +96,11 @@ impl<H: BlockHistory> Reader<H> {
     /// Returns the genesis document.
     pub fn genesis(&self) -> &Arc<Genesis> {
         self.beginning.genesis()
+    }
+
+    /// Returns a handle for announcing the transactions that the ledger will probably execute soon.
+    pub fn prefetcher(&self) -> Prefetcher {
+        self.prefetcher.clone()
     }
 
     /// Returns the head (latest) block of the chain.

@@ -1,9 +1,10 @@
 //! Keeps the most recent blocks in memory with their state changes. Blocks in this *window* can be rewound
 //! without replaying the log.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
+use foldhash::HashMap;
 use synod_types::{
     Address, Block, BlockHash, Commitment, Header, Height, Receipt, TransactionId, UnixMillis,
 };
@@ -126,8 +127,8 @@ impl Recent {
     /// Creates a list of recent blocks that holds only the block `floor`. `room` limits how many blocks stay
     /// rewindable in memory. `older` holds the hashes of the ancestors of `floor`, oldest first.
     pub(crate) fn new(room: Extent, floor: Arc<Executed>, older: Vec<BlockHash>) -> Self {
-        let heights = HashMap::new();
-        let places = HashMap::new();
+        let heights = HashMap::default();
+        let places = HashMap::default();
         let blocks = VecDeque::new();
         let older = older.into();
         let mut window = Self { room, weights: Default::default(), blocks, floor: 0, older, heights, places };

@@ -17,8 +17,9 @@ use crate::snapshot::Base;
 use crate::state::item::changed_by;
 use crate::state::{State, leaves};
 use crate::store::StoreError;
+use crate::tree::{SharedTree, Tree};
 use crate::trie::{Change, Trie};
-use crate::window::{apply_to_tree, push};
+use crate::window::push;
 
 /// The inputs for reconstructing the state: the genesis, the block log and the ledger's options.
 pub(crate) struct Source<'a, H> {
@@ -31,7 +32,7 @@ pub(crate) struct Source<'a, H> {
 /// The ledger's in-memory components, as reconstructed by replaying the block log.
 pub(crate) struct Replayed {
     pub(crate) state: State,
-    pub(crate) trie: Trie,
+    pub(crate) tree: SharedTree,
     pub(crate) recent: Recent,
     pub(crate) writer: Option<Writer>,
     pub(crate) from: Height,
@@ -74,12 +75,12 @@ impl<H: BlockHistory> Source<'_, H> {
             }
             self.options.on_progress.tell(height, to);
         }
-        let trie = tree(&state, &recent);
-        if trie.root() != recent.head().commitment.state_root {
+        let tree = tree(&state, &recent, self.options);
+        if tree.lock().trie.root() != recent.head().commitment.state_root {
             let reason = "its state root differs from that of the replay".to_owned();
             return Err(OpenError::Broken { height: to, reason });
         }
-        Ok(Replayed { state, trie, recent, writer, from, found })
+        Ok(Replayed { state, tree, recent, writer, from, found })
     }
 
     /// Returns the height directly below the first block in the log.
@@ -249,17 +250,21 @@ fn missing<E>(height: Height) -> OpenError<E> {
 
 /// Builds the in-memory Merkle tree of the state. If the whole state is in memory, the tree is complete.
 /// Otherwise it holds only the paths that changed since the state was last written to disk.
-fn tree(state: &State, recent: &Recent) -> Trie {
-    let Some(stored) = state.stored().filter(|_| !state.is_complete()) else {
-        return leaves::tree(&state.view());
+fn tree(state: &State, recent: &Recent, options: &Options) -> SharedTree {
+    let shared = |trie| SharedTree::new(Tree::new(trie, state, recent.head().height(), options));
+    let cache = state.cache();
+    let Some(stored) = cache.stored().filter(|_| !cache.is_complete()) else {
+        return shared(leaves::tree(&state.view()));
     };
     let diffs = recent.diffs_above(stored.height());
     let changes = changed_by(diffs.iter().map(Arc::as_ref)).into_iter();
     let changes: Vec<_> =
         changes.map(|(key, item)| Change { key, value: item.and_then(|item| item.value_hash()) }).collect();
-    let mut trie = Trie::cold(stored.commitment().state_root);
-    apply_to_tree(&mut trie, state, &changes);
-    trie
+    let keys: Vec<_> = changes.iter().map(|change| change.key).collect();
+    let tree = shared(Trie::cold(stored.commitment().state_root));
+    tree.load_paths(&keys);
+    tree.lock().trie.try_apply(&changes, options.threads).expect("the paths were just loaded");
+    tree
 }
 
 pub(crate) fn replay_block(

@@ -11,7 +11,6 @@ use crate::index::writer::Writer;
 use crate::options::Options;
 use crate::recent::{Executed, Recent};
 use crate::state::State;
-use crate::trie::{Change, Trie};
 
 /// The estimated cache size per leaf of the state tree, in bytes. It is used to decide whether the whole
 /// state fits in memory.
@@ -20,15 +19,6 @@ const LEAF_BYTES: usize = 400;
 /// The extra replay cost that is estimated for each state entry that a block changes, if the state is too
 /// large for the cache. Replaying the block after a restart must then read each such entry from disk.
 const COLD_READ_WEIGHT: usize = 2_400;
-
-/// Applies changes to the state tree, first loading any evicted paths from disk. Returns the changes that
-/// undo the update.
-pub(crate) fn apply_to_tree(trie: &mut Trie, state: &State, changes: &[Change]) -> Vec<Change> {
-    if let Some(stored) = state.stored() {
-        trie.warm(changes.iter().map(|change| &change.key), &*stored);
-    }
-    trie.apply(changes)
-}
 
 /// Adds a replayed block to the recent blocks in memory. If that exceeds their limit, the oldest blocks are
 /// queued to be written to the on-disk index.

@@ -194,10 +194,10 @@ fn machine_alone<D: Disk>(
 /// tree ends up unchanged.
 fn tree_alone<D: Disk>(ledger: &mut Ledger<LoggedHistory<D>>, diff: Option<&crate::state::Diff>) -> Duration {
     let Some(diff) = diff else { return Duration::ZERO };
-    ledger.trie.apply(&leaves::changes_back(diff));
+    ledger.change_tree(&leaves::changes_back(diff));
     let begun = Instant::now();
-    ledger.trie.apply(&leaves::changes(diff));
-    std::hint::black_box(ledger.trie.root());
+    ledger.change_tree(&leaves::changes(diff));
+    std::hint::black_box(ledger.tree.lock().trie.root());
     begun.elapsed()
 }
 

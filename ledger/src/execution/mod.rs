@@ -137,8 +137,8 @@ pub fn execute<S: StateRead + ?Sized>(
     let mut block = open_block(rules, parent, time, proposal.fee_recipient, &mut changes);
     let height = block.height();
     let base_fee = block.base_fee();
-    let mut included = Vec::new();
-    let mut receipts = Vec::new();
+    let mut included = Vec::with_capacity(proposal.transactions.len());
+    let mut receipts = Vec::with_capacity(proposal.transactions.len());
     let mut left_out = Vec::new();
     let mut payments = Vec::new();
     for transaction in proposal.transactions {
@@ -154,6 +154,8 @@ pub fn execute<S: StateRead + ?Sized>(
             Err(reason) => left_out.push((transaction, reason)),
         }
     }
+    // The receipts stay in memory with the block, and most of the proposal may have been left out.
+    receipts.shrink_to_fit();
     let gas_used = block.gas_used();
     let (position, next) = block.close();
     fees::close_block(gas_used, changes.system());
@@ -184,9 +186,13 @@ pub fn execute<S: StateRead + ?Sized>(
 /// Returns the senders, the recipients and the fee recipient of a proposal, so that their accounts can be
 /// prefetched.
 fn named_accounts(proposal: &Proposal) -> Vec<Address> {
-    let named = |one: &VerifiedTransaction| [Some(one.sender()), one.body().to];
-    let named = proposal.transactions.iter().flat_map(named).flatten();
-    named.chain([proposal.fee_recipient]).collect()
+    let mut named = Vec::with_capacity(2 * proposal.transactions.len() + 1);
+    for transaction in &proposal.transactions {
+        named.push(transaction.sender());
+        named.extend(transaction.body().to);
+    }
+    named.push(proposal.fee_recipient);
+    named
 }
 
 /// Starts a new block. Credits the earlier mining reward that becomes spendable at this height, and sets the

@@ -30,7 +30,7 @@ fn every_old_state_receipt_and_history_is_that_of_a_ledger_in_memory() {
         machine.compare(&story);
     }
     assert_eq!(machine.report.replayed_from, Height(87));
-    assert!(!machine.ledger.state.is_complete(), "the state does not fit into the cache");
+    assert!(!machine.ledger.state.cache().is_complete(), "the state does not fit into the cache");
     let tables = disk.folder("index").folder("past").list().unwrap();
     assert!(tables.len() <= 16, "44 checkpoints of two tables were merged: {tables:?}");
 }
@@ -228,7 +228,7 @@ fn memory_and_the_work_of_a_start_do_not_grow_and_the_disk_is_flat_once_it_is_pr
         figures.push([
             frames,
             replayed,
-            machine.ledger.trie.len() as u64,
+            machine.ledger.tree.lock().trie.len() as u64,
             segments as u64,
             size(disk.folder("index").folder("past")) as u64,
         ]);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 use synod_types::codec::fixed;
 use synod_types::{Address, B256, Bytes, Height, U256};
@@ -31,6 +32,12 @@ pub struct AccountChange {
     pub before: Account,
     /// The account after the block.
     pub after: Account,
+}
+
+impl AccountChange {
+    fn unchanged(address: Address, account: Account) -> Self {
+        Self { address, before: account.clone(), after: account }
+    }
 }
 
 /// The state key of a contract's storage slot, or of a mining reward that is not yet spendable.
@@ -87,7 +94,10 @@ impl Diff {
 /// A writable overlay on the parent state that collects a block's changes during execution.
 pub struct DiffBuilder<'a, S: ?Sized> {
     parent: &'a S,
-    accounts: BTreeMap<Address, (Account, Account)>,
+    /// The accounts that were loaded for writing, including those that have not changed.
+    accounts: Vec<AccountChange>,
+    /// The index of each address in `accounts`.
+    account_indexes: HashMap<Address, u32>,
     records: BTreeMap<RecordKey, (Option<Record>, Option<Record>)>,
     system: (System, System),
     code: BTreeMap<B256, Bytes>,
@@ -101,7 +111,8 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
         let system = parent.system();
         Self {
             parent,
-            accounts: BTreeMap::new(),
+            accounts: Vec::new(),
+            account_indexes: HashMap::default(),
             records: BTreeMap::new(),
             system: (system, system),
             code: BTreeMap::new(),
@@ -113,11 +124,15 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
     /// misses overlap. Must be called before any account is changed.
     pub(crate) fn fetch(&mut self, mut addresses: Vec<Address>) {
         assert!(self.accounts.is_empty(), "nothing is changed yet");
-        addresses.sort_unstable();
-        addresses.dedup();
+        self.account_indexes.reserve(addresses.len());
+        addresses.retain(|address| self.account_indexes.insert(*address, 0).is_none());
+        addresses.sort_unstable_by_key(address_order);
+        for (index, address) in (0..).zip(&addresses) {
+            self.account_indexes.insert(*address, index);
+        }
         let accounts = self.parent.accounts(&addresses);
-        let unchanged = |(address, account): (Address, Account)| (address, (account.clone(), account));
-        self.accounts = addresses.into_iter().zip(accounts).map(unchanged).collect();
+        let loaded = addresses.into_iter().zip(accounts);
+        self.accounts = loaded.map(|(address, account)| AccountChange::unchanged(address, account)).collect();
     }
 
     /// Returns the parent state, without the collected changes.
@@ -127,17 +142,17 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
 
     /// Returns a mutable reference to an account, loading it from the parent state on first use.
     pub fn account(&mut self, address: &Address) -> &mut Account {
-        let entry = self.accounts.entry(*address).or_insert_with(|| {
-            let before = self.parent.account(address);
-            (before.clone(), before)
+        let index = *self.account_indexes.entry(*address).or_insert_with(|| {
+            self.accounts.push(AccountChange::unchanged(*address, self.parent.account(address)));
+            self.accounts.len() as u32 - 1
         });
-        &mut entry.1
+        &mut self.accounts[index as usize].after
     }
 
     /// Returns an account's current value, without adding the account to the diff.
     pub fn look(&self, address: &Address) -> Account {
-        match self.accounts.get(address) {
-            Some((_, after)) => after.clone(),
+        match self.account_indexes.get(address) {
+            Some(index) => self.accounts[*index as usize].after.clone(),
             None => self.parent.account(address),
         }
     }
@@ -203,15 +218,23 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
 
     /// Returns the finished diff, omitting entries whose value did not change.
     pub fn finish(self) -> Diff {
-        let accounts = self.accounts.into_iter().filter(|(_, (before, after))| before != after);
+        let mut accounts = self.accounts;
+        accounts.retain(|change| change.before != change.after);
+        accounts.sort_unstable_by_key(|change| address_order(&change.address));
+        accounts.shrink_to_fit();
         let records = self.records.into_iter().filter(|(_, (before, after))| before != after);
         Diff {
-            accounts: accounts
-                .map(|(address, (before, after))| AccountChange { address, before, after })
-                .collect(),
+            accounts,
             records: records.map(|(key, (before, after))| RecordChange { key, before, after }).collect(),
             system: self.system,
             code: self.code.into_iter().collect(),
         }
     }
+}
+
+/// Returns a value that sorts like `address`, but is compared without a call to `memcmp`.
+#[inline]
+fn address_order(address: &Address) -> (u128, u32) {
+    let [high @ .., a, b, c, d] = address.into_array();
+    (u128::from_be_bytes(high), u32::from_be_bytes([a, b, c, d]))
 }

@@ -1,14 +1,18 @@
 //! Defines one type for all kinds of state entry, and its compact encoding.
 
-use std::collections::HashMap;
-
+use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 use synod_types::codec::fixed;
 use synod_types::{Address, B256, Height, U256};
 
 use super::{Account, Diff, Record, RecordKey, Reward, System, leaves};
 use crate::compact::{Input, put_number};
-use crate::trie::Leaf;
+use crate::trie::{Leaf, key_order};
+
+/// The number of entries from which hashing them together is faster than hashing one at a time.
+const WORTH_A_BATCH: usize = 4;
+/// The number of keys that [`sorted`] hashes together, which limits its temporary memory.
+const KEYS_PER_BATCH: usize = 256;
 
 /// The key of a state entry, before it is hashed into a tree key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -35,15 +39,59 @@ pub(crate) type Changes = Vec<(B256, Option<Item>)>;
 
 /// Hashes the key of each entry, and returns the entries sorted by the resulting tree key.
 pub(crate) fn sorted(values: impl IntoIterator<Item = (Name, Option<Item>)>) -> Changes {
-    let mut changes: Changes = values.into_iter().map(|(name, item)| (name.key(), item)).collect();
-    changes.sort_by_cached_key(|(key, _)| *key);
+    let mut values = values.into_iter().peekable();
+    let mut changes = Changes::with_capacity(values.size_hint().0);
+    while values.peek().is_some() {
+        let (names, items): (Vec<_>, Vec<_>) = values.by_ref().take(KEYS_PER_BATCH).unzip();
+        let keys = keys_of(&names);
+        changes.extend(keys.into_iter().zip(items));
+    }
+    changes.sort_by_cached_key(|(key, _)| key_order(key));
     changes
+}
+
+/// Returns [`Name::key`] for each name. The keys of accounts are hashed in one batch.
+pub(crate) fn keys_of(names: &[Name]) -> Vec<B256> {
+    let mut addresses = names.iter().filter_map(|name| match name {
+        Name::Account(address) => Some(address),
+        _ => None,
+    });
+    let mut account_keys = leaves::account_keys(&mut addresses).into_iter();
+    let key = |name: &Name| match name {
+        Name::Account(_) => account_keys.next().expect("each account has a key"),
+        _ => name.key(),
+    };
+    names.iter().map(key).collect()
+}
+
+/// Returns [`Item::leaf`] for each item, or `None` if an item cannot occur in a valid state. Accounts are
+/// hashed in one batch.
+pub(crate) fn leaves_of(items: &[Item]) -> Option<Vec<Leaf>> {
+    if items.len() < WORTH_A_BATCH {
+        return items.iter().map(Item::leaf).collect();
+    }
+    let accounts = items.iter().filter_map(|item| match item {
+        Item::Account(address, account) => Some((address, account)),
+        _ => None,
+    });
+    let keys = leaves::account_keys(&mut accounts.clone().map(|(address, _)| address));
+    let values = leaves::account_hashes(&mut accounts.map(|(_, account)| account));
+    let mut account_leaves = keys.into_iter().zip(values).map(|(key, value)| Leaf { key, value });
+    let mut all = Vec::with_capacity(items.len());
+    for item in items {
+        all.push(match item {
+            Item::Account(_, account) if account.is_empty() => return None,
+            Item::Account(..) => account_leaves.next()?,
+            _ => item.leaf()?,
+        });
+    }
+    Some(all)
 }
 
 /// Merges diffs, given newest first, into the final value of every entry that they changed.
 pub(crate) fn changed_by<'a>(newest_first: impl Iterator<Item = &'a Diff>) -> Changes {
-    let mut accounts = HashMap::new();
-    let mut records = HashMap::new();
+    let mut accounts = HashMap::default();
+    let mut records = HashMap::default();
     let mut system = None;
     for diff in newest_first {
         for change in &diff.accounts {

@@ -70,12 +70,9 @@ fn batch(
     record: impl Fn(&RecordChange) -> Option<Record>,
     system: &System,
 ) -> Vec<Change> {
-    let keys = sha256_each(&diff.accounts, |change, bytes| {
-        bytes.extend_from_slice(ACCOUNT_TAG);
-        bytes.extend_from_slice(change.address.as_slice());
-    });
+    let keys = account_keys(&mut diff.accounts.iter().map(|change| &change.address));
     let accounts = diff.accounts.iter().map(&account);
-    let values = sha256_each(accounts.clone(), |one, bytes| bytes.extend_from_slice(&one.to_leaf_bytes()));
+    let values = account_hashes(&mut accounts.clone());
     let values = accounts.zip(values).map(|(one, value)| (!one.is_empty()).then_some(value));
     let accounts = keys.into_iter().zip(values).map(|(key, value)| Change { key, value });
     let records = diff.records.iter().map(|change| Change {
@@ -84,6 +81,19 @@ fn batch(
     });
     let system = Change { key: system_key(), value: Some(system_value(system)) };
     accounts.chain(records).chain([system]).collect()
+}
+
+/// Returns the [`account_key`] of each address.
+pub(super) fn account_keys(addresses: &mut dyn Iterator<Item = &Address>) -> Vec<B256> {
+    sha256_each(addresses, |address, bytes| {
+        bytes.extend_from_slice(ACCOUNT_TAG);
+        bytes.extend_from_slice(address.as_slice());
+    })
+}
+
+/// Returns the hash of each account, which is its [`account_value`] unless the account is empty.
+pub(super) fn account_hashes(accounts: &mut dyn Iterator<Item = &Account>) -> Vec<B256> {
+    sha256_each(accounts, |account, bytes| bytes.extend_from_slice(&account.to_leaf_bytes()))
 }
 
 pub(super) fn record_key(key: &RecordKey) -> B256 {

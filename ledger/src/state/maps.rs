@@ -4,13 +4,13 @@
 //! Every entry that has changed since the last checkpoint stays in the maps, and a removed entry stays as an
 //! empty value. A key that is not in the maps therefore still has its stored value.
 
-use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, RwLock};
 
-use synod_types::{Address, B256, Bytes};
+use foldhash::{HashMap, HashSet};
+use synod_types::{Address, B256, Bytes, mutant};
 
 use super::item::{Item, Name};
 use super::stored::{Version, or_stop};
@@ -45,6 +45,46 @@ struct BackingStore {
     /// from disk. If it changed, the value may be stale, and is not cached.
     evictions: AtomicU64,
     room_bytes: AtomicUsize,
+}
+
+/// A handle for filling the state's cache. Unlike a view, it returns no values and retains no diffs.
+#[derive(Clone)]
+pub(crate) struct StateCache(pub(super) Arc<Maps>);
+
+impl StateCache {
+    /// Returns the on-disk checkpoint that backs the cache, if any.
+    pub(crate) fn stored(&self) -> Option<Arc<Version>> {
+        self.0.stored()
+    }
+
+    /// Returns true if every account, slot and reward is in memory.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.0.rest().is_none()
+    }
+
+    /// Removes the entries that can be read without the disk from `names`.
+    pub(crate) fn retain_missing(&self, names: &mut Vec<Name>) {
+        if self.is_complete() {
+            return names.clear();
+        }
+        let Maps { accounts, records, .. } = &*self.0;
+        names.retain(|name| match name {
+            Name::Account(address) => {
+                !accounts[account_shard(address)].read().expect(UNPOISONED).contains_key(address)
+            }
+            Name::Record(key) => !records[record_shard(key)].read().expect(UNPOISONED).contains_key(key),
+            Name::System => false,
+        });
+    }
+
+    /// Reads the entry `name`, whose tree key is `tree_key`, and caches it if there is space.
+    pub(crate) fn load(&self, name: &Name, tree_key: &B256) {
+        match name {
+            Name::Account(address) => _ = self.0.account_at(address, &|| *tree_key),
+            Name::Record(key) => _ = self.0.record(key),
+            Name::System => {}
+        }
+    }
 }
 
 impl Maps {
@@ -111,8 +151,13 @@ impl Maps {
     }
 
     pub(super) fn account(&self, address: &Address) -> Account {
+        self.account_at(address, &|| Name::Account(*address).key())
+    }
+
+    /// Returns an account. `tree_key` supplies its key in the state tree after a cache miss.
+    fn account_at(&self, address: &Address, tree_key: &dyn Fn() -> B256) -> Account {
         self.read(&self.accounts[account_shard(address)], address, || {
-            Some(match or_stop(self.rest()?.item(&Name::Account(*address))) {
+            Some(match or_stop(self.rest()?.item_at(&Name::Account(*address), tree_key())) {
                 Some(Item::Account(_, account)) => (account, ACCOUNT_BYTES),
                 _ => (Account::default(), ACCOUNT_BYTES),
             })
@@ -170,7 +215,8 @@ impl Maps {
         let (value, bytes) = load()?;
         if !self.is_full() {
             let mut shard = shard.write().expect(UNPOISONED);
-            if evictions() == before && !shard.contains_key(key) {
+            let is_current = evictions() == before || mutant!("prefetch-stale-value");
+            if is_current && !shard.contains_key(key) {
                 shard.insert(*key, value.clone());
                 self.bytes.fetch_add(bytes, SeqCst);
             }
@@ -271,5 +317,37 @@ fn record_shard(key: &RecordKey) -> usize {
     match key {
         RecordKey::Reward(height) => (height.0 % SHARDS as u64) as usize,
         RecordKey::Slot(address, slot) => usize::from(address.0[19] ^ slot.0[31]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::SimDisk;
+    use crate::testing::{account, extend, genesis};
+    use crate::{Ledger, MemoryHistory, Options, SimulatedIndex};
+
+    /// Changes an account, writes it to disk and evicts it, all while a prefetch is loading its old value.
+    #[test]
+    fn a_value_that_became_stale_while_it_was_loaded_is_not_cached() {
+        let simulated = Some(SimulatedIndex(SimDisk::new(0)));
+        let options = Options { layers: 0, checkpoint_every: 1, simulated, ..Options::new([1; 32]) };
+        let (mut ledger, _) = Ledger::open(genesis(), MemoryHistory::default(), options).unwrap();
+        let StateCache(maps) = ledger.state.cache();
+        let address = account(0);
+        let old = maps.account(&address);
+        maps.evict(&[], 1 << 20);
+        maps.read(&maps.accounts[account_shard(&address)], &address, || {
+            extend(&mut ledger, 1, 0);
+            maps.evict(&[], 1 << 20);
+            Some((old, ACCOUNT_BYTES))
+        });
+        assert_eq!(maps.account(&address).nonce, 1);
+    }
+
+    #[test]
+    fn the_mutant_that_caches_a_stale_value_dies() {
+        let race = a_value_that_became_stale_while_it_was_loaded_is_not_cached;
+        assert!(std::panic::catch_unwind(|| mutant::with("prefetch-stale-value", race)).is_err());
     }
 }

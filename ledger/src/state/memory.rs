@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use synod_types::{Address, B256, Bytes};
 
 use super::item::{Item, Name};
-use super::maps::Maps;
+use super::maps::{Maps, StateCache};
 use super::stored::Version;
 use super::view::View;
 use super::{Account, Diff, Entries, Record, RecordKey, System};
@@ -62,14 +62,9 @@ impl State {
         Ok(Loading(loading.0.before(version, is_complete, room_bytes)).finish(system))
     }
 
-    /// Returns the on-disk checkpoint that backs the cache, if any.
-    pub(crate) fn stored(&self) -> Option<Arc<Version>> {
-        self.maps.stored()
-    }
-
-    /// Returns true if every account, slot and reward is in memory.
-    pub(crate) fn is_complete(&self) -> bool {
-        self.maps.rest().is_none()
+    /// Returns a handle through which other threads can fill the state's cache.
+    pub(crate) fn cache(&self) -> StateCache {
+        StateCache(Arc::clone(&self.maps))
     }
 
     /// Makes cache misses read from `version`, a newer on-disk checkpoint of the state. If the cache is full,

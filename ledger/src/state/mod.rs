@@ -30,6 +30,7 @@ mod view;
 pub use account::{Account, Reward, System};
 pub use diff::{AccountChange, Diff, DiffBuilder, Record, RecordChange, RecordKey};
 pub use frozen::Frozen;
+pub(crate) use maps::StateCache;
 pub use memory::{Loading, State};
 use synod_types::{Address, B256, Bytes, Height, U256};
 pub(crate) use view::HistoricalValues;

@@ -6,17 +6,17 @@
 //! copied into a compact list, rehashed there without cache misses, and finally written back.
 //!
 //! **Parallelism.** This lookup and hashing pass (the *survey*) does not modify the trie, so a large batch
-//! uses two threads, one for each child of the root. If leaves are inserted or removed, the structure is
+//! uses several threads, each for one subtree. If leaves are inserted or removed, the structure is
 //! changed first and the survey is repeated.
 
 use synod_types::B256;
 use synod_types::hash::{compress_each, digest_of};
 
-use super::{Change, Leaf, Link, Slot, Trie, bit, hash};
+use super::{Change, Leaf, Link, Slot, Trie, bit, hash, key_order};
 use crate::parallel::run_both;
 
-/// The minimum number of changes in a batch at which the trie is updated on two threads. Tests use a low
-/// threshold, so that they cover both the one-thread and the two-thread path.
+/// The minimum number of changes in a subtree at which it is divided among threads. Tests use a low
+/// threshold, so that they cover both the one-thread and the parallel path.
 const WORTH_A_THREAD: usize = if cfg!(test) { 8 } else { 512 };
 
 impl Trie {
@@ -26,11 +26,25 @@ impl Trie {
     /// # Panics
     /// Panics if two changes have the same key.
     pub fn apply(&mut self, batch: &[Change]) -> Vec<Change> {
+        self.try_apply(batch, 2).expect("the paths of the batch are loaded")
+    }
+
+    /// Applies a batch like [`Trie::apply`], on up to `threads` threads.
+    ///
+    /// # Errors
+    /// Changes nothing, and returns the sorted keys whose paths must be loaded first, if there are any.
+    pub(crate) fn try_apply(&mut self, batch: &[Change], threads: usize) -> Result<Vec<Change>, Vec<B256>> {
         let mut sorted = batch.to_vec();
-        sorted.sort_unstable_by_key(|change| change.key);
+        sorted.sort_unstable_by_key(|change| key_order(&change.key));
         assert!(sorted.windows(2).all(|pair| pair[0].key != pair[1].key), "a key is named twice in a batch");
-        let mut survey = self.survey(&sorted);
-        let found = found(&sorted, &survey);
+        let mut survey = self.survey(&sorted, threads);
+        let mut cold_keys: Vec<B256> =
+            survey.parts.iter().flat_map(|part| &part.cold_keys).copied().collect();
+        if !cold_keys.is_empty() {
+            cold_keys.sort_unstable_by_key(key_order);
+            return Err(cold_keys);
+        }
+        let found = found(&sorted, &survey.parts);
         let inverse = inverse(&sorted, &found);
         let keeps_shape =
             |(change, found): (&Change, &Option<Found>)| found.is_some() == change.value.is_some();
@@ -38,10 +52,10 @@ impl Trie {
             for (change, found) in sorted.iter().zip(&found) {
                 self.change_leaf(change, found.as_ref());
             }
-            survey = self.survey(&sorted);
+            survey = self.survey(&sorted, threads);
         }
         self.take_over(&sorted, survey);
-        inverse
+        Ok(inverse)
     }
 
     fn change_leaf(&mut self, change: &Change, found: Option<&Found>) {
@@ -55,23 +69,37 @@ impl Trie {
 
     /// Performs the read-only phase of a batch update. Looks up every changed key, and computes the new
     /// hashes on the paths to the keys that already exist.
-    fn survey(&self, batch: &[Change]) -> Vec<Part> {
+    fn survey(&self, batch: &[Change], threads: usize) -> Survey {
         let Some(root) = self.root else {
-            return Vec::new();
+            return Survey::default();
         };
-        let mut all: Vec<u32> = (0..batch.len() as u32).collect();
-        if batch.len() < WORTH_A_THREAD || root.is_leaf() {
-            return vec![self.part(batch, all, Slot::Root, root)];
+        self.divide(batch, (0..batch.len() as u32).collect(), Slot::Root, root, threads)
+    }
+
+    /// Divides the survey of the subtree at `link` among up to `threads` threads.
+    fn divide(
+        &self,
+        batch: &[Change],
+        mut changes: Vec<u32>,
+        slot: Slot,
+        link: Link,
+        threads: usize,
+    ) -> Survey {
+        if threads < 2 || changes.len() < WORTH_A_THREAD || link.is_leaf() {
+            return Survey { parts: vec![self.part(batch, changes, slot, link)], forks: Vec::new() };
         }
-        let node = self.nodes[root.index()];
-        let middle = partition(&mut all, |change| bit(&batch[change as usize].key, node.depth) == 0);
-        let right = all.split_off(middle as usize);
+        let node = self.nodes[link.index()];
+        let middle = partition(&mut changes, |change| bit(&batch[change as usize].key, node.depth) == 0);
+        let right = changes.split_off(middle as usize);
         let below = |side: usize, changes: Vec<u32>| {
-            let slot = Slot::Child { node: root.index(), side };
-            self.part(batch, changes, slot, node.children[side])
+            let slot = Slot::Child { node: link.index(), side };
+            self.divide(batch, changes, slot, node.children[side], threads / 2)
         };
-        let (left, right) = run_both(true, || below(0, all), || below(1, right));
-        vec![left, right]
+        let (mut survey, right) = run_both(true, || below(0, changes), || below(1, right));
+        survey.parts.extend(right.parts);
+        survey.forks.extend(right.forks);
+        survey.forks.push((slot, link.index()));
+        survey
     }
 
     /// Performs the read-only phase of a batch update in the subtree at `root`: looks up the keys and
@@ -93,6 +121,10 @@ impl Trie {
                     let leaf = index;
                     let there = self.leaves[index];
                     part.ends.extend(changes.iter().map(|&change| End { change, place, leaf, there }));
+                    if link.is_cold() {
+                        let keys = changes.iter().map(|&change| batch[change as usize].key);
+                        part.cold_keys.extend(keys.filter(|key| self.gap_at(link, key).is_some()));
+                    }
                     continue;
                 }
                 let node = &self.nodes[index];
@@ -125,9 +157,8 @@ impl Trie {
     }
 
     /// Writes the new leaf values, and the hashes computed by `survey`, into the trie.
-    fn take_over(&mut self, batch: &[Change], survey: Vec<Part>) {
-        let is_split = survey.len() > 1;
-        for part in survey {
+    fn take_over(&mut self, batch: &[Change], survey: Survey) {
+        for part in survey.parts {
             for end in &part.ends {
                 let change = &batch[end.change as usize];
                 if let Some(value) = change.value.filter(|_| end.there.key == change.key) {
@@ -136,14 +167,16 @@ impl Trie {
             }
             for (node, hashes) in part.nodes.iter().zip(&part.hashes) {
                 self.hashes[node.node] = *hashes;
+                self.nodes[node.node].used_at = self.clock;
             }
             if let Some(hash) = part.hash {
                 self.set_hash(part.slot, hash);
             }
         }
-        if let (true, Some(root)) = (is_split, self.root) {
-            let [left, right] = &self.hashes[root.index()];
-            self.root_hash = hash::inner_hash(self.nodes[root.index()].depth, left, right);
+        for (slot, node) in survey.forks {
+            let [left, right] = &self.hashes[node];
+            self.set_hash(slot, hash::inner_hash(self.nodes[node].depth, left, right));
+            self.nodes[node].used_at = self.clock;
         }
     }
 
@@ -153,6 +186,14 @@ impl Trie {
             Slot::Child { node, side } => self.hashes[node][side] = hash,
         }
     }
+}
+
+/// The result of the read-only phase of a batch update.
+#[derive(Default)]
+struct Survey {
+    parts: Vec<Part>,
+    /// The slot and index of each node at which the work was divided, children before parents.
+    forks: Vec<(Slot, usize)>,
 }
 
 /// One step of looking up many keys at once: a trie node, and the keys whose lookups have reached it.
@@ -188,6 +229,8 @@ struct Part {
     /// The new hashes of the two children of each node in `nodes`.
     hashes: Vec<[B256; 2]>,
     ends: Vec<End>,
+    /// The keys whose paths continue in an unloaded subtree.
+    cold_keys: Vec<B256>,
 }
 
 struct Visited {
@@ -232,7 +275,7 @@ impl Part {
         let room = changes * NODES_FOR_A_KEY;
         let nodes = Vec::with_capacity(room);
         let hashes = Vec::with_capacity(room);
-        Self { slot, hash: None, nodes, hashes, ends: Vec::with_capacity(changes) }
+        Self { slot, hash: None, nodes, hashes, ends: Vec::with_capacity(changes), cold_keys: Vec::new() }
     }
 
     /// Records a visited node with a copy of its child hashes, and returns its index in the list.

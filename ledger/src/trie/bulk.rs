@@ -3,7 +3,7 @@
 
 use synod_types::B256;
 
-use super::{COLD_BIT, Leaf, Link, Node, Trie, bit, first_difference, hash};
+use super::{COLD_BIT, Leaf, Link, Node, Trie, bit, first_difference, hash, key_order};
 
 impl Trie {
     /// Builds a trie from leaves given in any order.
@@ -11,7 +11,7 @@ impl Trie {
     /// # Panics
     /// Panics if two leaves have the same key.
     pub fn from_leaves(mut leaves: Vec<Leaf>) -> Self {
-        leaves.sort_unstable_by_key(|leaf| leaf.key);
+        leaves.sort_unstable_by_key(|leaf| key_order(&leaf.key));
         assert!(leaves.windows(2).all(|pair| pair[0].key != pair[1].key), "a key is named twice");
         assert!(leaves.len() < COLD_BIT as usize, "2^30 leaves are more than memory holds");
         let mut trie = Self {
@@ -37,7 +37,7 @@ impl Trie {
         let depth = first_difference(&leaves[0].key, &leaves[leaves.len() - 1].key);
         let middle = leaves.partition_point(|leaf| bit(&leaf.key, depth) == 0);
         let index = self.nodes.len();
-        self.nodes.push(Node { children: [Link(0); 2], depth });
+        self.nodes.push(Node { children: [Link(0); 2], depth, used_at: self.clock });
         self.hashes.push([B256::ZERO; 2]);
         let (left, left_hash) = self.build(&leaves[..middle], first);
         let (right, right_hash) = self.build(&leaves[middle..], first + middle as u32);

@@ -1,111 +1,77 @@
 //! Supports tries that are only partly loaded into memory.
 //!
 //! A *cold* link takes the place of a leaf, and represents an unloaded subtree by its key prefix and hash.
-//! Before a batch is applied, [`Trie::warm`] loads the cold links on the batch's paths, and verifies the
-//! loaded data against their hashes. A subtree behind a cold link is therefore always unchanged since it was
-//! stored.
+//! The cold links on a batch's paths are loaded before the batch is applied. A subtree behind a cold link is
+//! therefore always unchanged since it was stored.
+//!
+//! Loading has three steps: [`Trie::gaps`] finds the cold links, [`Subtrees::load`] reads and hashes their
+//! subtrees, and [`Trie::graft`] attaches them. The trie may change in any way between these steps, because a
+//! subtree only ever replaces a cold link that has the subtree's own hash.
 
-use serde::{Deserialize, Serialize};
-use synod_types::B256;
-use synod_types::codec::fixed;
+use synod_types::{B256, mutant};
 
+use super::forest::{Forest, ForestNode, HashedForest};
+use super::piece::{Piece, Prefix};
 use super::proof::{End, Proof, Step};
-use super::{Leaf, Link, Node, Slot, Trie, bit, first_difference, hash};
+use super::{Link, Slot, Trie, bit};
 
 /// Decides how much of a subtree stays in memory when it is loaded from disk. If it has at most this many
 /// leaves and child subtrees, only the path to the requested key is kept. Loading and hashing such a small
 /// subtree again is cheaper than keeping it.
 const FEW_PIECES: usize = 32;
 
-/// The first `length` bits of a trie key, padded with zeros.
-///
-/// No two hashed keys share their first 248 bits, so a prefix never uses its last byte. The trie stores the
-/// length in that byte when it needs to fit a prefix into a key field.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Prefix {
-    #[serde(with = "fixed")]
-    pub(crate) bits: B256,
-    pub(crate) length: u8,
-}
-
-impl Prefix {
-    pub(crate) fn of(key: &B256, length: u8) -> Self {
-        let mut bits = B256::ZERO;
-        let whole = usize::from(length / 8);
-        bits[..whole].copy_from_slice(&key[..whole]);
-        bits[whole] = key[whole] & !(0xff >> (length % 8));
-        Self { bits, length }
-    }
-
-    pub(crate) fn covers(&self, key: &B256) -> bool {
-        let whole = usize::from(self.length / 8);
-        key[whole] & !(0xff >> (self.length % 8)) == self.bits[whole]
-            && (0..whole).all(|at| key[at] == self.bits[at])
-    }
-
-    /// Returns the leading bytes that contain the prefix's bits.
-    pub(crate) fn bytes(&self) -> &[u8] {
-        &self.bits[..usize::from(self.length.div_ceil(8))]
-    }
-
-    /// Returns the two prefixes that extend this prefix by a 0 bit and by a 1 bit.
-    pub(crate) fn halves(self) -> [Self; 2] {
-        let left = Self { length: self.length + 1, ..self };
-        let mut right = left;
-        right.bits[usize::from(self.length / 8)] |= 0x80 >> (self.length % 8);
-        [left, right]
-    }
-}
-
-/// A part of the trie: either a single leaf, or a subtree that is known only by its key prefix and hash. In a
-/// list, these parts are sorted by key and do not overlap.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Piece {
-    Leaf(Leaf),
-    /// A non-empty, unloaded subtree, given by its key prefix and root hash.
-    Cold(Prefix, B256),
-}
-
-impl Piece {
-    fn key(&self) -> &B256 {
-        match self {
-            Self::Leaf(leaf) => &leaf.key,
-            Self::Cold(prefix, _) => &prefix.bits,
-        }
-    }
-
-    fn hash(&self) -> B256 {
-        match self {
-            Self::Leaf(leaf) => leaf.hash(),
-            Self::Cold(_, hash) => *hash,
-        }
-    }
-}
-
-/// Returns the Merkle root of sorted leaves and subtrees, or `None` if `pieces` is empty.
-pub(crate) fn root_of(pieces: &[Piece]) -> Option<B256> {
-    let Some((depth, left, right)) = split(pieces) else { return pieces.first().map(Piece::hash) };
-    Some(hash::inner_hash(depth, &root_of(left)?, &root_of(right)?))
-}
-
-/// Splits a sorted list of leaves and subtrees in two, at the first bit in which their keys differ. Returns
-/// the bit's index and both sides, or `None` if the list has fewer than two elements.
-fn split(pieces: &[Piece]) -> Option<(u8, &[Piece], &[Piece])> {
-    let [first, .., last] = pieces else { return None };
-    let depth = first_difference(first.key(), last.key());
-    let (left, right) = pieces.split_at(pieces.partition_point(|piece| bit(piece.key(), depth) == 0));
-    Some((depth, left, right))
-}
-
 /// The on-disk source of a trie's unloaded subtrees. Its methods unwind on failure instead of returning
 /// errors.
 pub(crate) trait ColdPart {
-    /// Loads the subtree at `prefix` from disk, as a list of leaves and of hashes of smaller subtrees. Parts
-    /// that are not on the path to `key` may be returned only as hashes.
-    fn below(&self, prefix: Prefix, key: &B256) -> Vec<Piece>;
+    /// Loads the subtree of each gap from disk, as a list of leaves and of hashes of smaller subtrees. Parts
+    /// that are not on the path to the gap's key may be returned only as hashes.
+    fn below(&self, gaps: &[Gap]) -> Vec<Vec<Piece>>;
 
     /// Reports that loaded data does not match its expected hash, and unwinds.
     fn differs(&self) -> !;
+}
+
+/// A cold link on the path to `key`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Gap {
+    pub(crate) key: B256,
+    pub(crate) prefix: Prefix,
+    hash: B256,
+}
+
+/// Subtrees that were read from disk and hashed, but are not part of a trie yet.
+pub(crate) struct Subtrees {
+    forest: HashedForest,
+    loaded: Vec<Subtree>,
+    /// The keys of all gaps, including those that share a subtree with another key.
+    keys: Vec<B256>,
+}
+
+struct Subtree {
+    gap: Gap,
+    /// The subtree's root node in the forest.
+    root: usize,
+    /// True if only the path to the gap's key is worth keeping in memory.
+    is_small: bool,
+}
+
+impl Subtrees {
+    /// Reads the subtrees of `gaps` from `stored`, and verifies them against the gaps' hashes.
+    pub(crate) fn load(mut gaps: Vec<Gap>, stored: &dyn ColdPart) -> Self {
+        let keys = gaps.iter().map(|gap| gap.key).collect();
+        gaps.dedup_by_key(|gap| gap.prefix);
+        let mut forest = Forest::default();
+        let mut loaded = Vec::with_capacity(gaps.len());
+        for (pieces, gap) in stored.below(&gaps).into_iter().zip(gaps) {
+            let Some(root) = forest.add(&pieces) else { stored.differs() };
+            loaded.push(Subtree { gap, root, is_small: pieces.len() <= FEW_PIECES });
+        }
+        let forest = forest.hashed();
+        if loaded.iter().any(|subtree| forest.hash(subtree.root) != subtree.gap.hash) {
+            stored.differs();
+        }
+        Self { forest, loaded, keys }
+    }
 }
 
 impl Trie {
@@ -116,38 +82,34 @@ impl Trie {
         trie
     }
 
-    /// Loads the paths to `keys` from `stored` into memory.
-    pub(crate) fn warm<'a>(&mut self, keys: impl Iterator<Item = &'a B256>, stored: &dyn ColdPart) {
-        let Some(_) = self.root.filter(|_| self.is_partial) else { return };
-        for key in keys {
-            let mut slot = Slot::Root;
-            let mut link = self.root.expect("loading removes nothing");
-            loop {
-                if !link.is_leaf() {
-                    let node = link.index();
-                    let side = bit(key, self.nodes[link.index()].depth);
-                    slot = Slot::Child { node, side };
-                    link = self.nodes[node].children[side];
-                    continue;
-                }
-                match self.piece(link) {
-                    Piece::Cold(prefix, hash) if prefix.covers(key) => {
-                        self.free_leaves.push(link.index() as u32);
-                        link = self.load(prefix, hash, key, stored);
-                        self.set_link(slot, link);
-                    }
-                    _ => break,
-                }
-            }
-        }
+    /// Returns true if some subtrees may not be loaded.
+    pub(crate) fn is_partial(&self) -> bool {
+        self.is_partial
     }
 
-    /// Returns a copy of the trie that keeps only the paths to `keys` in memory, and replaces other subtrees
-    /// with their hashes. `keys` must include every key whose change is not yet on disk.
-    pub(crate) fn cooled(&self, keys: &[B256]) -> Self {
-        let mut copy = Self { root_hash: self.root_hash, is_partial: true, ..Self::default() };
-        copy.root = self.root.map(|root| copy.take(self, root, self.root_hash, &mut keys.to_vec()));
-        copy
+    /// Returns the cold links on the paths to `keys`, and marks the paths as used.
+    pub(crate) fn gaps(&mut self, keys: &[B256]) -> Vec<Gap> {
+        let gap = |key| {
+            let (_, link) = self.descend(key)?;
+            self.gap_at(link, key)
+        };
+        keys.iter().filter_map(gap).collect()
+    }
+
+    /// Attaches the subtrees whose cold links still exist, and returns the gaps that remain on their paths.
+    pub(crate) fn graft(&mut self, subtrees: &Subtrees) -> Vec<Gap> {
+        let Subtrees { forest, loaded, keys } = subtrees;
+        for Subtree { gap, root, is_small } in loaded {
+            let Some((slot, link)) = self.descend(&gap.key) else { continue };
+            let Piece::Cold(prefix, hash) = self.piece(link) else { continue };
+            let is_current = hash == forest.hash(*root) || mutant!("prefetch-stale-subtree");
+            if prefix == gap.prefix && is_current {
+                self.free_leaves.push(link.index() as u32);
+                let copy = self.copy(forest, *root, is_small.then_some(&gap.key));
+                self.set_link(slot, copy);
+            }
+        }
+        self.gaps(keys)
     }
 
     /// Returns a proof like [`Trie::prove`], temporarily loading any missing parts of the path from `stored`.
@@ -163,69 +125,67 @@ impl Trie {
         match self.piece(link) {
             Piece::Leaf(leaf) => Proof { steps, end: Some(End { key: leaf.key, value_hash: leaf.value }) },
             Piece::Cold(prefix, hash) => {
+                let subtrees = Subtrees::load(vec![Gap { key: *key, prefix, hash }], stored);
                 let mut below = Self::default();
-                below.root = Some(below.load(prefix, hash, key, stored));
+                below.root = Some(below.copy(&subtrees.forest, subtrees.loaded[0].root, Some(key)));
                 let rest = below.prove_through(key, stored);
                 Proof { steps: [steps, rest.steps].concat(), end: rest.end }
             }
         }
     }
 
-    fn take(&mut self, from: &Self, link: Link, hash: B256, keys: &mut [B256]) -> Link {
-        if link.is_leaf() {
-            return self.add(&from.piece(link));
+    /// Returns the gap at the leaf link `link`, if it is a cold link whose subtree may contain `key`.
+    pub(super) fn gap_at(&self, link: Link, key: &B256) -> Option<Gap> {
+        if !link.is_cold() {
+            return None;
         }
-        let Node { children, depth } = from.nodes[link.index()];
-        let hashes = from.hashes[link.index()];
-        if keys.is_empty() {
-            let mut lowest = link;
-            while !lowest.is_leaf() {
-                lowest = from.nodes[lowest.index()].children[0];
-            }
-            return self.add(&Piece::Cold(Prefix::of(from.piece(lowest).key(), depth), hash));
-        }
-        // A removed key may not share this node's prefix, so even sorted keys need not be ordered by this
-        // bit.
-        keys.sort_unstable_by_key(|key| bit(key, depth));
-        let (left, right) = keys.split_at_mut(keys.partition_point(|key| bit(key, depth) == 0));
-        let left = self.take(from, children[0], hashes[0], left);
-        let right = self.take(from, children[1], hashes[1], right);
-        self.new_node(Node { children: [left, right], depth }, hashes)
-    }
-
-    fn load(&mut self, prefix: Prefix, hash: B256, key: &B256, stored: &dyn ColdPart) -> Link {
-        let pieces = stored.below(prefix, key);
-        match self.graft(&pieces, Some(key).filter(|_| pieces.len() <= FEW_PIECES)) {
-            Some((link, found)) if found == hash => link,
-            _ => stored.differs(),
+        match self.piece(link) {
+            Piece::Cold(prefix, hash) if prefix.covers(key) => Some(Gap { key: *key, prefix, hash }),
+            _ => None,
         }
     }
 
-    /// Builds a subtree from `pieces`, and returns its link and hash. If `key` is given, subtrees off its
+    /// Follows the path to `key` to a leaf or a cold link, and marks its nodes as used.
+    fn descend(&mut self, key: &B256) -> Option<(Slot, Link)> {
+        let mut slot = Slot::Root;
+        let mut link = self.root?;
+        while !link.is_leaf() {
+            let node = &mut self.nodes[link.index()];
+            node.used_at = self.clock;
+            let side = bit(key, node.depth);
+            slot = Slot::Child { node: link.index(), side };
+            link = node.children[side];
+        }
+        Some((slot, link))
+    }
+
+    /// Copies the subtree at `node` from `forest`, and returns its link. If `key` is given, subtrees off its
     /// path are kept only as hashes.
-    fn graft(&mut self, pieces: &[Piece], key: Option<&B256>) -> Option<(Link, B256)> {
-        let Some((depth, left, right)) = split(pieces) else {
-            return pieces.first().map(|piece| (self.add(piece), piece.hash()));
+    fn copy(&mut self, forest: &HashedForest, node: usize, key: Option<&B256>) -> Link {
+        let (depth, children) = match forest.node(node) {
+            ForestNode::Piece(piece) => return self.add(piece),
+            ForestNode::Inner { depth, children } => (*depth, *children),
         };
-        let mut graft = |side: usize, pieces: &[Piece]| match key {
-            Some(key) if bit(key, depth) != side && pieces.len() > 1 => {
-                self.graft(&[Piece::Cold(Prefix::of(pieces[0].key(), depth + 1), root_of(pieces)?)], None)
+        let links = [0, 1].map(|side| {
+            let child = children[side];
+            let is_off_path = key.is_some_and(|key| bit(key, depth) != side);
+            if is_off_path && matches!(forest.node(child), ForestNode::Inner { .. }) {
+                self.add(&Piece::Cold(Prefix::of(forest.first_key(child), depth + 1), forest.hash(child)))
+            } else {
+                self.copy(forest, child, key)
             }
-            _ => self.graft(pieces, key),
-        };
-        let left = graft(0, left)?;
-        let right = graft(1, right)?;
-        let link = self.new_node(Node { children: [left.0, right.0], depth }, [left.1, right.1]);
-        Some((link, hash::inner_hash(depth, &left.1, &right.1)))
+        });
+        let link = self.new_node(links, depth, children.map(|child| forest.hash(child)));
+        // The node counts as old until a path passes through it, so that eviction keeps only the used paths.
+        self.nodes[link.index()].used_at = self.clock.wrapping_sub(u16::MAX / 2);
+        link
     }
 
     fn add(&mut self, piece: &Piece) -> Link {
-        match *piece {
-            Piece::Leaf(leaf) => self.new_leaf(leaf),
-            Piece::Cold(Prefix { mut bits, length }, hash) => {
-                bits[31] = length;
-                self.new_leaf(Leaf { key: bits, value: hash }).cold()
-            }
+        let link = self.new_leaf(piece.to_leaf());
+        match piece {
+            Piece::Leaf(_) => link,
+            Piece::Cold(..) => link.cold(),
         }
     }
 

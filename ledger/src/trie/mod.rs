@@ -9,7 +9,7 @@
 //! includes the node's split depth. A leaf's hash covers its whole key and its value's hash (`hash.rs`).
 //! Because depths are included, a path of hashes can prove both presence and absence ([`proof`]).
 //!
-//! **Cost.** A batch hashes each affected node once (`batch.rs`), and a large batch uses two threads. A node
+//! **Cost.** A batch hashes each affected node once (`batch.rs`), and a large batch uses several threads. A node
 //! stores the hashes of both children together, so hashing it reads one cache line and never visits a
 //! sibling. Links are kept in a separate array, so a search reads twelve bytes per node. A leaf takes 64
 //! bytes, and an inner node 76.
@@ -20,8 +20,11 @@
 mod batch;
 mod bulk;
 pub(crate) mod cold;
+mod evict;
+pub(crate) mod forest;
 #[cfg(test)]
 mod naive;
+pub(crate) mod piece;
 pub mod proof;
 mod shape;
 pub mod spine;
@@ -72,6 +75,8 @@ pub struct Trie {
     free_leaves: Vec<u32>,
     /// True if some subtrees may not be loaded, and are represented only by their hashes.
     is_partial: bool,
+    /// The current time for `Node::used_at`, in ticks (`evict.rs`).
+    clock: u16,
 }
 
 /// An inner node of the trie. Its children's hashes are stored in a separate array.
@@ -80,6 +85,8 @@ struct Node {
     children: [Link; 2],
     /// The index of the key bit that selects the left or right child.
     depth: u8,
+    /// The trie's clock when a change or a load last passed through this node.
+    used_at: u16,
 }
 
 /// A reference to a trie node: an index into `nodes`, or into `leaves` if the top bit is set. The second bit
@@ -105,6 +112,11 @@ impl Link {
 
     fn is_cold(self) -> bool {
         self.0 & COLD_BIT != 0
+    }
+
+    /// Returns a link of the same kind to another index.
+    fn with_index(self, index: u32) -> Self {
+        Self(self.0 & (LEAF_BIT | COLD_BIT) | index)
     }
 
     fn index(self) -> usize {
@@ -159,6 +171,13 @@ impl Trie {
             + self.leaves.capacity() * size_of::<Leaf>()
             + (self.free_nodes.capacity() + self.free_leaves.capacity()) * size_of::<u32>()
     }
+}
+
+/// Returns a value that sorts like `key`, but is compared without a call to `memcmp`.
+#[inline]
+pub(crate) fn key_order(key: &B256) -> (u128, u128) {
+    let (halves, _) = key.0.as_chunks();
+    (u128::from_be_bytes(halves[0]), u128::from_be_bytes(halves[1]))
 }
 
 /// Returns the index of the first bit in which two keys differ. Panics if the keys are equal.

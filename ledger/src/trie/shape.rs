@@ -38,7 +38,7 @@ impl Trie {
         let mut hashes = [self.hash_in(slot); 2];
         children[side] = self.new_leaf(leaf);
         hashes[side] = B256::ZERO;
-        let node = self.new_node(Node { children, depth }, hashes);
+        let node = self.new_node(children, depth, hashes);
         self.set_link(slot, node);
     }
 
@@ -66,7 +66,7 @@ impl Trie {
         self.free_nodes.push(node as u32);
     }
 
-    fn hash_in(&self, slot: Slot) -> B256 {
+    pub(super) fn hash_in(&self, slot: Slot) -> B256 {
         match slot {
             Slot::Root => self.root_hash,
             Slot::Child { node, side } => self.hashes[node][side],
@@ -90,7 +90,8 @@ impl Trie {
         Link::leaf((self.leaves.len() - 1) as u32)
     }
 
-    pub(super) fn new_node(&mut self, node: Node, hashes: [B256; 2]) -> Link {
+    pub(super) fn new_node(&mut self, children: [Link; 2], depth: u8, hashes: [B256; 2]) -> Link {
+        let node = Node { children, depth, used_at: self.clock };
         if let Some(index) = self.free_nodes.pop() {
             self.nodes[index as usize] = node;
             self.hashes[index as usize] = hashes;

@@ -12,7 +12,8 @@ use synod_types::B256;
 use synod_types::codec::fixed;
 
 use crate::compact::Input;
-use crate::trie::cold::{Piece, Prefix, root_of};
+use crate::trie::forest::root_of;
+use crate::trie::piece::{Piece, Prefix};
 
 /// The encoded size of one child link in a branch page, in bytes.
 pub(super) const LINK_BYTES: usize = 42;

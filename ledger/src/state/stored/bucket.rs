@@ -7,9 +7,10 @@ use synod_types::B256;
 
 use super::{pack, take_while};
 use crate::compact::Input;
-use crate::state::item::{Item, Name};
-use crate::trie::Leaf;
-use crate::trie::cold::{Piece, Prefix, root_of};
+use crate::state::item::{Item, Name, leaves_of};
+use crate::trie::forest::{Forest, root_of};
+use crate::trie::piece::{Piece, Prefix};
+use crate::trie::{Leaf, key_order};
 
 /// The maximum number of entries in a leaf page (bucket) of the state tree; a larger page is split. Tests use
 /// a lower limit, so that even a small state produces a deep tree.
@@ -19,6 +20,8 @@ const CHECKED: &str = "a bucket in memory was checked or written here";
 
 /// A state entry together with its tree leaf (hashed key and value hash).
 pub(super) type Entry = (Leaf, Item);
+/// A tree key with its new entry, or with `None` to remove the entry.
+pub(super) type ItemChange = (B256, Option<Item>);
 
 /// The in-memory form of a leaf page of the stored state tree.
 ///
@@ -36,8 +39,9 @@ struct Group<'a> {
 }
 
 impl Group<'_> {
-    fn entries(&self) -> Vec<Entry> {
-        decode(self.prefix, self.items).expect(CHECKED)
+    fn items(&self) -> impl Iterator<Item = Item> {
+        let mut input = Input(self.items);
+        std::iter::from_fn(move || Item::read(&mut input))
     }
 
     fn piece(&self) -> Option<Piece> {
@@ -47,22 +51,44 @@ impl Group<'_> {
 
 impl Bucket {
     pub(super) fn of(prefix: Prefix, entries: &[Entry]) -> Self {
-        let mut bucket = Self(Vec::with_capacity(64 * entries.len()));
-        bucket.add(prefix, entries);
-        bucket
+        let mut builder = Builder::default();
+        builder.begin_bucket(64 * entries.len());
+        builder.add_entries(prefix, entries);
+        builder.finish().remove(0)
     }
 
-    /// Returns a copy of this leaf page with the sorted `changes` applied. The caller must split the result
-    /// if it has more than `BUCKET_LEAVES` entries.
-    pub(super) fn changed(&self, mut changes: &[(B256, Option<Item>)]) -> Self {
-        let mut bucket = Self(Vec::with_capacity(self.0.len() + 128));
-        for group in self.groups() {
-            match take_while(&mut changes, |(key, _)| group.prefix.covers(key)) {
-                [] => bucket.push(&group),
-                changes => bucket.add(group.prefix, &merged(group.entries(), changes)),
+    /// Returns a copy of each leaf page with its sorted changes applied, or `None` if a new value cannot occur
+    /// in a valid state. The pages are hashed together. The caller must split a result that has more than
+    /// `BUCKET_LEAVES` entries.
+    pub(super) fn changed_each(buckets: &[(Self, &[ItemChange])]) -> Option<Vec<Self>> {
+        // Collect the old and then the new entries of each changed group.
+        let mut items = Vec::new();
+        for (bucket, changes) in buckets {
+            for (group, changes) in bucket.groups_with(changes).filter(|(_, changes)| !changes.is_empty()) {
+                items.extend(group.items());
+                items.extend(changes.iter().filter_map(|(_, item)| item.clone()));
             }
         }
-        bucket
+        let mut hashed = leaves_of(&items)?.into_iter().zip(items);
+        let mut builder = Builder::default();
+        let mut entries = Vec::new();
+        for (bucket, changes) in buckets {
+            builder.begin_bucket(bucket.0.len() + 128);
+            for (group, changes) in bucket.groups_with(changes) {
+                if changes.is_empty() {
+                    builder.add_group(&group);
+                    continue;
+                }
+                entries.clear();
+                entries.extend(hashed.by_ref().take(usize::from(group.leaves)));
+                entries.retain(|(leaf, _)| changes.iter().all(|(key, _)| *key != leaf.key));
+                let new_count = changes.iter().filter(|(_, item)| item.is_some()).count();
+                entries.extend(hashed.by_ref().take(new_count));
+                entries.sort_unstable_by_key(|(leaf, _)| key_order(&leaf.key));
+                builder.add_entries(group.prefix, &entries);
+            }
+        }
+        Some(builder.finish())
     }
 
     pub(super) fn leaves(&self) -> usize {
@@ -70,12 +96,20 @@ impl Bucket {
     }
 
     pub(super) fn entries(&self) -> Vec<Entry> {
-        self.groups().flat_map(|group| group.entries()).collect()
+        decode(Prefix::default(), &self.encoded().concat()).expect(CHECKED)
     }
 
     /// Returns the Merkle root of the bucket's leaves, or zero if the bucket is empty.
     pub(super) fn hash(&self) -> B256 {
-        root_of(&self.groups().filter_map(|group| group.piece()).collect::<Vec<_>>()).unwrap_or_default()
+        root_of(&self.pieces()).unwrap_or_default()
+    }
+
+    /// Returns the [`Bucket::hash`] of each bucket, computed together.
+    pub(super) fn hash_each(buckets: &[Self]) -> Vec<B256> {
+        let mut forest = Forest::default();
+        let roots: Vec<_> = buckets.iter().map(|bucket| forest.add(&bucket.pieces())).collect();
+        let forest = forest.hashed();
+        roots.into_iter().map(|root| root.map_or(B256::ZERO, |root| forest.hash(root))).collect()
     }
 
     /// Returns the bucket's on-disk encoding, as slices to be concatenated.
@@ -86,19 +120,17 @@ impl Bucket {
     /// Looks up a state entry in this leaf page. `name` is the entry's unhashed key, and `key` is its hashed
     /// key in the state tree.
     pub(super) fn item(&self, name: &Name, key: &B256) -> Option<Item> {
-        let mut input = Input(self.groups().find(|group| group.prefix.covers(key))?.items);
-        std::iter::from_fn(|| Item::read(&mut input)).find(|item| item.name() == *name)
+        self.groups().find(|group| group.prefix.covers(key))?.items().find(|item| item.name() == *name)
     }
 
     /// Returns the part of this leaf page under `prefix`, for loading into the in-memory state tree. The few
-    /// entries stored together with `key` are returned as leaves, and the rest only as subtree hashes.
-    pub(super) fn below(&self, prefix: Prefix, key: &B256) -> Vec<Piece> {
+    /// entries stored together with `key` are appended to `items`, and the rest are returned as hashes.
+    pub(super) fn below(&self, prefix: Prefix, key: &B256, items: &mut Vec<Item>) -> Vec<Piece> {
         let mut pieces = Vec::with_capacity(BUCKET_LEAVES / 2);
         for group in self.groups() {
             let has_all = group.prefix.length <= prefix.length && group.prefix.covers(&prefix.bits);
             if has_all || group.prefix.covers(key) {
-                let leaves = group.entries().into_iter().map(|(leaf, _)| leaf);
-                pieces.extend(leaves.filter(|leaf| prefix.covers(&leaf.key)).map(Piece::Leaf));
+                items.extend(group.items());
             } else if prefix.covers(&group.prefix.bits) {
                 pieces.extend(group.piece());
             }
@@ -106,17 +138,21 @@ impl Bucket {
         pieces
     }
 
-    fn add(&mut self, prefix: Prefix, entries: &[Entry]) {
-        if entries.len() > GROUP_LEAVES {
-            return halves(prefix, entries).into_iter().for_each(|(half, entries)| self.add(half, entries));
-        }
-        let mut items = Vec::with_capacity(64 * GROUP_LEAVES);
-        entries.iter().for_each(|(_, item)| item.write(&mut items));
-        self.push(&Group { prefix, hash: root(entries), leaves: entries.len() as u8, items: &items });
+    fn pieces(&self) -> Vec<Piece> {
+        let mut pieces = Vec::with_capacity(BUCKET_LEAVES / 2);
+        pieces.extend(self.groups().filter_map(|group| group.piece()));
+        pieces
     }
 
-    fn push(&mut self, group: &Group<'_>) {
-        pack::append(&mut self.0, group.prefix, &[group.hash.as_slice(), &[group.leaves], group.items]);
+    /// Iterates over the groups, each with its part of the sorted `changes`.
+    fn groups_with<'a>(
+        &'a self,
+        mut changes: &'a [ItemChange],
+    ) -> impl Iterator<Item = (Group<'a>, &'a [ItemChange])> {
+        self.groups().map(move |group| {
+            let own = take_while(&mut changes, |(key, _)| group.prefix.covers(key));
+            (group, own)
+        })
     }
 
     fn groups(&self) -> impl Iterator<Item = Group<'_>> {
@@ -128,25 +164,84 @@ impl Bucket {
     }
 }
 
+/// Builds buckets, and computes the hashes of all their new groups together at the end.
+#[derive(Default)]
+struct Builder {
+    buckets: Vec<Bucket>,
+    forest: Forest,
+    missing_hashes: Vec<MissingHash>,
+}
+
+/// The location in a bucket at which the hash of a forest's node belongs.
+struct MissingHash {
+    bucket: usize,
+    offset: usize,
+    node: usize,
+}
+
+impl Builder {
+    fn begin_bucket(&mut self, capacity_bytes: usize) {
+        self.buckets.push(Bucket(Vec::with_capacity(capacity_bytes)));
+    }
+
+    /// Divides the `entries` under `prefix` into groups, and appends these to the current bucket.
+    fn add_entries(&mut self, prefix: Prefix, entries: &[Entry]) {
+        if entries.len() > GROUP_LEAVES {
+            for (half, entries) in halves(prefix, entries) {
+                self.add_entries(half, entries);
+            }
+            return;
+        }
+        let mut items = Vec::with_capacity(64 * GROUP_LEAVES);
+        entries.iter().for_each(|(_, item)| item.write(&mut items));
+        let offset =
+            self.add_group(&Group { prefix, hash: B256::ZERO, leaves: entries.len() as u8, items: &items });
+        if let Some(node) = self.forest.add(&pieces_of(entries)) {
+            self.missing_hashes.push(MissingHash { bucket: self.buckets.len() - 1, offset, node });
+        }
+    }
+
+    /// Appends `group` to the current bucket, and returns the offset of its hash.
+    fn add_group(&mut self, group: &Group<'_>) -> usize {
+        let Bucket(bytes) = self.buckets.last_mut().expect("a bucket was begun");
+        let length =
+            pack::append(bytes, group.prefix, &[group.hash.as_slice(), &[group.leaves], group.items]);
+        bytes.len() - length as usize
+    }
+
+    fn finish(mut self) -> Vec<Bucket> {
+        let forest = self.forest.hashed();
+        for MissingHash { bucket, offset, node } in self.missing_hashes {
+            self.buckets[bucket].0[offset..][..B256::len_bytes()]
+                .copy_from_slice(forest.hash(node).as_slice());
+        }
+        self.buckets
+    }
+}
+
 /// Decodes a bucket's entries, and checks that their keys are sorted and start with `prefix`. The caller must
 /// verify the bucket's hash.
 pub(super) fn decode(prefix: Prefix, bytes: &[u8]) -> Option<Vec<Entry>> {
     let mut input = Input(bytes);
-    let mut entries = Vec::<Entry>::with_capacity(bytes.len() / 32);
+    let mut items = Vec::with_capacity(bytes.len() / 32);
     while !input.is_empty() {
-        let item = Item::read(&mut input)?;
-        let leaf = item.leaf().filter(|leaf| prefix.covers(&leaf.key))?;
-        if entries.last().is_some_and(|(last, _)| last.key >= leaf.key) {
-            return None;
-        }
-        entries.push((leaf, item));
+        items.push(Item::read(&mut input)?);
     }
-    Some(entries)
+    let leaves = leaves_of(&items)?;
+    let is_sorted = leaves.is_sorted_by(|left, right| left.key < right.key);
+    if !is_sorted || !leaves.iter().all(|leaf| prefix.covers(&leaf.key)) {
+        return None;
+    }
+    Some(leaves.into_iter().zip(items).collect())
 }
 
 /// Returns the Merkle root of `entries`, or zero if there are none.
 pub(super) fn root(entries: &[Entry]) -> B256 {
-    root_of(&entries.iter().map(|(leaf, _)| Piece::Leaf(*leaf)).collect::<Vec<_>>()).unwrap_or_default()
+    root_of(&pieces_of(entries)).unwrap_or_default()
+}
+
+fn pieces_of(entries: &[Entry]) -> Vec<Piece> {
+    entries.iter().map(|(leaf, _)| Piece::Leaf(*leaf)).collect()
 }
 
 /// Splits sorted entries in two by the first key bit after `prefix`.
@@ -157,7 +252,7 @@ pub(super) fn halves(prefix: Prefix, entries: &[Entry]) -> [(Prefix, &[Entry]); 
 }
 
 /// Applies the sorted `changes` to `entries`, and returns the result in key order.
-pub(super) fn merged(mut entries: Vec<Entry>, changes: &[(B256, Option<Item>)]) -> Vec<Entry> {
+pub(super) fn merged(mut entries: Vec<Entry>, changes: &[ItemChange]) -> Vec<Entry> {
     entries.retain(|(leaf, _)| changes.binary_search_by_key(&leaf.key, |(key, _)| *key).is_err());
     entries.extend(changes.iter().filter_map(|(key, item)| {
         let item = item.clone()?;

@@ -3,8 +3,10 @@
 //! Pages are packed into large chunks of memory that are recycled in rotation. With one allocation per page,
 //! the allocator would take a third of a transfer's time, and fragmentation would double the memory use.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
+
+use foldhash::HashMap;
 
 use super::branch::Link;
 

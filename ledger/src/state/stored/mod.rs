@@ -35,9 +35,11 @@ use self::cache::Cache;
 use self::pack::{FIRST_PACK, Packs};
 pub(crate) use self::update::Update;
 pub(crate) use self::versions::Versions;
-use super::item::{Item, Name};
+use super::item::{Item, Name, leaves_of};
 use crate::store::{Pages, StoreError, VALUE_LIMIT};
-use crate::trie::cold::{ColdPart, Piece, Prefix};
+use crate::trie::cold::{ColdPart, Gap};
+use crate::trie::key_order;
+use crate::trie::piece::{Piece, Prefix};
 
 const FORMAT: u32 = 2;
 const MANIFEST_KEY: &[u8] = b"manifest";
@@ -200,8 +202,18 @@ impl Version {
         self.manifest.generation > 0
     }
 
+    /// Returns true if garbage collection has deleted packs from the database.
+    #[cfg(test)]
+    pub(crate) fn has_cleaned_packs(&self) -> bool {
+        self.manifest.packs.stored_from > FIRST_PACK
+    }
+
     pub(crate) fn item(&self, name: &Name) -> Result<Option<Item>, StoreError> {
-        let key = name.key();
+        self.item_at(name, name.key())
+    }
+
+    /// Returns the entry `name`, whose tree key is `key`.
+    pub(crate) fn item_at(&self, name: &Name, key: B256) -> Result<Option<Item>, StoreError> {
         let mut link = self.manifest.top;
         while link.is_branch {
             link = self.store.child(&link, key)?;
@@ -238,19 +250,41 @@ impl Version {
             }
         })
     }
-}
 
-impl ColdPart for Version {
-    fn below(&self, prefix: Prefix, key: &B256) -> Vec<Piece> {
+    /// Reads the subtree of `gap`. Returns the hashes of its parts, except for the few entries near the gap's
+    /// key, which are appended to `items`. Some of these entries may lie outside the subtree.
+    fn read_gap(&self, gap: &Gap, items: &mut Vec<Item>) -> Result<Vec<Piece>, StoreError> {
         let mut link = self.manifest.top;
         while link.is_branch {
-            let child = or_stop(self.store.child(&link, prefix.bits));
-            if child.prefix.length > prefix.length {
-                return or_stop(self.store.children(&link, prefix)).iter().filter_map(Link::piece).collect();
+            let child = self.store.child(&link, gap.prefix.bits)?;
+            if child.prefix.length > gap.prefix.length {
+                return Ok(self.store.children(&link, gap.prefix)?.iter().filter_map(Link::piece).collect());
             }
             link = child;
         }
-        or_stop(self.store.bucket(&link)).below(prefix, key)
+        Ok(self.store.bucket(&link)?.below(gap.prefix, &gap.key, items))
+    }
+}
+
+impl ColdPart for Version {
+    fn below(&self, gaps: &[Gap]) -> Vec<Vec<Piece>> {
+        let mut subtrees = Vec::with_capacity(gaps.len());
+        let mut item_ranges = Vec::with_capacity(gaps.len());
+        let mut items = Vec::new();
+        for gap in gaps {
+            let start = items.len();
+            subtrees.push(or_stop(self.read_gap(gap, &mut items)));
+            item_ranges.push(start..items.len());
+        }
+        // The entries of all gaps are hashed in one batch.
+        let Some(leaves) = leaves_of(&items) else { self.differs() };
+        for ((gap, pieces), range) in gaps.iter().zip(&mut subtrees).zip(item_ranges) {
+            for leaf in leaves[range].iter().filter(|leaf| gap.prefix.covers(&leaf.key)) {
+                let at = pieces.partition_point(|piece| key_order(piece.key()) < key_order(&leaf.key));
+                pieces.insert(at, Piece::Leaf(*leaf));
+            }
+        }
+        subtrees
     }
 
     fn differs(&self) -> ! {

@@ -8,7 +8,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::compact::Input;
-use crate::trie::cold::Prefix;
+use crate::trie::piece::Prefix;
 
 /// The number given to the first pack, a database value that holds several state tree pages. Lower numbers
 /// are reserved for the legacy storage format 1, in which each page is its own database value.

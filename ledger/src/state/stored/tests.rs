@@ -21,7 +21,8 @@ use crate::state::item::{Item, Name, sorted};
 use crate::store::memory::MemoryPages;
 use crate::store::{Pages, SledPages};
 use crate::testing::genesis;
-use crate::trie::cold::Prefix;
+use crate::trie::cold::Subtrees;
+use crate::trie::piece::Prefix;
 use crate::trie::{Change, Trie};
 
 /// Accounts of which a third have keys that begin with the same ten bits.
@@ -85,10 +86,14 @@ fn a_cold_trie_has_the_roots_and_proofs_of_a_whole_one() {
             let mut pick = || addresses[1 + choices.below(89) as usize];
             let values = (0..12).map(|at| (pick(), (round + at) % 2 * round)).collect();
             let changes = publish(&versions, &mut whole, values);
-            cold.warm(changes.iter().map(|change| &change.key), &*before);
+            cold.tick();
+            let mut gaps = cold.gaps(&changes.iter().map(|change| change.key).collect::<Vec<_>>());
+            while !gaps.is_empty() {
+                gaps = cold.graft(&Subtrees::load(gaps, &*before));
+            }
             cold.apply(&changes);
             if round % 3 == 0 {
-                cold = cold.cooled(&changes.iter().map(|change| change.key).collect::<Vec<_>>());
+                cold.evict(0);
             }
             let key = Name::Account(pick()).key();
             assert_eq!((cold.root(), cold.prove_through(&key, &*before)), (whole.root(), whole.prove(&key)));

@@ -3,13 +3,13 @@
 use synod_types::{B256, Commitment, Header, mutant};
 
 use super::branch::{self, LINK_BYTES, Link};
-use super::bucket::{BUCKET_LEAVES, Bucket, Entry, halves, merged};
+use super::bucket::{BUCKET_LEAVES, Bucket, Entry, ItemChange, halves, merged};
 use super::cache::Key;
 use super::pack::{self, FIRST_PACK, PACK_BYTES, Packs};
 use super::{FORMAT, Manifest, Version, Versions, code, take_while};
 use crate::state::item::Item;
 use crate::store::{StoreError, Write};
-use crate::trie::cold::Prefix;
+use crate::trie::piece::Prefix;
 
 /// The approximate size of each batch of writes to the database, in bytes.
 const BATCH_BYTES: usize = if cfg!(test) { 2 * 1024 } else { 32 * 1024 };
@@ -65,6 +65,13 @@ struct Cleaned<'a> {
     prefix: Prefix,
     pack: u64,
     bytes: &'a [u8],
+}
+
+/// A bucket before and after its changes, with its new hash.
+struct Edited {
+    old: Bucket,
+    new: Bucket,
+    hash: B256,
 }
 
 impl Update<'_> {
@@ -157,14 +164,23 @@ impl Update<'_> {
             return Ok(());
         }
         if !link.is_branch {
-            return self.change_bucket(&link, changes, links);
+            let old = self.versions.store.bucket(&link)?;
+            self.replace_bucket(&link, &old);
+            return self.place(link.prefix, &merged(old.entries(), changes), links);
         }
         let children = self.versions.store.children(&link, link.prefix)?;
         let mut below = Vec::with_capacity(children.len());
-        for child in &children {
+        let edited = self.edit_buckets(&children, changes)?;
+        for (child, edited) in children.iter().zip(edited) {
             let changes = take_while(&mut changes, |(key, _)| child.prefix.covers(key));
             let cleaned = take_while(&mut cleaned, |page| child.prefix.covers(&page.prefix.bits));
-            self.change(*child, changes, cleaned, &mut below)?;
+            match edited {
+                Some(Edited { old, new, hash }) => {
+                    self.replace_bucket(child, &old);
+                    below.push(self.write_bucket(child.prefix, &new, hash)?);
+                }
+                None => self.change(*child, changes, cleaned, &mut below)?,
+            }
         }
         if !must_move && below == children {
             links.push(link);
@@ -191,30 +207,47 @@ impl Update<'_> {
         self.replaced.push(link.into());
     }
 
-    fn change_bucket(
-        &mut self,
-        link: &Link,
-        changes: &[(B256, Option<Item>)],
-        links: &mut Vec<Link>,
-    ) -> Result<(), StoreError> {
-        let old = self.versions.store.bucket(link)?;
+    fn replace_bucket(&mut self, link: &Link, old: &Bucket) {
         self.replace(link, old.encoded().iter().map(|part| part.len()).sum());
         self.leaves = self.leaves.saturating_sub(old.leaves() as u64);
-        // Try an incremental update first. Rebuild from the entries if the bucket becomes empty or has to be
-        // split.
-        let new = (changes.len() <= BUCKET_LEAVES).then(|| old.changed(changes));
-        match new.filter(|new| (1..=BUCKET_LEAVES).contains(&new.leaves())) {
-            Some(new) => links.push(self.write_bucket(link.prefix, &new)?),
-            None => self.place(link.prefix, &merged(old.entries(), changes), links)?,
+    }
+
+    /// Applies `changes` to the buckets among a branch's `children` incrementally, in one batch. Returns one
+    /// element per child. It is `None` for a branch, for an unchanged bucket, and for a bucket that must be
+    /// rebuilt because it becomes empty or may have to be split.
+    fn edit_buckets(
+        &self,
+        children: &[Link],
+        mut changes: &[ItemChange],
+    ) -> Result<Vec<Option<Edited>>, StoreError> {
+        let mut indexes = Vec::new();
+        let mut buckets = Vec::new();
+        for (index, child) in children.iter().enumerate() {
+            let changes = take_while(&mut changes, |(key, _)| child.prefix.covers(key));
+            if !child.is_branch && (1..=BUCKET_LEAVES).contains(&changes.len()) {
+                indexes.push(index);
+                buckets.push((self.versions.store.bucket(child)?, changes));
+            }
         }
-        Ok(())
+        let changed = Bucket::changed_each(&buckets).unwrap_or_default();
+        let results = Bucket::hash_each(&changed).into_iter().zip(changed);
+        let mut edited: Vec<_> = children.iter().map(|_| None).collect();
+        for ((index, (old, _)), (hash, new)) in indexes.into_iter().zip(buckets).zip(results) {
+            if (1..=BUCKET_LEAVES).contains(&new.leaves()) {
+                edited[index] = Some(Edited { old, new, hash });
+            }
+        }
+        Ok(edited)
     }
 
     /// Writes the entries under `prefix` as one leaf page, or splits them recursively if there are too many.
     fn place(&mut self, prefix: Prefix, entries: &[Entry], links: &mut Vec<Link>) -> Result<(), StoreError> {
         match entries.len() {
             0 => links.push(Link { prefix, ..Link::default() }),
-            1..=BUCKET_LEAVES => links.push(self.write_bucket(prefix, &Bucket::of(prefix, entries))?),
+            1..=BUCKET_LEAVES => {
+                let bucket = Bucket::of(prefix, entries);
+                links.push(self.write_bucket(prefix, &bucket, bucket.hash())?);
+            }
             _ => {
                 let first = links.len();
                 for (half, entries) in halves(prefix, entries) {
@@ -231,10 +264,10 @@ impl Update<'_> {
         Ok(())
     }
 
-    fn write_bucket(&mut self, prefix: Prefix, bucket: &Bucket) -> Result<Link, StoreError> {
+    fn write_bucket(&mut self, prefix: Prefix, bucket: &Bucket, hash: B256) -> Result<Link, StoreError> {
         self.bytes += self.append(prefix, &bucket.encoded())?;
         self.leaves += bucket.leaves() as u64;
-        let link = Link { prefix, is_branch: false, pack: self.packs.next, hash: bucket.hash() };
+        let link = Link { prefix, is_branch: false, pack: self.packs.next, hash };
         self.versions.store.cache().put(&link, &bucket.0);
         Ok(link)
     }

@@ -1,0 +1,131 @@
+//! Runs the `prefetch` threads, and gives the ledger's thread access to them.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use foldhash::HashSet;
+use synod_types::{B256, Block, VerifiedTransaction};
+
+use super::queue::{Queue, Work};
+use super::{Prefetcher, WORTH_A_WORKER, names_in};
+use crate::options::Options;
+use crate::state::StateCache;
+use crate::state::item::{Name, keys_of};
+use crate::tree::{PATHS_PER_BATCH, SharedTree};
+use crate::trie::key_order;
+
+/// The ledger's prefetch threads. Dropping this value stops them, and waits until they have exited.
+#[derive(Default)]
+pub(crate) struct Workers {
+    queue: Arc<Queue>,
+    threads: Vec<JoinHandle<()>>,
+}
+
+impl Workers {
+    pub(crate) fn prefetcher(&self) -> Prefetcher {
+        Prefetcher(Arc::clone(&self.queue))
+    }
+
+    /// Starts the threads once a part of the state is only on disk. A simulated index never gets threads,
+    /// so that simulations are deterministic.
+    pub(crate) fn start_if_needed(&mut self, tree: &SharedTree, options: &Options) {
+        if self.queue.is_open() || options.simulated.is_some() || !tree.lock().is_partial() {
+            return;
+        }
+        self.queue.open();
+        for _ in 0..options.threads.max(1) {
+            let queue = Arc::clone(&self.queue);
+            let tree = tree.clone();
+            let builder = std::thread::Builder::new().name("prefetch".to_owned());
+            self.threads.extend(builder.spawn(move || run(&queue, &tree)));
+        }
+        // If the system refuses all threads, the ledger loads everything itself.
+        if self.threads.is_empty() {
+            self.queue.close();
+        }
+    }
+
+    /// Loads the entries that `transactions` name and `cache` lacks, if there are enough to share out.
+    pub(crate) fn load_entries(&self, transactions: &[VerifiedTransaction], cache: &StateCache) {
+        if !self.queue.is_open() {
+            return;
+        }
+        let mut names = names_in(&mut transactions.iter().map(|one| (one.sender(), one.body())));
+        cache.retain_missing(&mut names);
+        if names.len() >= WORTH_A_WORKER {
+            self.queue.run_now(vec![Work::Names(names)]);
+        }
+    }
+
+    /// Loads the paths to the sorted `keys`. Unwinds if the account database is damaged.
+    pub(crate) fn load_paths(&self, keys: &[B256], tree: &SharedTree) {
+        if self.queue.is_open() && keys.len() > PATHS_PER_BATCH {
+            let parts = keys.chunks(PATHS_PER_BATCH).map(|batch| Work::Paths(batch.to_vec()));
+            self.queue.run_now(parts.collect());
+        }
+        // If a worker could not read a path, the same failure now stops this thread.
+        tree.load_paths(keys);
+    }
+}
+
+impl Drop for Workers {
+    fn drop(&mut self) {
+        self.queue.close();
+        for thread in self.threads.drain(..) {
+            let _caught = thread.join();
+        }
+    }
+}
+
+fn run(queue: &Queue, tree: &SharedTree) {
+    while let Some((work, waiter)) = queue.next() {
+        // A failed read unwinds after it has called the index's failure callback (STO-5).
+        let parts = catch_unwind(AssertUnwindSafe(|| perform(work, tree))).unwrap_or_default();
+        if !parts.is_empty() {
+            queue.push_parts(parts, waiter.as_ref());
+        }
+    }
+}
+
+/// Performs one step of prefetching, and returns the steps that follow from it.
+pub(super) fn perform(work: Work, tree: &SharedTree) -> Vec<Work> {
+    match work {
+        Work::Block(bytes) => {
+            let Ok(block) = Block::from_bytes(&bytes) else { return Vec::new() };
+            divide(names_in(&mut block.transactions.iter().map(|one| (one.sender(), one.body()))))
+        }
+        Work::Names(names) => divide(names),
+        Work::Entries(entries) => {
+            load(&entries, tree);
+            Vec::new()
+        }
+        Work::Paths(keys) => {
+            tree.load_paths(&keys);
+            Vec::new()
+        }
+    }
+}
+
+/// Divides state entries into batches by tree key, so that two workers rarely need the same page.
+fn divide(names: Vec<Name>) -> Vec<Work> {
+    let distinct: HashSet<&Name> = names.iter().collect();
+    let distinct: Vec<Name> = distinct.into_iter().copied().collect();
+    let mut entries: Vec<_> = keys_of(&distinct).into_iter().zip(distinct).collect();
+    entries.sort_unstable_by_key(|(key, _)| key_order(key));
+    entries.chunks(PATHS_PER_BATCH).map(|batch| Work::Entries(batch.to_vec())).collect()
+}
+
+fn load(entries: &[(B256, Name)], tree: &SharedTree) {
+    let locked = tree.lock();
+    let cache = locked.cache.clone();
+    let has_space = locked.has_space_for_hints();
+    drop(locked);
+    for (key, name) in entries {
+        cache.load(name, key);
+    }
+    if has_space {
+        let keys: Vec<B256> = entries.iter().map(|(key, _)| *key).collect();
+        tree.load_paths(&keys);
+    }
+}
