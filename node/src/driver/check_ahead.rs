@@ -1,16 +1,17 @@
 //! Checks the signatures of later blocks while the ledger executes earlier ones. Small blocks share a batch.
+//! The state that a verified batch names is prefetched while the batch waits.
 
 use std::cell::RefCell;
 
-use synod_ledger::AlreadyVerified;
+use synod_ledger::{AlreadyVerified, Prefetcher};
 use synod_types::{Block, Transaction, VerifiedTransaction};
 
 use crate::mempool::verify::Verdicts;
 
 /// The number of transactions in one signature verification batch. At most `BATCHES_AHEAD` batches wait for
-/// the ledger.
+/// the ledger, so that their prefetched state is not evicted before it is used.
 const BATCH: usize = 4_096;
-const BATCHES_AHEAD: usize = 4;
+const BATCHES_AHEAD: usize = 2;
 
 /// Precomputed signature verification results, in the order in which the ledger requests them. The ledger
 /// itself verifies any transaction that has no matching result.
@@ -29,17 +30,20 @@ impl<E, I: Iterator<Item = Result<VerifiedTransaction, E>>> AlreadyVerified for 
 }
 
 /// Calls `execute`, which must append `blocks` in order, while another thread verifies their transactions'
-/// signatures.
+/// signatures and passes the transactions to `prefetcher`.
 pub(super) fn check_ahead<'a, T>(
     blocks: impl Iterator<Item = &'a Block> + Send,
     verify: impl Fn(Vec<Transaction>) -> Verdicts + Send,
+    prefetcher: &Prefetcher,
     execute: impl FnOnce(&dyn AlreadyVerified) -> T,
 ) -> T {
     let (sender, batches) = crossbeam_channel::bounded(BATCHES_AHEAD);
     let check = move || {
         let mut transactions = blocks.flat_map(|block| &block.transactions).cloned().peekable();
         while transactions.peek().is_some() {
-            if sender.send(verify(transactions.by_ref().take(BATCH).collect())).is_err() {
+            let verdicts = verify(transactions.by_ref().take(BATCH).collect());
+            prefetcher.hint(verdicts.iter().flatten());
+            if sender.send(verdicts).is_err() {
                 return;
             }
         }
@@ -75,7 +79,12 @@ mod tests {
             [&payment, &forged, &forged, &payment].map(|one| checked.verified(one).is_some())
         };
         assert_eq!(
-            check_ahead(std::iter::repeat(&block), |batch| verifier.verify(batch), ask),
+            check_ahead(
+                std::iter::repeat(&block),
+                |batch| verifier.verify(batch),
+                &Prefetcher::default(),
+                ask
+            ),
             [true, false, false, true]
         );
     }

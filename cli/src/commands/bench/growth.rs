@@ -210,6 +210,7 @@ impl GrowthResult {
              memory    {} MB after the start; at most {} MB for the ledger under load\n\
              disk      {} MB, of which {} MB are accounts; {} bytes for a transfer in a full block, {} for a lone one\n\
              transfer  {:.1} µs among a thousand accounts, {:.1} µs between any two (processor time, without signatures)\n\
+             execution {:.1} µs and {:.1} µs of that on the execution thread; {:.1} µs and {:.1} µs with its waits for other threads\n\
              reads     a balance at an old height {:.0} µs, {:.0} µs without the system's cache\n\
              SLOADs    a full block of them {:.0} ms for absent slots, {:.0} ms for filled ones\n\
              catch up  an import takes {:.0} transfers a second in full blocks, {:.0} lone ones (a thousand accounts)",
@@ -224,6 +225,10 @@ impl GrowthResult {
             self.transfer_disk_bytes.alone,
             load.warm_transfer_us,
             load.any_transfer_us,
+            load.warm_execution_us,
+            load.any_execution_us,
+            load.warm_elapsed_us,
+            load.any_elapsed_us,
             load.old_balance_us,
             load.old_balance_uncached_us,
             load.reading_block_ms,

@@ -333,6 +333,7 @@ impl Target {
         let mut head = self.ledger.head().height();
         let mut ahead = Vec::new();
         let mut bytes = 0;
+        let prefetcher = self.ledger.reader().prefetcher();
         let mut execute = |ahead: Vec<(Block, Option<Certificate>)>| {
             let append = |checked: &dyn AlreadyVerified| {
                 for (block, certificate) in &ahead {
@@ -342,7 +343,12 @@ impl Target {
                 }
                 Ok::<_, ArchiveError>(())
             };
-            check_ahead(ahead.iter().map(|(block, _)| block), |batch| verifier.verify(batch), append)
+            check_ahead(
+                ahead.iter().map(|(block, _)| block),
+                |batch| verifier.verify(batch),
+                &prefetcher,
+                append,
+            )
         };
         archives.read(|entry| {
             match entry {

@@ -113,8 +113,10 @@ impl Worker for Executor {
             }
             Task::Install { blocks, reply } => {
                 let signatures = Arc::clone(&context.intake.signatures);
+                let prefetcher = context.ledger.reader().prefetcher();
                 let install = |checked: &dyn AlreadyVerified| self.install(&blocks, checked, context);
-                let verdict = check_ahead(blocks.iter(), |batch| signatures.verify(batch), install);
+                let verdict =
+                    check_ahead(blocks.iter(), |batch| signatures.verify(batch), &prefetcher, install);
                 context.commit()?;
                 // The fetch may have ended.
                 let _ = reply.send(verdict);

@@ -8,6 +8,7 @@ use std::time::Instant;
 use crossbeam_channel::{Sender, TrySendError};
 use synod_consensus_core::Effect;
 use synod_consensus_core::pow::{Event, Job, ProofOfWork};
+use synod_ledger::Prefetcher;
 use synod_types::Block;
 
 use super::execution::Task;
@@ -23,6 +24,8 @@ pub(in crate::driver) struct PowOutlet {
     pub(in crate::driver) writer: Writer,
     /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<Command<Task>>,
+    /// Loads the state of the blocks that wait for the ledger's thread.
+    pub(in crate::driver) prefetcher: Prefetcher,
     /// The built-in miner, if mining is enabled.
     pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
     /// The current difficulty target, shared with the code that validates gossip.
@@ -58,7 +61,14 @@ impl Outlet<ProofOfWork> for PowOutlet {
             Effect::Broadcast(message) => self.writer.broadcast(&message),
             Effect::Append { position, block_hash, body, digest, settled } => {
                 let task = Task::Append { position, body: body.clone() };
-                return self.ask(task, || Effect::Append { position, block_hash, body, digest, settled });
+                self.ask(task, || Effect::Append {
+                    position,
+                    block_hash,
+                    body: body.clone(),
+                    digest,
+                    settled,
+                })?;
+                self.prefetcher.hint_block(&body);
             }
             Effect::Rewind { to, block_hash } => {
                 return self.ask(Task::Rewind { to: block_hash }, || Effect::Rewind { to, block_hash });

@@ -145,7 +145,7 @@ impl<'a> Wiring<'a> {
     ) -> Result<Self, NodeError> {
         let inherited = inherited(&shared.chain, &snapshots, &certificates)?;
         let epochs = Epochs::new(Arc::clone(&shared.chain), certificates.clone(), inherited);
-        let checked = CheckedPayloads::default();
+        let checked = CheckedPayloads::new(shared.chain.reader().prefetcher());
         let syncs = SyncTimes::default();
         let began_empty = shared.chain.reader().head().height() == Height(0) && snapshots.newest().is_none();
         Ok(Self {

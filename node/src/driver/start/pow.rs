@@ -148,6 +148,7 @@ fn ordering_thread(
         outlet: PowOutlet {
             writer: Writer { network: shared.network.clone(), peers: shared.peers.clone() },
             commands: rpc_backend.commands.clone(),
+            prefetcher: shared.chain.reader().prefetcher(),
             miner: rpc_backend.miner.clone(),
             tip_bits: TipBits::default(),
             reversals: Arc::clone(&rpc_backend.reversals),

@@ -23,7 +23,8 @@ use synod_types::genesis::{Member, Ordering};
 use synod_types::hash::sha256;
 use synod_types::transaction::SignedNative;
 use synod_types::{
-    Address, Genesis, NativeTransaction, PublicKey, SecretKey, Signature, Slot, Transaction, U256, UnixMillis,
+    Address, Genesis, NativeTransaction, PublicKey, SecretKey, Signature, Slot, Transaction, U256,
+    UnixMillis, VerifiedTransaction,
 };
 
 use crate::config::Config;
@@ -104,9 +105,24 @@ impl Growing {
 
     /// Appends a block of payments, each given as (sender, recipient, amount).
     pub(super) fn pay(&mut self, payments: impl Iterator<Item = (u64, u64, u128)>) -> Result<(), NodeError> {
+        self.add(self.transfers(payments, &mut BTreeMap::new()))
+    }
+
+    /// Returns `count` payments between random accounts among the first `accounts`.
+    pub(super) fn random_payments(&mut self, accounts: u64, count: usize) -> Vec<(u64, u64, u128)> {
+        let mut any = || self.choices.below(accounts);
+        (0..count).map(|_| (any(), any(), 1)).collect()
+    }
+
+    /// Turns payments into transactions. `nonces` holds the last nonce that each sender has used. Other senders
+    /// are read from the state, as the mempool does when it admits a transaction.
+    pub(super) fn transfers(
+        &self,
+        payments: impl Iterator<Item = (u64, u64, u128)>,
+        nonces: &mut BTreeMap<u64, u64>,
+    ) -> Vec<NativeTransaction> {
         let rules = self.ledger.rules();
         let view = self.ledger.view();
-        let mut nonces = BTreeMap::new();
         let signers: Vec<PublicKey> = self.keys.keys().copied().collect();
         let public = |account: u64| signers.get(account as usize).copied().unwrap_or_else(|| public(account));
         let address = |account: u64| address_of(&public(account));
@@ -117,7 +133,7 @@ impl Growing {
                 .or_insert_with(|| view.account(&address(from)).nonce);
             unsigned(rules, public(from), *nonce, address(to), value)
         });
-        self.add(transactions.collect())
+        transactions.collect()
     }
 
     /// Returns a contract call from account 0 whose gas limit is the block gas limit.
@@ -134,11 +150,8 @@ impl Growing {
         self.add(vec![NativeTransaction { to: None, data: deploying(code), ..self.call(Address::ZERO) }])
     }
 
-    pub(super) fn proposal(&self, transactions: Vec<NativeTransaction>) -> Proposal {
+    pub(super) fn signed(&self, transactions: Vec<NativeTransaction>) -> Vec<VerifiedTransaction> {
         let rules = self.ledger.rules();
-        let head = self.ledger.head();
-        // Space the blocks so that gas is used at half the target rate, which keeps the base fee low.
-        let pause = 2_000 * head.commitment.gas_used.0 / rules.fees.target_gas_per_second + 100;
         let sign = |transaction| {
             let transaction = NativeTransaction { max_fee: 1_000 * GWEI, ..transaction };
             let signed = match self.keys.get(&transaction.sender) {
@@ -147,21 +160,34 @@ impl Growing {
             };
             Transaction::Native(signed).accepted_before(rules.genesis)
         };
+        transactions.into_iter().map(sign).collect()
+    }
+
+    pub(super) fn proposal(&self, transactions: Vec<VerifiedTransaction>) -> Proposal {
+        let rules = self.ledger.rules();
+        let head = self.ledger.head();
+        // Space the blocks so that gas is used at half the target rate, which keeps the base fee low.
+        let pause = 2_000 * head.commitment.gas_used.0 / rules.fees.target_gas_per_second + 100;
         let time = UnixMillis(head.time().0 + pause);
         let proposer = address_of(&self.committee.record().members[0].key);
-        let transactions = transactions.into_iter().map(sign).collect();
         Proposal { time, proposer, fee_recipient: proposer, transactions }
     }
 
     pub(super) fn add(&mut self, transactions: Vec<NativeTransaction>) -> Result<(), NodeError> {
-        let extended = self.ledger.extend(self.proposal(transactions))?;
+        self.execute(self.proposal(self.signed(transactions)))?;
+        self.certify(false)
+    }
+
+    /// Executes and commits a block, as a node's `execution` thread does.
+    pub(super) fn execute(&mut self, proposal: Proposal) -> Result<(), NodeError> {
+        let extended = self.ledger.extend(proposal)?;
         assert!(
             extended.left_out.is_empty(),
             "the bench's transactions are valid: {:?}",
             extended.left_out[0].1
         );
         self.ledger.commit()?;
-        self.certify(false)
+        Ok(())
     }
 
     /// Adds a finality certificate for the head block. Its signatures are blank unless signing is enabled or

@@ -2,6 +2,7 @@
 //! performance on it.
 
 mod chain;
+mod transfers;
 
 use std::path::Path;
 use std::time::Instant;
@@ -28,7 +29,6 @@ use crate::driver::storage::stores::INDEX;
 const FULL: usize = 2_000;
 /// The number of accounts that send and receive the payments in single-payment blocks.
 const REGULARS: u64 = 1_000;
-const LOAD_BLOCKS: usize = 40;
 const READS: usize = 500;
 /// The bytecode of a test contract. Called without input, it reads consecutive storage slots until it runs
 /// out of gas. Called with a number, it fills the 4,096 slots below that number.
@@ -62,6 +62,19 @@ pub struct Loaded {
     pub warm_transfer_us: f64,
     /// The CPU time per transfer between random accounts from the whole state, in µs.
     pub any_transfer_us: f64,
+    /// The execution thread's share of `warm_transfer_us`.
+    #[serde(default)]
+    pub warm_execution_us: f64,
+    /// The execution thread's share of `any_transfer_us`.
+    #[serde(default)]
+    pub any_execution_us: f64,
+    /// The elapsed time on the execution thread per transfer among 1,000 accounts, in µs. It includes the waits
+    /// for prefetching, for hashing on other threads, and for checkpoints.
+    #[serde(default)]
+    pub warm_elapsed_us: f64,
+    /// The elapsed time on the execution thread per transfer between random accounts, in µs.
+    #[serde(default)]
+    pub any_elapsed_us: f64,
     /// The time to execute a block that spends all its gas on reading empty storage slots, in ms.
     pub reading_block_ms: f64,
     /// The time to execute a block that spends all its gas on reading non-empty storage slots, in ms. The
@@ -147,14 +160,18 @@ pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
     chain.choices = Choices::new(1);
     let old_balance_us = chain.old_balances(accounts, &|| {});
     let reading_block_ms = chain.reading_block(config, 0);
-    let [warm_transfer_us, any_transfer_us] =
-        [chain.transfers(REGULARS.min(accounts))?, chain.transfers(accounts)?];
+    let warm = transfers::measure(&mut chain, REGULARS.min(accounts))?;
+    let any = transfers::measure(&mut chain, accounts)?;
     chain.certify(true)?;
     chain.fill_votes(&config.folder)?;
     std::mem::forget(chain);
     Ok(Loaded {
-        warm_transfer_us,
-        any_transfer_us,
+        warm_transfer_us: warm.total_us,
+        any_transfer_us: any.total_us,
+        warm_execution_us: warm.execution_us,
+        any_execution_us: any.execution_us,
+        warm_elapsed_us: warm.elapsed_us,
+        any_elapsed_us: any.elapsed_us,
         reading_block_ms,
         reading_filled_block_ms,
         old_balance_us,
@@ -199,8 +216,7 @@ fn import_rate(folder: &Path, blocks: usize, transfers: usize) -> Result<f64, Ar
 impl Growing {
     /// Appends a block of random transfers among the first `accounts` accounts.
     fn pay_among(&mut self, accounts: u64, transfers: usize) -> Result<(), NodeError> {
-        let mut any = || self.choices.below(accounts);
-        let payments: Vec<_> = (0..transfers).map(|_| (any(), any(), 1)).collect();
+        let payments = self.random_payments(accounts, transfers);
         self.pay(payments.into_iter())
     }
 
@@ -221,21 +237,11 @@ impl Growing {
         ))
     }
 
-    /// Measures the CPU time per random transfer among the first `accounts` accounts, in µs.
-    fn transfers(&mut self, accounts: u64) -> Result<f64, NodeError> {
-        let now = || {
-            let time = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
-            time.tv_sec as f64 * 1e6 + time.tv_nsec as f64 / 1e3
-        };
-        let begun = now();
-        (0..LOAD_BLOCKS).try_for_each(|_| self.pay_among(accounts, FULL))?;
-        Ok((now() - begun) / (LOAD_BLOCKS * FULL) as f64)
-    }
-
     /// Measures the time to build a block that calls test contract number `contract` (0 or 1), in ms.
     fn reading_block(&mut self, config: &Config, contract: u64) -> f64 {
         drop_cached(&config.folder.join(INDEX));
-        let proposal = self.proposal(vec![self.call(synod_vm::create_address(&address(0), contract))]);
+        let call = self.call(synod_vm::create_address(&address(0), contract));
+        let proposal = self.proposal(self.signed(vec![call]));
         let begun = Instant::now();
         let built = self.ledger.build(proposal, 0);
         assert_eq!(built.block.commitment.gas_used, self.ledger.rules().limits.block_gas);

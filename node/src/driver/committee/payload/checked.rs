@@ -1,10 +1,11 @@
 //! Validates proposed payloads, and caches those that this node recently validated or built. When a cached
-//! payload is decided, it does not have to be decoded and verified again.
+//! payload is decided, it does not have to be decoded and verified again, and its state is prefetched.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use synod_consensus_core::committee::{Footprint, Payload, Validity};
+use synod_ledger::Prefetcher;
 use synod_ledger::execution::Proposal;
 use synod_types::B256;
 use synod_types::genesis::Limits;
@@ -20,7 +21,10 @@ const BYTES: usize = 8 << 20;
 
 /// A cache of decoded and verified payloads, oldest first. Clones share their state.
 #[derive(Debug, Clone, Default)]
-pub(in crate::driver) struct CheckedPayloads(Arc<Mutex<VecDeque<Checked>>>);
+pub(in crate::driver) struct CheckedPayloads {
+    payloads: Arc<Mutex<VecDeque<Checked>>>,
+    prefetcher: Prefetcher,
+}
 
 #[derive(Debug)]
 struct Checked {
@@ -30,10 +34,17 @@ struct Checked {
 }
 
 impl CheckedPayloads {
-    /// Caches the decoded content of a payload.
+    pub(in crate::driver) fn new(prefetcher: Prefetcher) -> Self {
+        Self { payloads: Arc::default(), prefetcher }
+    }
+
+    /// Caches the decoded content of a payload, and starts loading its state while the members vote.
     pub(in crate::driver) fn keep(&self, payload: &Payload, content: Proposal) {
         let digest = payload.digest();
         let mut all = self.all();
+        if all.iter().all(|one| one.digest != digest) {
+            self.prefetcher.hint(&content.transactions);
+        }
         all.retain(|one| one.digest != digest);
         all.push_back(Checked { digest, bytes: payload.bytes().len(), content });
         while all.len() > PAYLOADS || all.iter().map(|one| one.bytes).sum::<usize>() > BYTES {
@@ -49,7 +60,7 @@ impl CheckedPayloads {
     }
 
     fn all(&self) -> MutexGuard<'_, VecDeque<Checked>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.payloads.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
