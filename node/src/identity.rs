@@ -5,11 +5,11 @@
 //! creates once. These networks reject an unencrypted key. They never regenerate a missing key, because peers
 //! dial the identity that they were given.
 
-use std::fs::{OpenOptions, Permissions};
-use std::io::Write;
+use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use synod_files::write::{Existing, write_private};
 use synod_types::address::address_of;
 use synod_types::{Address, SecretKey};
 use zeroize::Zeroizing;
@@ -181,20 +181,14 @@ pub fn open_resealed(path: &Path, file: &KeyFile, password: &Password) -> Option
     }
 }
 
-/// Writes an unencrypted key file that only its owner can read.
+/// Atomically writes an unencrypted key file that only its owner can read.
 ///
 /// # Errors
 /// Fails with [`IdentityError::File`] if the file already exists or cannot be written.
 pub fn write_plain(path: &Path, seed: &[u8; 32]) -> Result<(), IdentityError> {
-    let fail = |source| IdentityError::File { path: path.to_owned(), source };
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.open(path).map_err(fail)?;
     let text = Zeroizing::new(format!("{}\n", alloy_primitives::hex::encode(seed)));
-    file.write_all(text.as_bytes()).map_err(fail)?;
-    file.sync_all().map_err(fail)
+    write_private(path, text.as_bytes(), Existing::Keep)
+        .map_err(|source| IdentityError::File { path: path.to_owned(), source })
 }
 
 /// Returns a warning for each key in `folder` that other users can read because its mode cannot be changed.
@@ -311,6 +305,21 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         write(folder.path(), include_str!("../tests/fixtures/keys/node.key"));
         assert!(open(folder.path(), false, &[9; 32], Some(&password("grüne Wiese"))).is_ok());
+    }
+
+    /// A power cut can preserve any state of the file that a concurrent reader can see.
+    #[test]
+    fn a_plain_key_is_never_seen_without_its_contents() {
+        let folder = tempfile::tempdir().unwrap();
+        for number in 0..20 {
+            let path = folder.path().join(format!("{number}.key"));
+            std::thread::scope(|scope| {
+                let writer = scope.spawn(|| write_plain(&path, &[1; 32]).unwrap());
+                while !writer.is_finished() {
+                    assert!(!path.metadata().is_ok_and(|file| file.len() == 0));
+                }
+            });
+        }
     }
 
     #[test]
