@@ -59,6 +59,15 @@ pub fn replace_with(
     put_in_place(File::create(&beside)?, &beside, path, Existing::Replace, durability, fill)
 }
 
+/// Atomically creates or replaces a file in a directory that others use too, with the contents that `fill`
+/// writes. The temporary file has a random name, and the default mode.
+#[doc(hidden)]
+pub fn replace_shared_with(path: &Path, fill: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
+    let beside = folder_of(path).join(format!(".{}.new", random_name()?));
+    let file = File::create_new(&beside)?;
+    put_in_place(file, &beside, path, Existing::Replace, Durability::Synced, fill).map(drop)
+}
+
 /// Syncs a directory, making its entries durable.
 ///
 /// Some file systems, such as VirtualBox shares, cannot sync a directory and report `EINVAL`. That error is

@@ -15,6 +15,7 @@ use super::amend::consequences::Amended;
 use super::change::{Approvers, CurrentCommittee, ordering_of, refused};
 use super::change_status::{is_foreign, unless_pending};
 use super::ready::{self, Force};
+use super::saving::save;
 use super::submission::SubmissionOptions;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -186,7 +187,7 @@ pub(super) fn write(
 ) -> Outcome<()> {
     let mut text = serde_json::to_string_pretty(signed).expect("a change always serializes");
     text.push('\n');
-    std::fs::write(path, text).map_err(|error| Failure::file(path, &error))?;
+    save(path, text.as_bytes()).map_err(|error| Failure::file(path, &error))?;
     context.output.result(&Written {
         file: path.to_owned(),
         what: what.to_owned(),

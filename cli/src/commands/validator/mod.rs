@@ -28,6 +28,7 @@ mod order;
 mod ready;
 mod rejoin;
 mod replace;
+mod saving;
 mod state;
 mod submission;
 

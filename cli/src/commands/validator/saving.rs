@@ -1,0 +1,81 @@
+//! Saves a change file, so that neither a power cut nor a full disk destroys the signatures collected in it.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::path::Path;
+
+use synod_files::write::replace_shared_with;
+
+use crate::ownership::copy_owner;
+
+/// Writes `contents` to `path` durably, and atomically if the file can be replaced. An existing file keeps its
+/// owner and its mode.
+pub(super) fn save(path: &Path, contents: &[u8]) -> io::Result<()> {
+    let Ok(old) = path.metadata() else {
+        return replace_shared_with(path, |mut file| file.write_all(contents));
+    };
+    if !old.is_file() {
+        // A pipe or a terminal, such as `/dev/stdout`, can be neither replaced nor synced.
+        return fs::write(path, contents);
+    }
+    // Opening the file first also rejects a write-protected file, which a rename would replace.
+    let mut original = File::options().write(true).open(path)?;
+    let replaced = replace_shared_with(&path.canonicalize()?, |mut file| {
+        file.set_permissions(old.permissions())?;
+        copy_owner(file, &old)?;
+        file.write_all(contents)
+    });
+    if !replaced.as_ref().is_err_and(forbids_replacing) {
+        return replaced;
+    }
+    original.write_all(contents)?;
+    original.set_len(contents.len() as u64)?;
+    original.sync_all()
+}
+
+/// Returns true if the error means that a file can only be written in place. Examples are another user's
+/// file, and a single file that is mounted into a container.
+fn forbids_replacing(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::PermissionDenied
+            | ErrorKind::Unsupported
+            | ErrorKind::ResourceBusy
+            | ErrorKind::ReadOnlyFilesystem
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::{PermissionsExt, symlink};
+
+    use super::*;
+
+    #[test]
+    fn earlier_signatures_are_not_overwritten_in_place() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("change.json");
+        save(&path, b"one signature").unwrap();
+        let earlier = File::open(&path).unwrap();
+
+        save(&path, b"two signatures").unwrap();
+
+        assert_eq!(io::read_to_string(earlier).unwrap(), "one signature");
+        assert_eq!(fs::read_to_string(&path).unwrap(), "two signatures");
+    }
+
+    #[test]
+    fn the_target_of_a_link_is_updated_and_keeps_its_mode() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("change.json");
+        let link = folder.path().join("link.json");
+        fs::write(&path, "one signature").unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o660)).unwrap();
+        symlink(&path, &link).unwrap();
+
+        save(&link, b"two signatures").unwrap();
+
+        assert_eq!(fs::read_to_string(&path).unwrap(), "two signatures");
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o660);
+    }
+}
