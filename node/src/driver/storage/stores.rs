@@ -99,6 +99,7 @@ fn open_over(
     adjust: impl FnOnce(Options) -> Options,
 ) -> Result<Ledger<Blocks>, NodeError> {
     let options = adjust(Options {
+        threads: config.threads(),
         index: Some(config.folder.join(index)),
         checkpoint_every: CHECKPOINT_BLOCKS,
         cache_bytes: config.storage.cache_bytes(),
