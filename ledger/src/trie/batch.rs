@@ -112,14 +112,27 @@ impl Trie {
         let whole = Walk { link: root, place: Place::TOP, first: 0, last: changes.len() as u32 };
         let mut level = vec![whole];
         let mut below = Vec::new();
+        let mut indexes = Vec::new();
+        let mut nodes = Vec::new();
+        let mut leaves = Vec::new();
         while !level.is_empty() {
+            // The level is copied in loops of a few instructions, so that the CPU has many loads in flight.
+            let inner = level.iter().filter(|walk| !walk.link.is_leaf()).map(|walk| walk.link.index());
+            indexes.clear();
+            indexes.extend(inner);
+            nodes.extend(indexes.iter().map(|&index| self.nodes[index]));
+            part.hashes.extend(indexes.iter().map(|&index| self.hashes[index]));
+            let ends = level.iter().filter(|walk| walk.link.is_leaf());
+            leaves.extend(ends.map(|walk| self.leaves[walk.link.index()]));
+            let mut nodes = nodes.drain(..);
+            let mut leaves = leaves.drain(..);
             for walk in level.drain(..) {
                 let Walk { link, place, first, last } = walk;
                 let changes = &mut changes[first as usize..last as usize];
                 let index = link.index();
                 if link.is_leaf() {
                     let leaf = index;
-                    let there = self.leaves[index];
+                    let there = leaves.next().expect("each leaf of the level was copied");
                     part.ends.extend(changes.iter().map(|&change| End { change, place, leaf, there }));
                     if link.is_cold() {
                         let keys = changes.iter().map(|&change| batch[change as usize].key);
@@ -127,17 +140,16 @@ impl Trie {
                     }
                     continue;
                 }
-                let node = &self.nodes[index];
+                let node = nodes.next().expect("each node of the level was copied");
                 let side = |change: u32| bit(&batch[change as usize].key, node.depth);
-                let visited = part.visit(index, node.depth, place, &self.hashes[index]);
+                let visited = part.visit(index, node.depth, place);
                 let down = |side: usize, first: u32, last: u32| Walk {
                     link: node.children[side],
                     place: Place { visited, side },
                     first,
                     last,
                 };
-                // For a single key, avoid a data-dependent branch, which would stall until the node is loaded
-                // from memory.
+                // For a single key, avoid a data-dependent branch, which the CPU cannot predict.
                 if let [alone] = changes {
                     below.push(down(side(*alone), first, last));
                     continue;
@@ -278,10 +290,9 @@ impl Part {
         Self { slot, hash: None, nodes, hashes, ends: Vec::with_capacity(changes), cold_keys: Vec::new() }
     }
 
-    /// Records a visited node with a copy of its child hashes, and returns its index in the list.
-    fn visit(&mut self, node: usize, depth: u8, place: Place, hashes: &[B256; 2]) -> usize {
+    /// Records a visited node, and returns its index in the list.
+    fn visit(&mut self, node: usize, depth: u8, place: Place) -> usize {
         self.nodes.push(Visited { node, depth, place });
-        self.hashes.push(*hashes);
         self.nodes.len() - 1
     }
 

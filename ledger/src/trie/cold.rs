@@ -23,9 +23,9 @@ const FEW_PIECES: usize = 32;
 /// The on-disk source of a trie's unloaded subtrees. Its methods unwind on failure instead of returning
 /// errors.
 pub(crate) trait ColdPart {
-    /// Loads the subtree of each gap from disk, as a list of leaves and of hashes of smaller subtrees. Parts
-    /// that are not on the path to the gap's key may be returned only as hashes.
-    fn below(&self, gaps: &[Gap]) -> Vec<Vec<Piece>>;
+    /// Loads the subtree of each gap from disk, and passes it to `each` as a list of leaves and of hashes of
+    /// smaller subtrees. Parts that are not on the path to the gap's key may be given only as hashes.
+    fn below(&self, gaps: &[Gap], each: &mut dyn FnMut(Gap, &[Piece]));
 
     /// Reports that loaded data does not match its expected hash, and unwinds.
     fn differs(&self) -> !;
@@ -60,12 +60,12 @@ impl Subtrees {
     pub(crate) fn load(mut gaps: Vec<Gap>, stored: &dyn ColdPart) -> Self {
         let keys = gaps.iter().map(|gap| gap.key).collect();
         gaps.dedup_by_key(|gap| gap.prefix);
-        let mut forest = Forest::default();
+        let mut forest = Forest::with_capacity(gaps.len() * FEW_PIECES / 2);
         let mut loaded = Vec::with_capacity(gaps.len());
-        for (pieces, gap) in stored.below(&gaps).into_iter().zip(gaps) {
-            let Some(root) = forest.add(&pieces) else { stored.differs() };
+        stored.below(&gaps, &mut |gap, pieces| {
+            let Some(root) = forest.add(pieces) else { stored.differs() };
             loaded.push(Subtree { gap, root, is_small: pieces.len() <= FEW_PIECES });
-        }
+        });
         let forest = forest.hashed();
         if loaded.iter().any(|subtree| forest.hash(subtree.root) != subtree.gap.hash) {
             stored.differs();

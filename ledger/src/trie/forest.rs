@@ -9,6 +9,9 @@ use synod_types::hash::{compress_each, digest_of};
 use super::hash;
 use super::piece::{Piece, split};
 
+/// The number of nodes that are hashed in one call, which is the number of SIMD lanes.
+const BATCH: usize = 16;
+
 /// Subtrees whose nodes are identified by their indexes.
 #[derive(Default)]
 pub(crate) struct Forest {
@@ -29,6 +32,11 @@ pub(crate) struct HashedForest {
 }
 
 impl Forest {
+    /// Creates a forest with space for subtrees that have `pieces` pieces in total.
+    pub(crate) fn with_capacity(pieces: usize) -> Self {
+        Self { nodes: Vec::with_capacity(2 * pieces), levels: Vec::new() }
+    }
+
     /// Adds the subtree that consists of `pieces`. Returns its root node, or `None` if `pieces` is empty.
     pub(crate) fn add(&mut self, pieces: &[Piece]) -> Option<usize> {
         if pieces.is_empty() {
@@ -46,11 +54,10 @@ impl Forest {
             _ => B256::ZERO,
         };
         let mut hashes: Vec<B256> = self.nodes.iter().map(known_hash).collect();
-        let widest = self.levels.iter().map(Vec::len).max().unwrap_or(0);
-        let mut states = Vec::with_capacity(widest);
-        let mut contents = Vec::with_capacity(widest);
-        for level in &self.levels {
-            for &node in level {
+        let mut states = Vec::with_capacity(BATCH);
+        let mut contents = Vec::with_capacity(BATCH);
+        for batch in self.levels.iter().flat_map(|level| level.chunks(BATCH)) {
+            for &node in batch {
                 match &self.nodes[node] {
                     ForestNode::Piece(Piece::Leaf(leaf)) => {
                         states.push(hash::leaf_midstate());
@@ -65,7 +72,7 @@ impl Forest {
             }
             compress_each(&mut states, &contents);
             contents.clear();
-            for (&node, state) in level.iter().zip(states.drain(..)) {
+            for (&node, state) in batch.iter().zip(states.drain(..)) {
                 hashes[node] = digest_of(state);
             }
         }

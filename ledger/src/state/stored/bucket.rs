@@ -15,7 +15,9 @@ use crate::trie::{Leaf, key_order};
 /// The maximum number of entries in a leaf page (bucket) of the state tree; a larger page is split. Tests use
 /// a lower limit, so that even a small state produces a deep tree.
 pub(super) const BUCKET_LEAVES: usize = if cfg!(test) { 4 } else { 32 };
-const GROUP_LEAVES: usize = if cfg!(test) { 2 } else { 4 };
+pub(super) const GROUP_LEAVES: usize = if cfg!(test) { 2 } else { 4 };
+/// A number of groups that few buckets exceed, used to preallocate buffers.
+pub(super) const USUAL_GROUPS: usize = 12;
 const CHECKED: &str = "a bucket in memory was checked or written here";
 
 /// A state entry together with its tree leaf (hashed key and value hash).
@@ -28,7 +30,7 @@ pub(super) type ItemChange = (B256, Option<Item>);
 /// The page's entries are divided by key prefix into small groups. Each group caches its Merkle root, so a
 /// change rehashes only one group's entries. The groups are encoded with `pack::append`.
 #[derive(Debug)]
-pub(super) struct Bucket(pub(super) Vec<u8>);
+pub(super) struct Bucket<B = Vec<u8>>(pub(super) B);
 
 struct Group<'a> {
     prefix: Prefix,
@@ -51,7 +53,7 @@ impl Group<'_> {
 
 impl Bucket {
     pub(super) fn of(prefix: Prefix, entries: &[Entry]) -> Self {
-        let mut builder = Builder::default();
+        let mut builder = Builder::new(1, entries.len());
         builder.begin_bucket(64 * entries.len());
         builder.add_entries(prefix, entries);
         builder.finish().remove(0)
@@ -62,7 +64,7 @@ impl Bucket {
     /// `BUCKET_LEAVES` entries.
     pub(super) fn changed_each(buckets: &[(Self, &[ItemChange])]) -> Option<Vec<Self>> {
         // Collect the old and then the new entries of each changed group.
-        let mut items = Vec::new();
+        let mut items = Vec::with_capacity(buckets.len() * (GROUP_LEAVES + 1));
         for (bucket, changes) in buckets {
             for (group, changes) in bucket.groups_with(changes).filter(|(_, changes)| !changes.is_empty()) {
                 items.extend(group.items());
@@ -70,7 +72,7 @@ impl Bucket {
             }
         }
         let mut hashed = leaves_of(&items)?.into_iter().zip(items);
-        let mut builder = Builder::default();
+        let mut builder = Builder::new(buckets.len(), hashed.len());
         let mut entries = Vec::new();
         for (bucket, changes) in buckets {
             builder.begin_bucket(bucket.0.len() + 128);
@@ -91,6 +93,16 @@ impl Bucket {
         Some(builder.finish())
     }
 
+    /// Returns the [`Bucket::hash`] of each bucket, computed together.
+    pub(super) fn hash_each(buckets: &[Self]) -> Vec<B256> {
+        let mut forest = Forest::with_capacity(buckets.len() * USUAL_GROUPS);
+        let roots: Vec<_> = buckets.iter().map(|bucket| forest.add(&bucket.pieces())).collect();
+        let forest = forest.hashed();
+        roots.into_iter().map(|root| root.map_or(B256::ZERO, |root| forest.hash(root))).collect()
+    }
+}
+
+impl<B: AsRef<[u8]>> Bucket<B> {
     pub(super) fn leaves(&self) -> usize {
         self.groups().map(|group| usize::from(group.leaves)).sum()
     }
@@ -104,17 +116,11 @@ impl Bucket {
         root_of(&self.pieces()).unwrap_or_default()
     }
 
-    /// Returns the [`Bucket::hash`] of each bucket, computed together.
-    pub(super) fn hash_each(buckets: &[Self]) -> Vec<B256> {
-        let mut forest = Forest::default();
-        let roots: Vec<_> = buckets.iter().map(|bucket| forest.add(&bucket.pieces())).collect();
-        let forest = forest.hashed();
-        roots.into_iter().map(|root| root.map_or(B256::ZERO, |root| forest.hash(root))).collect()
-    }
-
     /// Returns the bucket's on-disk encoding, as slices to be concatenated.
     pub(super) fn encoded(&self) -> Vec<&[u8]> {
-        self.groups().map(|group| group.items).collect()
+        let mut parts = Vec::with_capacity(USUAL_GROUPS);
+        parts.extend(self.groups().map(|group| group.items));
+        parts
     }
 
     /// Looks up a state entry in this leaf page. `name` is the entry's unhashed key, and `key` is its hashed
@@ -123,23 +129,21 @@ impl Bucket {
         self.groups().find(|group| group.prefix.covers(key))?.items().find(|item| item.name() == *name)
     }
 
-    /// Returns the part of this leaf page under `prefix`, for loading into the in-memory state tree. The few
-    /// entries stored together with `key` are appended to `items`, and the rest are returned as hashes.
-    pub(super) fn below(&self, prefix: Prefix, key: &B256, items: &mut Vec<Item>) -> Vec<Piece> {
-        let mut pieces = Vec::with_capacity(BUCKET_LEAVES / 2);
+    /// Reads the part of this leaf page under `prefix`, for loading into the in-memory state tree. The few
+    /// entries stored together with `key` are appended to `items`, and the other groups to `hashes`.
+    pub(super) fn below(&self, prefix: Prefix, key: &B256, hashes: &mut Vec<Piece>, items: &mut Vec<Item>) {
         for group in self.groups() {
             let has_all = group.prefix.length <= prefix.length && group.prefix.covers(&prefix.bits);
             if has_all || group.prefix.covers(key) {
                 items.extend(group.items());
             } else if prefix.covers(&group.prefix.bits) {
-                pieces.extend(group.piece());
+                hashes.extend(group.piece());
             }
         }
-        pieces
     }
 
     fn pieces(&self) -> Vec<Piece> {
-        let mut pieces = Vec::with_capacity(BUCKET_LEAVES / 2);
+        let mut pieces = Vec::with_capacity(USUAL_GROUPS);
         pieces.extend(self.groups().filter_map(|group| group.piece()));
         pieces
     }
@@ -156,7 +160,7 @@ impl Bucket {
     }
 
     fn groups(&self) -> impl Iterator<Item = Group<'_>> {
-        pack::pages(&self.0).map(|(prefix, bytes)| {
+        pack::pages(self.0.as_ref()).map(|(prefix, bytes)| {
             let mut input = Input(bytes);
             let (hash, leaves) = input.array().zip(input.byte()).expect(CHECKED);
             Group { prefix, hash: hash.into(), leaves, items: input.0 }
@@ -165,7 +169,6 @@ impl Bucket {
 }
 
 /// Builds buckets, and computes the hashes of all their new groups together at the end.
-#[derive(Default)]
 struct Builder {
     buckets: Vec<Bucket>,
     forest: Forest,
@@ -180,6 +183,15 @@ struct MissingHash {
 }
 
 impl Builder {
+    /// Creates a builder with space for this many buckets and new entries.
+    fn new(buckets: usize, entries: usize) -> Self {
+        Self {
+            buckets: Vec::with_capacity(buckets),
+            forest: Forest::with_capacity(entries),
+            missing_hashes: Vec::with_capacity(entries),
+        }
+    }
+
     fn begin_bucket(&mut self, capacity_bytes: usize) {
         self.buckets.push(Bucket(Vec::with_capacity(capacity_bytes)));
     }

@@ -30,7 +30,7 @@ use synod_types::codec::{self, fixed};
 use synod_types::{B256, Bytes, Commitment, Header, Height};
 
 use self::branch::Link;
-use self::bucket::{Bucket, Entry};
+use self::bucket::{Bucket, Entry, GROUP_LEAVES, USUAL_GROUPS};
 use self::cache::Cache;
 use self::pack::{FIRST_PACK, Packs};
 pub(crate) use self::update::Update;
@@ -73,9 +73,14 @@ impl Store {
     }
 
     fn bucket(&self, link: &Link) -> Result<Bucket, StoreError> {
+        self.read_bucket(link, |bucket| Bucket(bucket.0.to_vec()))
+    }
+
+    /// Calls `read` with a bucket, without copying it. The cache may be locked during the call.
+    fn read_bucket<T>(&self, link: &Link, read: impl FnOnce(Bucket<&[u8]>) -> T) -> Result<T, StoreError> {
         match link.pack {
-            0 => Ok(Bucket::of(link.prefix, &[])),
-            _ => self.page(link, |page| Bucket(page.to_vec())),
+            0 => Ok(read(Bucket(&Bucket::of(link.prefix, &[]).0))),
+            _ => self.page(link, |page| read(Bucket(page))),
         }
     }
 
@@ -218,7 +223,7 @@ impl Version {
         while link.is_branch {
             link = self.store.child(&link, key)?;
         }
-        Ok(self.store.bucket(&link)?.item(name, &key))
+        self.store.read_bucket(&link, |bucket| bucket.item(name, &key))
     }
 
     pub(crate) fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError> {
@@ -251,40 +256,45 @@ impl Version {
         })
     }
 
-    /// Reads the subtree of `gap`. Returns the hashes of its parts, except for the few entries near the gap's
-    /// key, which are appended to `items`. Some of these entries may lie outside the subtree.
-    fn read_gap(&self, gap: &Gap, items: &mut Vec<Item>) -> Result<Vec<Piece>, StoreError> {
+    /// Reads the subtree of `gap`. Appends the few entries near the gap's key to `items`, and the hashes of
+    /// the other parts to `hashes`. Some of the entries may lie outside the subtree.
+    fn read_gap(&self, gap: &Gap, hashes: &mut Vec<Piece>, items: &mut Vec<Item>) -> Result<(), StoreError> {
         let mut link = self.manifest.top;
         while link.is_branch {
             let child = self.store.child(&link, gap.prefix.bits)?;
             if child.prefix.length > gap.prefix.length {
-                return Ok(self.store.children(&link, gap.prefix)?.iter().filter_map(Link::piece).collect());
+                hashes.extend(self.store.children(&link, gap.prefix)?.iter().filter_map(Link::piece));
+                return Ok(());
             }
             link = child;
         }
-        Ok(self.store.bucket(&link)?.below(gap.prefix, &gap.key, items))
+        self.store.read_bucket(&link, |bucket| bucket.below(gap.prefix, &gap.key, hashes, items))
     }
 }
 
 impl ColdPart for Version {
-    fn below(&self, gaps: &[Gap]) -> Vec<Vec<Piece>> {
-        let mut subtrees = Vec::with_capacity(gaps.len());
-        let mut item_ranges = Vec::with_capacity(gaps.len());
-        let mut items = Vec::new();
+    fn below(&self, gaps: &[Gap], each: &mut dyn FnMut(Gap, &[Piece])) {
+        let mut ranges = Vec::with_capacity(gaps.len());
+        let mut hashes = Vec::with_capacity(gaps.len() * USUAL_GROUPS);
+        let mut items = Vec::with_capacity(gaps.len() * GROUP_LEAVES);
         for gap in gaps {
-            let start = items.len();
-            subtrees.push(or_stop(self.read_gap(gap, &mut items)));
-            item_ranges.push(start..items.len());
+            let first_hash = hashes.len();
+            let first_item = items.len();
+            or_stop(self.read_gap(gap, &mut hashes, &mut items));
+            ranges.push((first_hash..hashes.len(), first_item..items.len()));
         }
         // The entries of all gaps are hashed in one batch.
         let Some(leaves) = leaves_of(&items) else { self.differs() };
-        for ((gap, pieces), range) in gaps.iter().zip(&mut subtrees).zip(item_ranges) {
-            for leaf in leaves[range].iter().filter(|leaf| gap.prefix.covers(&leaf.key)) {
+        let mut pieces = Vec::new();
+        for (gap, (hash_range, item_range)) in gaps.iter().zip(ranges) {
+            pieces.clear();
+            pieces.extend_from_slice(&hashes[hash_range]);
+            for leaf in leaves[item_range].iter().filter(|leaf| gap.prefix.covers(&leaf.key)) {
                 let at = pieces.partition_point(|piece| key_order(piece.key()) < key_order(&leaf.key));
                 pieces.insert(at, Piece::Leaf(*leaf));
             }
+            each(*gap, &pieces);
         }
-        subtrees
     }
 
     fn differs(&self) -> ! {
