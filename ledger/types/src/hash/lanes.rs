@@ -46,7 +46,6 @@ fn one_by_one(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
 #[cfg(target_arch = "x86_64")]
 mod x86 {
     use std::arch::x86_64::*;
-    use std::array::from_fn;
 
     use super::super::words::{ROUND_CONSTANTS, round, small_sigma0, small_sigma1};
     use super::LANES;
@@ -162,20 +161,26 @@ mod x86 {
                 row[lane] = u32::from_be_bytes(*bytes);
             }
         }
+        // The loops over the lanes use no iterator and no closure. The development profile would not inline
+        // them, and the loops would not be vectorised.
         for at in 16..64 {
-            for lane in 0..LANES {
+            let mut lane = 0;
+            while lane < LANES {
                 schedule[at][lane] = small_sigma1(schedule[at - 2][lane])
                     .wrapping_add(schedule[at - 7][lane])
                     .wrapping_add(small_sigma0(schedule[at - 15][lane]))
                     .wrapping_add(schedule[at - 16][lane]);
+                lane += 1;
             }
         }
-        for (words, constant) in schedule.iter().zip(ROUND_CONSTANTS) {
-            for lane in 0..LANES {
-                let next = round(from_fn(|row| rows[row][lane]), words[lane].wrapping_add(constant));
-                for (row, word) in rows.iter_mut().zip(next) {
-                    row[lane] = word;
-                }
+        let [a, b, c, d, e, f, g, h] = &mut rows;
+        for at in 0..64 {
+            let mut lane = 0;
+            while lane < LANES {
+                let state = [a[lane], b[lane], c[lane], d[lane], e[lane], f[lane], g[lane], h[lane]];
+                [a[lane], b[lane], c[lane], d[lane], e[lane], f[lane], g[lane], h[lane]] =
+                    round(state, schedule[at][lane].wrapping_add(ROUND_CONSTANTS[at]));
+                lane += 1;
             }
         }
         for (lane, state) in (0..LANES).zip(states) {
