@@ -82,7 +82,7 @@ use crate::views::timers::Timers;
 type Cx<'a> = Context<'a, Bpcon>;
 
 /// One member's BPCon state machine for one epoch.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Bpcon {
     common: Common,
     /// The ballot that this member is in, or is moving to.

@@ -8,7 +8,7 @@ use crate::time::Time;
 use crate::views::votes::{Votes, gather};
 
 /// The voting state of one slot. For each member, only the vote in the highest ballot is kept (GEN-9).
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct SlotState {
     /// The primary's proposal. It counts only if it is from the current ballot.
     pub(super) pre_prepare: Option<Vote>,

@@ -78,7 +78,7 @@ use crate::views::timers::Timers;
 type Cx<'a> = Context<'a, Pbft>;
 
 /// One member's state under PBFT, for one epoch.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Pbft {
     common: Common,
     /// The current view, or the next one during a view change.

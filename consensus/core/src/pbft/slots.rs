@@ -11,7 +11,7 @@ use crate::time::Time;
 use crate::views::votes::{Votes, gather};
 
 /// The state of one slot. Only each member's vote of the highest view is kept (GEN-9).
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct SlotState {
     /// The primary's proposal. It is ignored unless it belongs to the current view.
     pub(super) pre_prepare: Option<Vote>,

@@ -31,7 +31,7 @@ pub(crate) enum Verdict {
 }
 
 /// The complaints (non-binding requests for a view change) that a member has sent and received.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Complaints {
     /// The highest view that each member has complained about, and when that complaint last arrived (GEN-9).
     heard: BTreeMap<MemberIndex, (View, Time)>,

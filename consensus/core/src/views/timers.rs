@@ -16,7 +16,7 @@ const TIMEOUT_FACTOR: u64 = 4;
 const FUTURE_LIMIT_MS: u64 = 10_000;
 
 /// The timestamps and the back-off state from which the view-change deadlines are computed.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Timers {
     started: Time,
     /// When the newest certificate arrived.
