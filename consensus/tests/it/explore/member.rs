@@ -22,7 +22,7 @@ use super::explored::Explored;
 use super::system::Bounds;
 use super::verdict::Record;
 
-const WALL: UnixMillis = UnixMillis(1_000_000);
+pub(crate) const WALL: UnixMillis = UnixMillis(1_000_000);
 
 /// The messages that a member sends, each to one member or to all.
 pub(crate) type Said<P> = Vec<(Option<Peer>, P)>;
@@ -46,7 +46,7 @@ pub(crate) enum Happening<M> {
 
 /// Accepts every payload.
 #[derive(Debug)]
-struct AnyBytes;
+pub(crate) struct AnyBytes;
 
 impl Validity for AnyBytes {
     fn check(&self, _: &Payload) -> Result<(), String> {
@@ -100,7 +100,7 @@ impl<P: Explored> Fixed<P> {
 
 /// How far the journal is durable.
 #[derive(Clone)]
-struct Synced(FrameNumber);
+pub(crate) struct Synced(pub(crate) FrameNumber);
 
 impl Journal for Synced {
     fn durable_through(&self) -> FrameNumber {

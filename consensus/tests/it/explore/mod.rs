@@ -4,7 +4,7 @@
 //! [`member`] drives a machine, and keeps its frames and blocks. [`system`] connects the members by a
 //! network. [`verdict`] checks the properties. [`explored`] is the interface for an ordering, which
 //! [`under_paxos`], [`under_fast_paxos`] and [`under_zab`] implement. Within the [`Bounds`](system::Bounds),
-//! all events happen in every order.
+//! all events happen in every order. PBFT and BPCon have a search of their own, in [`byzantine`].
 //!
 //! - **Network**: messages arrive at any time, in any order, repeatedly, or never.
 //! - **Time**: a member's clock advances by a whole timeout at once, and then all its timers are due. All
@@ -46,6 +46,7 @@
 //! SYNOD_EXPLORE_TIMEOUTS, SYNOD_EXPLORE_POWER_CUTS, SYNOD_EXPLORE_SLOTS and SYNOD_EXPLORE_CANDIDATES set other bounds.
 #![allow(clippy::print_stdout)]
 
+mod byzantine;
 mod explored;
 mod member;
 mod system;

@@ -14,7 +14,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use alloy_primitives::{B256, Bytes};
 use stateright::{Model, Property};
-use synod_consensus::committee::{Committee, EpochRecord, Member as Listed, MemberIndex, Signer};
+use synod_consensus::committee::{
+    Committee, CommitteeProtocol, EpochRecord, Member as Listed, MemberIndex, Signer,
+};
 use synod_consensus::{Peer, Verified};
 use synod_types::{Epoch, Height, SecretKey, mutant};
 
@@ -372,7 +374,7 @@ fn distributions(cuts: u8, members: u8) -> Vec<Vec<u8>> {
     (0..=cuts).flat_map(with_first).collect()
 }
 
-fn committee<P: Explored>(members: u8) -> (Committee, Vec<Signer>) {
+pub(crate) fn committee<P: CommitteeProtocol>(members: u8) -> (Committee, Vec<Signer>) {
     let keys: Vec<_> = (0..members).map(|index| SecretKey::from_seed(&[index + 1; 32])).collect();
     let listed =
         keys.iter().zip(0..).map(|(key, index): (_, u8)| Listed::new(index.to_string(), key.public()));

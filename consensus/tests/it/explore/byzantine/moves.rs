@@ -1,0 +1,171 @@
+//! Computes and memoises the moves of single members. A move is a short batch of steps, of which only the
+//! last one changes the member's [`Summary`]. The first machine that reaches a summary stands for all others.
+
+use synod_consensus::committee::MemberIndex;
+
+use super::honest::{Honest, Shared, Step, Summary, Violation};
+use super::messages::{MessageId, MessageSet, ids};
+use super::protocols::ViewBased;
+use super::setting::{Map, Value};
+
+/// The number of a state of one member.
+pub(super) type LocalId = u32;
+
+/// The states of single members, and the known moves between them.
+pub(super) struct Moves<P: ViewBased> {
+    pub(super) shared: Shared<P>,
+    locals: Vec<Local<P>>,
+    numbers: Map<(MemberIndex, Summary), LocalId>,
+}
+
+struct Local<P: ViewBased> {
+    member: Honest<P>,
+    after_batch: Map<Vec<Step>, LocalId>,
+    /// The states that each group of messages leads to. The empty group stands for the spontaneous steps.
+    after_group: Map<MessageSet, Vec<LocalId>>,
+}
+
+impl<P: ViewBased> Moves<P> {
+    pub(super) fn new(shared: Shared<P>) -> Self {
+        Self { shared, locals: Vec::new(), numbers: Map::new() }
+    }
+
+    /// Returns the number of a member's summary, and keeps the member if the summary is new.
+    pub(super) fn number(&mut self, member: Honest<P>) -> LocalId {
+        *self.numbers.entry((member.me, member.summary.clone())).or_insert_with(|| {
+            self.locals.push(Local { member, after_batch: Map::new(), after_group: Map::new() });
+            self.locals.len() as LocalId - 1
+        })
+    }
+
+    pub(super) fn member(&self, id: LocalId) -> &Honest<P> {
+        &self.locals[id as usize].member
+    }
+
+    /// Returns the number of batches that the shipped machines have run.
+    pub(super) fn batch_count(&self) -> usize {
+        self.locals.iter().map(|local| local.after_batch.len()).sum()
+    }
+
+    /// Returns the steps that need no message, as far as the bounds allow them.
+    pub(super) fn spontaneous_steps(&self, summary: &Summary) -> Vec<Step> {
+        let bounds = self.shared.setting.bounds;
+        let mut steps = vec![Step::Propose(Value::A), Step::Propose(Value::B), Step::Retransmit];
+        if summary.view.0 < bounds.last_view {
+            steps.push(Step::Timeout);
+        }
+        if summary.restarts.len() < bounds.restarts {
+            steps.push(Step::Restart);
+        }
+        steps
+    }
+
+    /// Returns the states that a member can reach in one move, given the available messages.
+    pub(super) fn successors(
+        &mut self,
+        from: LocalId,
+        available: MessageSet,
+    ) -> Result<Vec<LocalId>, Violation> {
+        let mut successors = Vec::new();
+        for group in self.groups(from, available) {
+            if let Some(known) = self.locals[from as usize].after_group.get(&group) {
+                successors.extend_from_slice(known);
+                continue;
+            }
+            let mut reached: Vec<LocalId> = self.moves(from, group)?.into_iter().map(|(to, _)| to).collect();
+            reached.sort_unstable();
+            reached.dedup();
+            successors.extend_from_slice(&reached);
+            self.locals[from as usize].after_group.insert(group, reached);
+        }
+        successors.sort_unstable();
+        successors.dedup();
+        Ok(successors)
+    }
+
+    /// Describes a move that [`Self::successors`] has found.
+    pub(super) fn describe_move(&mut self, from: LocalId, to: LocalId, available: MessageSet) -> String {
+        for group in self.groups(from, available) {
+            let moves = self.moves(from, group).expect("these moves have run before");
+            if let Some((_, batch)) = moves.iter().find(|(reached, _)| *reached == to) {
+                return self.describe(self.member(from).me, batch);
+            }
+        }
+        unreachable!("the search made this move")
+    }
+
+    pub(super) fn describe(&self, member: MemberIndex, batch: &[Step]) -> String {
+        let describe = |step: &Step| match step {
+            Step::Receive(id) => self.shared.messages.label(*id).to_string(),
+            _ => format!("{step:?}"),
+        };
+        let steps: Vec<String> = batch.iter().map(describe).collect();
+        format!("member {member}: {}", steps.join(", "))
+    }
+
+    /// Splits the other members' available messages by kind and view. The empty group comes first.
+    fn groups(&self, from: LocalId, available: MessageSet) -> Vec<MessageSet> {
+        let incoming = available & !self.member(from).summary.signed;
+        let all = &self.shared.messages.groups;
+        let mut groups = Vec::with_capacity(all.len() + 1);
+        groups.push(MessageSet::ZERO);
+        groups.extend(all.values().map(|group| *group & incoming).filter(|group| !group.is_zero()));
+        groups
+    }
+
+    /// Tries the batches of one group. Short batches come first, so that a machine that is kept has buffered
+    /// no needless message.
+    fn moves(&mut self, from: LocalId, group: MessageSet) -> Result<Vec<(LocalId, Vec<Step>)>, Violation> {
+        let group = ids(group);
+        let first_steps = if group.is_empty() {
+            self.spontaneous_steps(&self.member(from).summary)
+        } else {
+            group.iter().copied().map(Step::Receive).collect()
+        };
+        let mut batches: Vec<Vec<Step>> = first_steps.into_iter().map(|step| vec![step]).collect();
+        let mut moves = Vec::new();
+        while !batches.is_empty() {
+            for batch in std::mem::take(&mut batches) {
+                let to = self.run(from, &batch)?;
+                if to != from {
+                    moves.push((to, batch));
+                    continue;
+                }
+                for next in group.iter().filter(|next| self.may_extend(&batch, **next)) {
+                    batches.push([&batch[..], &[Step::Receive(*next)]].concat());
+                }
+            }
+        }
+        Ok(moves)
+    }
+
+    /// A batch holds any two messages of a group, or the same statement from three members.
+    fn may_extend(&self, batch: &[Step], next: MessageId) -> bool {
+        match *batch {
+            [_] => true,
+            [Step::Receive(first), Step::Receive(second)] => {
+                let labels = [first, second, next].map(|id| self.shared.messages.label(id));
+                labels
+                    .windows(2)
+                    .all(|pair| pair[0].meaning == pair[1].meaning && pair[0].sender < pair[1].sender)
+            }
+            _ => false,
+        }
+    }
+
+    fn run(&mut self, from: LocalId, batch: &[Step]) -> Result<LocalId, Violation> {
+        if let Some(to) = self.locals[from as usize].after_batch.get(batch) {
+            return Ok(*to);
+        }
+        let mut member = self.member(from).clone();
+        for step in batch {
+            if let Err(Violation { rule, description }) = member.take(*step, &mut self.shared) {
+                let description = format!("{}: {description}", self.describe(member.me, batch));
+                return Err(Violation { rule, description });
+            }
+        }
+        let to = self.number(member);
+        self.locals[from as usize].after_batch.insert(batch.to_vec(), to);
+        Ok(to)
+    }
+}
