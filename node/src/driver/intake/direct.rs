@@ -31,7 +31,8 @@ const LONGEST_BLOCK_INTERVAL: Duration = Duration::from_millis(400);
 /// transactions for this long before it tries direct sending again.
 const DISTRUST: Duration = Duration::from_secs(30);
 /// The load threshold for sending transactions directly to the proposer, as (transaction count, time window).
-const LOAD: (usize, Duration) = (128, Duration::from_millis(250));
+/// Under backpressure, transactions arrive in one burst per block, so the window must span several blocks.
+const LOAD: (usize, Duration) = (512, Duration::from_secs(1));
 /// The maximum total size of the transactions sent only to the proposer. Further transactions are gossiped.
 const HELD_BYTES: usize = 16 << 20;
 
@@ -176,6 +177,14 @@ mod tests {
         assert!(!direct.is_worthwhile(1_000, now));
         assert!(direct.is_worthwhile(1, now));
         assert!((1..100).all(|step| !direct.is_worthwhile(20, now + LOAD.1 + step * LOAD.1 / 5)));
+    }
+
+    #[test]
+    fn one_burst_per_slow_block_counts_as_load() {
+        let start = Instant::now();
+        let mut direct = Direct::new(start);
+        let bursts = (0..6).map(|block| direct.is_worthwhile(400, start + block * LONGEST_BLOCK_INTERVAL));
+        assert_eq!(bursts.collect::<Vec<_>>(), [false, false, true, true, true, true]);
     }
 
     #[test]
