@@ -180,6 +180,16 @@ pub struct Payload {
     pub transactions: Vec<Transaction>,
 }
 
+impl Payload {
+    /// Decodes a payload from its canonical encoding, which is limited to [`BLOCK_LIMIT`] bytes.
+    ///
+    /// # Errors
+    /// Fails with a [`DecodeError`] if the bytes are invalid.
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
+        codec::decode::<Self, BLOCK_LIMIT>(bytes)
+    }
+}
+
 /// A complete block, with its header, commitment and transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Block {

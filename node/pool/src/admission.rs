@@ -22,6 +22,17 @@ impl Pool {
         now: UnixMillis,
         view: &impl AccountView,
     ) -> Result<Insertion, Rejection> {
+        self.insert_with(transaction, origin, now, view)
+    }
+
+    /// Implements [`Self::insert`] without a type parameter, so that the code is compiled in this crate.
+    fn insert_with(
+        &mut self,
+        transaction: VerifiedTransaction,
+        origin: Origin,
+        now: UnixMillis,
+        view: &dyn AccountView,
+    ) -> Result<Insertion, Rejection> {
         if let Some(known) = self.recognise(transaction.id(), origin) {
             return Ok(known);
         }
@@ -49,7 +60,7 @@ impl Pool {
         &mut self,
         transaction: VerifiedTransaction,
         arrival: Arrival,
-        view: &impl AccountView,
+        view: &dyn AccountView,
         funded: bool,
     ) -> Result<Insertion, Rejection> {
         let sender = transaction.sender();

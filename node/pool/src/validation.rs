@@ -16,7 +16,7 @@ impl Pool {
         &self,
         transaction: &VerifiedTransaction,
         account: AccountState,
-        view: &impl AccountView,
+        view: &dyn AccountView,
     ) -> Result<(), Rejection> {
         let block = BlockTerms {
             height: self.next_height(),

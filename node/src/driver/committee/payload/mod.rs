@@ -6,7 +6,7 @@ pub(super) mod footprint;
 
 use synod_consensus_core::committee::Payload;
 use synod_ledger::execution::Proposal;
-use synod_types::codec::{self, BLOCK_LIMIT, DecodeError};
+use synod_types::codec::{self, DecodeError};
 use synod_types::genesis::Limits;
 use synod_types::transaction::{Chain, TransactionError};
 use synod_types::{Address, Payload as Decoded, Transaction, UnixMillis, VerifiedTransaction};
@@ -60,7 +60,7 @@ fn checked_content(
     if bytes.len() > limits.block_bytes as usize + 1024 {
         return Err(PayloadError::TooLong(bytes.len()));
     }
-    let decoded: Decoded = codec::decode::<_, BLOCK_LIMIT>(bytes).map_err(PayloadError::Malformed)?;
+    let decoded = Decoded::from_bytes(bytes).map_err(PayloadError::Malformed)?;
     let count = decoded.transactions.len();
     if count > limits.block_transactions as usize {
         return Err(PayloadError::TooManyTransactions(count));
@@ -109,7 +109,7 @@ pub(super) fn read_decided(
         let fee_recipient = nobody;
         return Ok(Proposal { time: parent, proposer, fee_recipient, transactions: Vec::new() });
     }
-    let payload: Decoded = codec::decode::<_, BLOCK_LIMIT>(body).map_err(PayloadError::Unreadable)?;
+    let payload = Decoded::from_bytes(body).map_err(PayloadError::Unreadable)?;
     Ok(after(parent, content_of(payload, verify)?))
 }
 
