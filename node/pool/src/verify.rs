@@ -22,6 +22,9 @@ pub type Verdicts = Vec<Result<VerifiedTransaction, TransactionError>>;
 
 /// The maximum number of queued verification jobs. Further jobs are rejected, so gossip is dropped.
 const QUEUED_JOBS: usize = 64;
+/// With this many queued jobs, callers verify their batches themselves. Otherwise a flood of gossip would
+/// delay clients' transactions and blocks by the whole queue.
+const CONGESTED_JOBS: usize = QUEUED_JOBS / 2;
 /// The number of transactions that one thread verifies at a time. Larger batches verify faster, while smaller
 /// batches spread over more threads.
 const CHUNK: usize = 512;
@@ -127,9 +130,7 @@ impl Verifier {
             self.threads.len().clamp(unknown.len().div_ceil(LARGEST_CHUNK), unknown.len().div_ceil(CHUNK));
         let (first, rest) = unknown.split_at(unknown.len().div_ceil(chunks));
         let pending: Vec<_> = rest.chunks(first.len()).map(|chunk| self.hand_over(chunk)).collect();
-        let mut randomness =
-            ChaCha20Rng::from_rng(&mut *self.seeds.lock().unwrap_or_else(PoisonError::into_inner));
-        self.shared.check(first.iter().copied(), &mut verdicts, &mut randomness);
+        self.shared.check(first.iter().copied(), &mut verdicts, &mut self.randomness());
         let later = pending.into_iter().flat_map(|one| one.recv().expect("each job replies"));
         for ((at, _), verdict) in rest.iter().zip(later) {
             verdicts[*at] = verdict;
@@ -138,15 +139,25 @@ impl Verifier {
     }
 
     /// Queues a batch for one of the pool's threads, and returns the channel that receives its results.
-    /// Blocks while the queue is full.
+    /// If the queue is congested, the calling thread verifies the batch instead.
     pub fn queue(&self, transactions: Vec<Transaction>) -> Receiver<Verdicts> {
         let (sender, receiver) = bounded(1);
         let reply = Box::new(move |verdicts| {
             // The caller may have gone.
             let _ = sender.send(verdicts);
         });
+        if self.jobs().len() >= CONGESTED_JOBS {
+            let mut verdicts = vec![Err(TransactionError::BadSignature); transactions.len()];
+            self.shared.check(transactions.iter().enumerate(), &mut verdicts, &mut self.randomness());
+            reply(verdicts);
+            return receiver;
+        }
         assert!(self.jobs().send(Job { transactions, reply }).is_ok(), "the threads outlive the verifier");
         receiver
+    }
+
+    fn randomness(&self) -> ChaCha20Rng {
+        ChaCha20Rng::from_rng(&mut *self.seeds.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     fn hand_over(&self, placed: &[Placed<'_>]) -> Receiver<Verdicts> {
@@ -411,6 +422,27 @@ mod tests {
         drop(hold);
         drop(verifier);
         assert_eq!(answers.iter().take(QUEUED_JOBS).sum::<usize>(), QUEUED_JOBS);
+    }
+
+    #[test]
+    fn a_batch_does_not_wait_behind_a_flood_of_gossip() {
+        let verifier = Verifier::start(1, CHAIN).unwrap();
+        let (_hold, held) = bounded::<()>(0);
+        let (entered, inside) = bounded(1);
+        let occupy_thread = move |_: Verdicts| {
+            entered.send(()).unwrap();
+            let _ = held.recv();
+        };
+        verifier.offer(Vec::new(), occupy_thread).unwrap();
+        inside.recv().unwrap();
+        for _ in 0..CONGESTED_JOBS {
+            verifier.offer(Vec::new(), |_| {}).unwrap();
+        }
+
+        let mut transactions = batch(2);
+        transactions[1] = spoiled(&transactions[1]);
+        let verdicts = verifier.queue(transactions).try_recv().unwrap();
+        assert_eq!(verdicts.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, false]);
     }
 
     #[test]

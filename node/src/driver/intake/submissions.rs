@@ -39,7 +39,7 @@ const HEAVY_PER_BLOCK: u64 = 64;
 /// transactions, however low the block gas limit is.
 const ORDINARY_GAS: u64 = 100_000;
 /// The `submissions` thread verifies a group of up to this many transactions itself. A lone payment then
-/// needs no thread hand-off, and does not wait behind peers' batches.
+/// needs no thread hand-off, and waits only for clients' earlier batches.
 const INLINE_GROUP: usize = 32;
 /// A group with more transactions than this is divided among idle verification threads. Smaller batches
 /// cost more per signature.
