@@ -239,7 +239,10 @@ impl Submissions {
 
     /// Adds a group of submissions, which must not be empty, to the pipeline.
     fn begin_verifying(&mut self, lane: usize, group: Vec<(Client, Submission)>) {
-        self.backlogs[lane].begin_verifying(group.iter().map(|(client, _)| *client));
+        // Without pacing, the backlog's limit never grows, and would allow only one group in the pipeline.
+        if self.is_paced {
+            self.backlogs[lane].begin_verifying(group.iter().map(|(client, _)| *client));
+        }
         let verifier = self.intake.signatures.verifier();
         let idle_threads = verifier.threads().saturating_sub(self.pipeline.len());
         let batch_count = idle_threads.clamp(1, group.len().div_ceil(SPLIT_ABOVE));
@@ -261,7 +264,9 @@ impl Submissions {
         let mut records = Vec::new();
         let mut responses = Vec::new();
         while let Some((batch, verdicts)) = self.pipeline.pop_verified() {
-            self.backlogs[batch.lane].end_verifying(batch.clients.len());
+            if self.is_paced {
+                self.backlogs[batch.lane].end_verifying(batch.clients.len());
+            }
             let inserted = self.intake.signatures.take_local(verdicts);
             let is_new =
                 |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
