@@ -14,7 +14,7 @@
 //! Two threads and a task use these components:
 //!
 //! - [`submissions`] handles clients' transactions and writes `pool.log`. [`backlog`] applies backpressure
-//!   under overload.
+//!   under overload, and [`pipeline`] keeps the batches in order while they are verified.
 //! - [`batches`] gossips clients' transactions. Under load, it sends them only to the proposer ([`direct`]).
 //! - [`pool_sync`] fetches the transactions that gossip missed from peers' mempools.
 //!

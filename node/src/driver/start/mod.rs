@@ -2,7 +2,8 @@
 //!
 //! | thread | when | work |
 //! |---|---|---|
-//! | `verify-N` | one per core | verifies transaction signatures |
+//! | `verify-N` | always, sized by `threads` | verifies transaction signatures |
+//! | `prefetch` | a large state, sized by `threads` | loads the state of upcoming blocks |
 //! | `submissions` | always | admits clients' transactions, and writes `pool.log` |
 //! | `batches` | always | gossips clients' transactions |
 //! | `wire` | always | decodes and checks peers' messages |
