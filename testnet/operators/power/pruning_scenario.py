@@ -1,0 +1,83 @@
+"""Cuts the power of a node that takes snapshots, raises its pruning height and removes segments of its block log."""
+
+import re
+import shutil
+
+from checks import require, until
+from network import Network
+from node import Node
+
+KEPT_BLOCKS = 40
+SNAPSHOT_EVERY = 20
+# Transactions of this size fill a log segment in 140 blocks, and cause compactions of `pool.log`.
+BALLAST = "0x" + "00" * 120_000
+MOST_BLOCKS_PER_CUT = 1500
+# The syncs of each step, and the number of moments among which the seed chooses.
+STEPS = [
+    ("snapshots:*/snapshots*", 8),
+    ("*/pool.log.new", 2),
+    ("*/index/past*", 4),
+    ("snapshots:*/data?(/floor*)", 4),
+    ("scrubber:*/blocks*", 8),
+    ("snapshots:*/blocks*", 4),
+]
+
+
+def pruning(network: Network, rounds: int) -> None:
+    """Cuts once during each step in every round. Finally the node must rebuild its index from what it has kept."""
+    node = network.random.choice(network.nodes)
+    enable_pruning(node)
+    network.await_agreement()
+    first_segment = min(node.folder.glob("blocks/*.seg"))
+    for pattern, moment_count in STEPS * rounds:
+        node.arm(pattern, network.random.randint(1, moment_count))
+        grow_until_stalled(network, node)
+        network.cut([node], commit_metadata=network.random.random() < 0.5)
+        check_kept_blocks(network, node)
+    until("the first segment is removed", lambda: not first_segment.exists())
+
+    node.kill()
+    shutil.rmtree(node.folder / "index")
+    node.start()
+    network.await_agreement()
+    check_kept_blocks(network, node)
+
+
+def enable_pruning(node: Node) -> None:
+    node.kill()
+    path = node.folder / "node.toml"
+    others = re.sub(r"(?ms)^\[(storage|sync)\].*?(?=^\[|\Z)", "", path.read_text())
+    path.write_text(f"{others}\n[storage]\nkeep = {KEPT_BLOCKS}\n[sync]\nsnapshot_every = {SNAPSHOT_EVERY}\n")
+    node.disk.flush()
+    node.start()
+
+
+def grow_until_stalled(network: Network, node: Node) -> None:
+    sender = node.call("eth_accounts")[1]
+    transaction = {"from": sender, "to": network.new_payee(), "data": BALLAST, "gas": hex(2_000_000)}
+
+    def add_block() -> bool:
+        identifier = node.poll("eth_sendTransaction", transaction)
+        if identifier:
+            # Earlier transactions may be pruned, so only the newest must be found after the cut.
+            node.acknowledged = {identifier}
+            return True
+        return node.is_stalled()
+
+    for _ in range(MOST_BLOCKS_PER_CUT):
+        until(f"{node.name} accepts a transaction", add_block)
+        if node.is_stalled():
+            break
+    require(node.is_stalled(), f"{node.name} never reached the sync {node.control.pattern.decode()}")
+
+
+def check_kept_blocks(network: Network, node: Node) -> None:
+    """Compares the blocks and the old state that the node must keep with those of an unpruned peer."""
+    peer = next(peer for peer in network.nodes if peer is not node)
+    sender = node.call("eth_accounts")[1]
+    network.await_idle()
+    head = node.status()["head"]["height"]
+    for height in range(max(1, head - KEPT_BLOCKS + 1), head + 1):
+        hashes = {one.call("synod_block", height)["hash"] for one in (node, peer)}
+        balances = {one.call("synod_account", sender, height)["balance"] for one in (node, peer)}
+        require(len(hashes) == 1 and len(balances) == 1, f"{node.name} differs from {peer.name} at block {height}")
