@@ -6,7 +6,7 @@ set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 skip() {
   echo "skipped: the power loss test needs $1"
-  exit 0
+  exit 77
 }
 [ "$(id -u)" = 0 ] || skip "root, to mount disk images"
 [ -e /dev/loop-control ] || skip "Linux with loop devices"
