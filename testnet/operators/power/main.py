@@ -3,6 +3,7 @@
 import argparse
 import os
 import shlex
+import signal
 import subprocess
 import sys
 import time
@@ -60,6 +61,8 @@ ORDERINGS = ["pbft", "bpcon", "paxos", "fast-paxos", "zab", "epaxos"]
 def main() -> int:
     options = parse_options()
     require(os.getpid() == 1, "run power.sh, which creates the test's namespaces")
+    # Process 1 would otherwise ignore SIGTERM, which a timeout sends.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     names = options.scenarios or list(SCENARIOS)
     try:
         prepare()
@@ -70,6 +73,9 @@ def main() -> int:
     for name in names:
         try:
             run(name, options)
+        except KeyboardInterrupt:
+            report_failure([name], options)
+            return 130
         except Exception:
             report_failure([name], options)
             failure_count += 1
@@ -113,7 +119,7 @@ def run(name: str, options: argparse.Namespace) -> None:
             else:
                 network.create_test_network(options.ordering)
             outcome = play(scenario, network, options.rounds or scenario.rounds)
-        except Exception:
+        except BaseException:
             print(*(node.log_tail() for node in network.nodes), *network.cuts, sep="\n")
             raise
     if options.verbose:

@@ -2,6 +2,9 @@
 
 import re
 import shutil
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import NamedTuple
 
 from checks import require, until
 from network import Network
@@ -9,17 +12,26 @@ from node import Node
 
 KEPT_BLOCKS = 40
 SNAPSHOT_EVERY = 20
-# Transactions of this size fill a log segment in 140 blocks, and cause compactions of `pool.log`.
+# About 140 transactions with this data fill a log segment.
 BALLAST = "0x" + "00" * 120_000
-MOST_BLOCKS_PER_CUT = 1500
-# The syncs of each step, and the number of moments among which the seed chooses.
+MOST_BATCHES_PER_CUT = 1500
+
+
+class Step(NamedTuple):
+    """A background job's syncs, the number of moments among which the seed chooses, and the load that starts the job."""
+
+    pattern: str
+    moment_count: int
+    needs_ballast: bool = False
+
+
 STEPS = [
-    ("snapshots:*/snapshots*", 8),
-    ("*/pool.log.new", 2),
-    ("*/index/past*", 4),
-    ("snapshots:*/data?(/floor*)", 4),
-    ("scrubber:*/blocks*", 8),
-    ("snapshots:*/blocks*", 4),
+    Step("*/pool.log.new", 2, needs_ballast=True),
+    Step("scrubber:*/blocks*", 8, needs_ballast=True),
+    Step("snapshots:*/snapshots*", 8),
+    Step("*/index/past*", 4),
+    Step("snapshots:*/data?(/floor*)", 4),
+    Step("snapshots:*/blocks*", 4),
 ]
 
 
@@ -29,9 +41,9 @@ def pruning(network: Network, rounds: int) -> None:
     enable_pruning(node)
     network.await_agreement()
     first_segment = min(node.folder.glob("blocks/*.seg"))
-    for pattern, moment_count in STEPS * rounds:
-        node.arm(pattern, network.random.randint(1, moment_count))
-        grow_until_stalled(network, node)
+    for step in STEPS * rounds:
+        node.arm(step.pattern, network.random.randint(1, step.moment_count))
+        grow_until_stalled(node, step)
         network.cut([node], commit_metadata=network.random.random() < 0.5)
         check_kept_blocks(network, node)
     until("the first segment is removed", lambda: not first_segment.exists())
@@ -52,23 +64,25 @@ def enable_pruning(node: Node) -> None:
     node.start()
 
 
-def grow_until_stalled(network: Network, node: Node) -> None:
-    sender = node.call("eth_accounts")[1]
-    transaction = {"from": sender, "to": network.new_payee(), "data": BALLAST, "gas": hex(2_000_000)}
+def grow_until_stalled(node: Node, step: Step) -> None:
+    senders = node.call("eth_accounts")[1:]
+    if step.needs_ballast:
+        batch = [{"from": sender, "to": sender, "data": BALLAST, "gas": hex(2_000_000)} for sender in senders]
+    else:
+        batch = [{"from": senders[0], "to": senders[0], "gas": hex(21_000)}]
 
-    def add_block() -> bool:
-        identifier = node.poll("eth_sendTransaction", transaction)
-        if identifier:
-            # Earlier transactions may be pruned, so only the newest must be found after the cut.
-            node.acknowledged = {identifier}
-            return True
-        return node.is_stalled()
+    def send_batch() -> bool:
+        with ThreadPoolExecutor(len(batch)) as clients:
+            responses = clients.map(partial(node.poll, "eth_sendTransaction"), batch)
+        # Earlier transactions may be pruned, so only the newest must be found after the cut.
+        node.acknowledged = {identifier for identifier in responses if identifier}
+        return bool(node.acknowledged) or node.is_stalled()
 
-    for _ in range(MOST_BLOCKS_PER_CUT):
-        until(f"{node.name} accepts a transaction", add_block)
+    for _ in range(MOST_BATCHES_PER_CUT):
+        until(f"{node.name} accepts a transaction", send_batch)
         if node.is_stalled():
             break
-    require(node.is_stalled(), f"{node.name} never reached the sync {node.control.pattern.decode()}")
+    require(node.is_stalled(), f"{node.name} never reached the sync {step.pattern}")
 
 
 def check_kept_blocks(network: Network, node: Node) -> None:
