@@ -66,8 +66,8 @@ pub(crate) enum Bench {
     #[command(after_help = "Example:\n  synod bench log --folder /mnt/disk")]
     Log {
         /// Bytes per block
-        #[arg(long, default_value_t = 200_000, value_parser = clap::value_parser!(u32).range(1..=4 << 20))]
-        bytes: u32,
+        #[arg(long, default_value_t = 200_000)]
+        bytes: usize,
         /// Number of commits
         #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
         commits: u32,
@@ -119,7 +119,7 @@ pub(crate) struct ContractBench {
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     holders: u64,
     /// Blocks to measure
-    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, default_value_t = 50)]
     blocks: u32,
     /// Transfers per block
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=9_000))]
@@ -169,7 +169,7 @@ impl Bench {
                 Figures::new(&figures, text)
             }
             Self::Apply(apply) => apply.measure()?,
-            Self::Log { bytes, commits, folder } => log(bytes as usize, commits, folder)?,
+            Self::Log { bytes, commits, folder } => log(bytes, commits, folder)?,
             Self::Mine(bench) => bench.measure()?,
             Self::Node(bench) => bench.measure(&progress)?,
             Self::Finality(bench) => bench.measure(&progress)?,
@@ -378,7 +378,11 @@ fn log(bytes: usize, commits: u32, folder: Option<PathBuf>) -> Outcome<Figures> 
     let scratch = Scratch::new(folder)?;
     let log = scratch.disk("log")?;
     let raw = scratch.disk("raw")?;
-    let load = LogLoad { block_bytes: bytes, commits: commits.max(1), raw_syncs: commits.clamp(20, 500) };
+    let load = LogLoad {
+        block_bytes: bytes.clamp(1, 4 << 20),
+        commits: commits.max(1),
+        raw_syncs: commits.clamp(20, 500),
+    };
     let measured = synod_ledger::log::bench::measure(log, &raw, load)
         .map_err(|error| Failure::failed("bench", error.to_string()))?;
     let result = LogResult {

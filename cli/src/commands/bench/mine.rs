@@ -21,7 +21,7 @@ const BETWEEN_STOPS: Duration = Duration::from_millis(5);
 #[command(after_help = "Example:\n  synod bench mine --json")]
 pub(crate) struct MineBench {
     /// Duration of each hash rate measurement, in milliseconds
-    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(50..=3_600_000))]
+    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..=3_600_000))]
     milliseconds: u64,
     /// Number of times to stop the miner
     #[arg(long, default_value_t = 400, value_parser = clap::value_parser!(u32).range(1..=100_000))]
@@ -59,7 +59,7 @@ impl MineBench {
     /// # Errors
     /// Fails if the mining threads cannot be started.
     pub(super) fn measure(self) -> Outcome<Figures> {
-        let duration = Duration::from_millis(self.milliseconds);
+        let duration = Duration::from_millis(self.milliseconds.max(50));
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let mut kernels = Vec::new();
         for kernel in Kernel::available() {
