@@ -12,6 +12,8 @@ from node import Node
 
 KEPT_BLOCKS = 40
 SNAPSHOT_EVERY = 20
+# A node removes a segment only from a longer block log.
+KEPT_SEGMENTS = 3
 # About 140 transactions with this data fill a log segment.
 BALLAST = "0x" + "00" * 120_000
 MOST_BATCHES_PER_CUT = 1500
@@ -66,12 +68,12 @@ def enable_pruning(node: Node) -> None:
 
 def grow_until_stalled(node: Node, step: Step) -> None:
     senders = node.call("eth_accounts")[1:]
-    if step.needs_ballast:
-        batch = [{"from": sender, "to": sender, "data": BALLAST, "gas": hex(2_000_000)} for sender in senders]
-    else:
-        batch = [{"from": senders[0], "to": senders[0], "gas": hex(21_000)}]
+    large_batch = [{"from": sender, "to": sender, "data": BALLAST, "gas": hex(2_000_000)} for sender in senders]
+    small_batch = [{"from": senders[0], "to": senders[0], "gas": hex(21_000)}]
 
     def send_batch() -> bool:
+        segment_count = len(list(node.folder.glob("blocks/*.seg")))
+        batch = large_batch if step.needs_ballast or segment_count <= KEPT_SEGMENTS else small_batch
         with ThreadPoolExecutor(len(batch)) as clients:
             responses = clients.map(partial(node.poll, "eth_sendTransaction"), batch)
         # Earlier transactions may be pruned, so only the newest must be found after the cut.
