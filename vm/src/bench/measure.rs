@@ -70,8 +70,8 @@ fn measure_with(
         assert_eq!(gas, theirs, "{name}: the two disagree");
         (revm, envelope)
     };
-    #[cfg_attr(not(feature = "beside-revm"), allow(unused_mut))]
     let mut ours = Vec::new();
+    #[cfg_attr(not(feature = "beside-revm"), allow(unused_mut))]
     let mut theirs = Vec::new();
     for _ in 0..ROUNDS {
         ours.push(time(round, clock, || drop(std::hint::black_box(execute()))));
