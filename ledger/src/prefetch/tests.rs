@@ -100,7 +100,10 @@ impl Pair {
             0 => self.rewind(5),
             1 | 2 => self.rewind(1),
             3 => {
-                assert_eq!(self.ledger.build(proposal.clone(), 0).block, self.oracle.build(proposal, 0).block)
+                assert_eq!(
+                    self.ledger.build(proposal.clone(), 0).block,
+                    self.oracle.build(proposal, 0).block
+                );
             }
             _ => {
                 self.ledger.extend(proposal.clone()).unwrap();

@@ -130,7 +130,7 @@ impl<P: ViewBased> Honest<P> {
                 }
             }
             Step::Propose(value) => {
-                self.input(Input::Done(Outcome::Assembled(value.payload().cloned())), shared)?
+                self.input(Input::Done(Outcome::Assembled(value.payload().cloned())), shared)?;
             }
             Step::Retransmit => self.input(Input::Connected(byzantine.peer()), shared)?,
             Step::Restart => self.restart(shared)?,

@@ -95,7 +95,7 @@ impl ViewBased for Pbft {
             Report::Nothing => {}
             Report::Echoed(_) => return None,
             Report::Proven(pre_prepare, prepares) => {
-                carried.prepared.push(Prepared { pre_prepare, prepares })
+                carried.prepared.push(Prepared { pre_prepare, prepares });
             }
             Report::Certified(certificate) => carried.stable = Some(certificate),
         }
