@@ -22,13 +22,14 @@ pub(super) struct FeeRules {
 impl FeeRules {
     pub(super) fn raised() -> Self {
         let default_target = Fees::default().target_gas_per_second;
+        let init_flags = [format!("--target-gas-per-second {ROOMY_GAS}"), format!("--block-gas {ROOMY_GAS}")];
         Self {
             target_gas_per_second: ROOMY_GAS,
             block_gas: ROOMY_GAS,
             default_target_gas_per_second: default_target,
             default_block_gas: Limits::default().block_gas.0,
             default_transfers_per_second: default_target / synod_vm::gas::TRANSACTION,
-            init_flags: format!("--target-gas-per-second {ROOMY_GAS} --block-gas {ROOMY_GAS}"),
+            init_flags: init_flags.join(" "),
         }
     }
 }
