@@ -2,7 +2,7 @@
 //!
 //! Threads are grouped by name, without a trailing number. A thread that exits disappears from `/proc`, but its
 //! time remains in its process's total. The time that no remaining thread explains is reported as [`EXITED`].
-//! That row also absorbs the rounding of each thread's time to 10 ms.
+//! The row for exited threads also absorbs the rounding of each thread's time to 10 ms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -51,7 +51,7 @@ pub(super) enum Step {
     Restart,
 }
 
-/// What a member has done so far.
+/// The actions that a member has taken so far.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Summary {
     pub(super) signed: MessageSet,

@@ -45,7 +45,7 @@ pub(super) enum Kind {
     Attestation,
 }
 
-/// What a message states, apart from the signatures that support it.
+/// The content of a message, apart from the signatures that support it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Meaning {
     pub(super) kind: Kind,

@@ -42,7 +42,7 @@ pub(super) enum Content<P: ViewBased> {
     Certificate(Certificate),
 }
 
-/// What a VIEW-CHANGE reports about the slot.
+/// The state of the slot, as a VIEW-CHANGE reports it.
 #[derive(Clone)]
 pub(super) enum Report<P: ViewBased> {
     Nothing,
