@@ -15,11 +15,10 @@
 use synod_consensus_core::committee::{Footprint, Payload};
 use synod_ledger::execution::intrinsic_gas;
 use synod_types::Payload as Decoded;
-use synod_types::codec::{self, BLOCK_LIMIT};
 
 /// Returns the accounts that a payload touches, for conflict detection in EPaxos.
 pub fn footprint_of(payload: &Payload) -> Footprint {
-    let Ok(decoded) = codec::decode::<Decoded, BLOCK_LIMIT>(payload.bytes()) else {
+    let Ok(decoded) = Decoded::from_bytes(payload.bytes()) else {
         return Footprint::everywhere();
     };
     let mut touched = Footprint::default();
