@@ -8,7 +8,7 @@ use crate::code::Code;
 use crate::frame::{Environment, Frame, Input, Scope, Source, Stacks};
 use crate::gas;
 use crate::halt::Halt;
-use crate::interpreter::{self, CallRequest, CreateRequest, Exit, Segments};
+use crate::interpreter::{self, CallRequest, CreateRequest, Exit, SegmentCache};
 use crate::journal::{AccountId, Checkpoint, Journal};
 use crate::memory::Memory;
 use crate::precompile::Precompile;
@@ -46,7 +46,7 @@ pub(crate) struct Buffers {
     stacks: Stacks,
     memory: Memory,
     return_data: Vec<u8>,
-    pub(crate) segments: Segments,
+    pub(crate) segments: SegmentCache,
 }
 
 /// The executor of one transaction, which manages its stack of call frames.
@@ -124,6 +124,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
             return Exit::Halt(Halt::Stopped);
         }
         let Buffers { frames, stacks, memory, return_data, segments } = &mut *self.buffers;
+        let segments = segments.of_fork(self.environment.block.fork);
         let depth = frames.len() - 1;
         let frame = &mut frames[depth];
         let stack = stacks.window(frame.stack_base);

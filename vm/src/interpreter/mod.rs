@@ -20,7 +20,7 @@ mod storage;
 pub(crate) use calls::CallRequest;
 pub(crate) use creation::CreateRequest;
 pub use creation::create_address;
-pub(crate) use segment::Segments;
+pub(crate) use segment::SegmentCache;
 
 use crate::frame::{Frame, Scope};
 use crate::gas;
@@ -30,6 +30,7 @@ use crate::opcode::{self as op, Opcode};
 use crate::tracer::{Step, Tracer};
 use alloy_primitives::{Address, U256};
 use arithmetic::truth;
+use segment::Segments;
 
 /// The maximum number of items on a frame's stack.
 pub(crate) const STACK_LIMIT: usize = 1024;

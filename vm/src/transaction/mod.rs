@@ -16,6 +16,7 @@ pub use simulate::Estimate;
 use crate::code::CodeCache;
 use crate::diff::StateDiff;
 use crate::fork::{Fork, ForkName};
+use crate::interpreter::SegmentCache;
 use crate::journal::Tables;
 use crate::machine::{Buffers, Status};
 use alloy_primitives::{Address, B256, Bytes, Log, U256};
@@ -174,7 +175,7 @@ impl Vm {
     /// translator.
     pub fn eager() -> Self {
         let mut vm = Self::new();
-        vm.buffers.segments.is_eager = true;
+        vm.buffers.segments = SegmentCache::eager();
         vm
     }
 }

@@ -13,6 +13,7 @@ mod translate;
 use super::arithmetic::{self, truth};
 use super::{Stack, data, storage, word};
 use crate::code::Code;
+use crate::fork::ForkName;
 use crate::frame::{Frame, Scope};
 use crate::halt::Halt;
 use crate::memory::saturated;
@@ -76,13 +77,35 @@ enum End {
     Branch { if_zero: bool, target: usize },
 }
 
+/// The translated code of one VM, keyed first by fork and then by position.
+///
+/// A segment includes the gas of its instructions, which a fork may change, and one VM may execute blocks on
+/// both sides of an upgrade. A frame selects its fork's table before it runs, so lookups compare no forks.
+#[derive(Default)]
+pub(crate) struct SegmentCache {
+    by_fork: [Segments; ForkName::ALL.len()],
+}
+
+impl SegmentCache {
+    /// Creates a cache that translates bytecode on its first execution.
+    pub(crate) fn eager() -> Self {
+        Self { by_fork: std::array::from_fn(|_| Segments { is_eager: true, ..Segments::default() }) }
+    }
+
+    /// Returns the segments that were translated under `fork`.
+    #[inline]
+    pub(crate) fn of_fork(&mut self, fork: ForkName) -> &mut Segments {
+        &mut self.by_fork[fork as usize]
+    }
+}
+
 /// A direct-mapped cache of hot EVM code that has been translated into register operations, shared by all
 /// contracts. Each entry is one straight-line segment of code. The cache is cleared when it is full.
 #[derive(Default)]
 pub(crate) struct Segments {
     /// True if bytecode is translated into register operations on its first execution. By default, only
     /// frequently executed code is translated.
-    pub(crate) is_eager: bool,
+    is_eager: bool,
     lines: Vec<Line>,
     segments: Vec<Segment>,
     bytes: usize,
