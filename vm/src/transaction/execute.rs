@@ -45,6 +45,23 @@ impl Vm {
         self.execute_by(Rules::Consensus, host, block, transaction, tracer)
     }
 
+    /// Executes a transaction like [`Self::execute_traced`], which never runs translated code. This function
+    /// does, unless `tracer` needs steps or stops, so tests can observe the frames of translated code.
+    ///
+    /// It compiles another copy of the interpreter for each tracer, so only test builds have it.
+    #[cfg(feature = "mutants")]
+    #[doc(hidden)]
+    pub fn execute_translated<T: Tracer>(
+        &mut self,
+        host: &dyn Host,
+        block: &Block,
+        transaction: &Transaction,
+        tracer: &mut T,
+    ) -> Result<Execution, Refusal> {
+        let job = Job { rules: Rules::Consensus, host, block, transaction, reports_accesses: T::ACCESSES };
+        self.run_job(job, tracer)
+    }
+
     pub(super) fn execute_by<T: Tracer>(
         &mut self,
         rules: Rules,

@@ -250,7 +250,10 @@ impl Operation {
                 registers[output] = input(0);
                 gas = storage::sload(scope, frame, gas, &mut registers[output])?;
             }
-            op::SSTORE if frame.is_static => return Err(Halt::WriteInStaticFrame),
+            op::SSTORE if frame.is_static => {
+                let is_wrong = synod_types::mutant!("evm-segment-wrong-static-halt");
+                return Err(if is_wrong { Halt::OutOfGas } else { Halt::WriteInStaticFrame });
+            }
             op::SSTORE => gas = storage::sstore(scope, frame, gas, &input(0), &input(1))?,
             COPY => registers[output] = input(0),
             _ => unreachable!("no other instruction becomes an operation"),

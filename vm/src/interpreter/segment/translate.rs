@@ -192,12 +192,9 @@ impl Translator<'_> {
         for input in inputs.iter_mut().flatten().filter(|input| input.constant().is_some()).skip(1) {
             *input = self.copy(*input, None);
         }
-        self.drafts.push(Draft {
-            opcode,
-            base_gas: std::mem::take(&mut self.pending_gas),
-            inputs,
-            slot: None,
-        });
+        let charges_late = synod_types::mutant!("evm-segment-charges-late");
+        let base_gas = if charges_late { 0 } else { std::mem::take(&mut self.pending_gas) };
+        self.drafts.push(Draft { opcode, base_gas, inputs, slot: None });
         Value::Result(self.drafts.len() - 1)
     }
 
