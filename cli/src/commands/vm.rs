@@ -25,7 +25,7 @@ const MOST_FILES: usize = 200_000;
 pub(crate) enum VmCommand {
     /// Run Ethereum's official state tests for one fork, from all JSON files in a directory tree
     #[command(
-        after_help = "Examples:\n  synod vm test vectors/evm --jobs 2\n  synod vm test vectors/evm --fork osaka"
+        after_help = "Examples:\n  synod vm test vectors/evm --jobs 2\n  synod vm test vectors/evm --fork osaka --translate"
     )]
     Test {
         /// Directory of state tests, or a single file
@@ -36,6 +36,10 @@ pub(crate) enum VmCommand {
         /// EVM hard fork whose test cases to run
         #[arg(long, value_parser = forks(), default_value = "cancun")]
         fork: ForkName,
+        /// Translate all deployed code on its first run, to test the VM's faster engine [default: only code
+        /// that runs often]
+        #[arg(long)]
+        translate: bool,
     },
 }
 
@@ -45,7 +49,7 @@ impl VmCommand {
     /// # Errors
     /// Fails with exit code 6 if any test case fails.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        let Self::Test { path, jobs, fork } = self;
+        let Self::Test { path, jobs, fork, translate } = self;
         let mut files = Vec::new();
         collect(&path, &mut files).map_err(|error| Failure::file(&path, &error))?;
         if files.is_empty() {
@@ -57,7 +61,8 @@ impl VmCommand {
         files.sort();
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let begun = Instant::now();
-        let tested = run_all(fork, &path, files, jobs.unwrap_or(cores).clamp(1, 256), context);
+        let tested =
+            run_all(Setup { fork, translate }, &path, files, jobs.unwrap_or(cores).clamp(1, 256), context);
         let failed = tested.summary.failed() + tested.unreadable.len();
         context.output.result(&Tested::new(&tested, begun.elapsed()));
         if failed > 0 {
@@ -88,6 +93,14 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
     Ok(())
 }
 
+/// The test cases to run, and the VM that runs them.
+#[derive(Clone, Copy)]
+struct Setup {
+    fork: ForkName,
+    /// True if the VM translates deployed code on its first run.
+    translate: bool,
+}
+
 /// The test results accumulated by one or more worker threads.
 #[derive(Default)]
 struct All {
@@ -96,14 +109,14 @@ struct All {
     unreadable: Vec<String>,
 }
 
-fn run_all(fork: ForkName, root: &Path, files: Vec<PathBuf>, jobs: usize, context: &Context) -> All {
+fn run_all(setup: Setup, root: &Path, files: Vec<PathBuf>, jobs: usize, context: &Context) -> All {
     let progress = context.output.progress("running state tests");
     let count = files.len();
     let done = AtomicUsize::new(0);
     let queue = Mutex::new(files.into_iter());
     let mut all = All::default();
     std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(|| work(fork, root, &queue, &done))).collect();
+        let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(|| work(setup, root, &queue, &done))).collect();
         while !workers.iter().all(std::thread::ScopedJoinHandle::is_finished) {
             progress.say(format!("{} of {count} files", done.load(Ordering::Relaxed)));
             std::thread::sleep(Duration::from_millis(50));
@@ -121,15 +134,15 @@ fn run_all(fork: ForkName, root: &Path, files: Vec<PathBuf>, jobs: usize, contex
     all
 }
 
-fn work(fork: ForkName, root: &Path, queue: &Mutex<std::vec::IntoIter<PathBuf>>, done: &AtomicUsize) -> All {
+fn work(setup: Setup, root: &Path, queue: &Mutex<std::vec::IntoIter<PathBuf>>, done: &AtomicUsize) -> All {
     let mut all = All::default();
-    let mut vm = Vm::new();
+    let mut vm = if setup.translate { Vm::eager() } else { Vm::new() };
     loop {
         let Some(path) = queue.lock().expect("no thread panics with the queue").next() else { return all };
         let relative = path.strip_prefix(root).unwrap_or(&path);
         let tested = std::fs::read_to_string(&path)
             .map_err(|error| error.to_string())
-            .and_then(|text| run_fork(&mut vm, fork, &text).map_err(|error| error.to_string()));
+            .and_then(|text| run_fork(&mut vm, setup.fork, &text).map_err(|error| error.to_string()));
         match tested {
             Ok(reports) => {
                 let folder = relative.parent().unwrap_or(Path::new("")).display().to_string();

@@ -170,6 +170,7 @@ fn the_help_is_as_it_was_read_by_a_person() {
         &["init"],
         &["node"],
         &["doctor"],
+        &["vm", "test"],
     ];
     let mut text = String::new();
     for command in commands {
