@@ -95,7 +95,9 @@ impl AccountProof {
         }
         let key = account_key(&self.address);
         let proven = self.proof.verify(&self.commitment.state_root, &key)?;
-        if proven != account_value(&self.account) {
+        // The leaf stores zeros for an account without code, so a claimed code hash of zero would match it.
+        let has_zero_code_hash = self.account.code_hash.as_deref() == Some(&B256::ZERO);
+        if has_zero_code_hash || proven != account_value(&self.account) {
             return Err(AccountProofError::OtherValue);
         }
         Ok(self.header.hash())
@@ -133,5 +135,37 @@ mod boxed {
         deserializer: D,
     ) -> Result<Option<Box<B256>>, D::Error> {
         Ok(option::deserialize::<B256, D>(deserializer)?.map(Box::new))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::proof::hash::leaf_hash;
+    use crate::proof::path::End;
+
+    /// Returns the proof of the only account of a state.
+    fn proof_of(account: Account) -> AccountProof {
+        let address = Address::repeat_byte(1);
+        let end = End { key: account_key(&address), value_hash: account_value(&account).unwrap() };
+        let commitment =
+            Commitment { state_root: leaf_hash(&end.key, &end.value_hash), ..Commitment::default() };
+        let header = Header { commitment: commitment.digest(), ..Header::from_bytes(&[0; 80]) };
+        AccountProof {
+            header,
+            commitment,
+            address,
+            account,
+            proof: Proof { steps: Vec::new(), end: Some(end) },
+        }
+    }
+
+    #[test]
+    fn an_account_without_code_cannot_be_proven_to_have_code() {
+        let mut proof = proof_of(Account::funded(U256::from(5)));
+        assert_eq!(proof.verify(), Ok(proof.header.hash()));
+
+        proof.account.code_hash = Some(Box::new(B256::ZERO));
+        assert_eq!(proof.verify(), Err(AccountProofError::OtherValue));
     }
 }
