@@ -69,18 +69,8 @@ impl WebSocket {
     /// Fails with an [`HttpError`], after which the socket is unusable.
     pub fn message(&mut self, time_limit: RequestTimeout<'_>) -> Result<Vec<u8>, HttpError> {
         loop {
-            let [kind, length] = self.array(time_limit)?;
-            let length = match length {
-                126 => usize::from(u16::from_be_bytes(self.array(time_limit)?)),
-                127 => usize::try_from(u64::from_be_bytes(self.array(time_limit)?)).unwrap_or(usize::MAX),
-                short => usize::from(short),
-            };
-            if length > MESSAGE_LIMIT {
-                return Err(HttpError::Answer("a message is longer than 4 MiB".to_owned()));
-            }
-            let mut payload = vec![0; length];
-            self.0.fill(&mut payload, time_limit)?;
-            match kind & 0x0f {
+            let (opcode, payload) = read_frame(&mut |bytes| self.0.fill(bytes, time_limit))?;
+            match opcode {
                 TEXT => return Ok(payload),
                 PING => self.send_frame(PONG, &payload)?,
                 _ => return Err(HttpError::Broken(std::io::ErrorKind::ConnectionAborted.into())),
@@ -98,10 +88,30 @@ impl WebSocket {
         // The high bits mean "last frame" and "masked". A mask of zeros leaves the bytes as they are.
         self.0.write(&[&[0x80 | kind, 0x80 | short], length, &[0; 4], payload])
     }
+}
 
-    fn array<const N: usize>(&mut self, time_limit: RequestTimeout<'_>) -> Result<[u8; N], HttpError> {
-        let mut bytes = [0; N];
-        self.0.fill(&mut bytes, time_limit)?;
-        Ok(bytes)
+/// A function that fills a buffer with the next bytes from the server.
+type Fill<'a> = dyn FnMut(&mut [u8]) -> Result<(), HttpError> + 'a;
+
+/// Reads one WebSocket frame from a server, and returns its opcode and its payload.
+#[doc(hidden)]
+pub fn read_frame(fill: &mut Fill<'_>) -> Result<(u8, Vec<u8>), HttpError> {
+    let [kind, length] = read_array(fill)?;
+    let length = match length {
+        126 => usize::from(u16::from_be_bytes(read_array(fill)?)),
+        127 => usize::try_from(u64::from_be_bytes(read_array(fill)?)).unwrap_or(usize::MAX),
+        short => usize::from(short),
+    };
+    if length > MESSAGE_LIMIT {
+        return Err(HttpError::Answer("a message is longer than 4 MiB".to_owned()));
     }
+    let mut payload = vec![0; length];
+    fill(&mut payload)?;
+    Ok((kind & 0x0f, payload))
+}
+
+fn read_array<const N: usize>(fill: &mut Fill<'_>) -> Result<[u8; N], HttpError> {
+    let mut bytes = [0; N];
+    fill(&mut bytes)?;
+    Ok(bytes)
 }
