@@ -137,6 +137,39 @@ impl Decoder {
         Self { name, samples, is_text: true, rewrite: Box::new(rewrite) }
     }
 
+    /// Returns the decoder's name.
+    #[doc(hidden)]
+    pub fn name(&self) -> &'static str {
+        self.name
+    }
+
+    /// Returns the valid inputs from which mutations start.
+    #[doc(hidden)]
+    pub fn samples(&self) -> &[Vec<u8>] {
+        &self.samples
+    }
+
+    /// Tests the decoder with one input, and returns true if the decoder accepts it. The caller limits time
+    /// and memory.
+    ///
+    /// # Panics
+    /// Panics if an accepted input does not round-trip.
+    #[doc(hidden)]
+    pub fn check(&self, input: &[u8]) -> bool {
+        let Some(written) = (self.rewrite)(input) else { return false };
+        assert!(
+            self.round_trips(input, &written),
+            "{}: the input changes when it is encoded again",
+            self.name
+        );
+        true
+    }
+
+    /// Returns true if `written`, the re-encoding of the accepted `input`, is what the format promises.
+    fn round_trips(&self, input: &[u8], written: &[u8]) -> bool {
+        if self.is_text { (self.rewrite)(written).as_deref() == Some(written) } else { input == written }
+    }
+
     /// Decodes and re-encodes `input`, and returns the result with the elapsed time. A slow input is run
     /// three times and the shortest time counts, because a busy machine may stall the process.
     fn timed(&self, input: &[u8]) -> (Option<Vec<u8>>, Duration) {
@@ -171,10 +204,9 @@ impl Decoder {
             slowest = slowest.max(taken);
             let Some(written) = written else { continue };
             accepted += 1;
-            let again = if self.is_text { (self.rewrite)(&written) } else { Some(input.clone()) };
             let name = self.name;
             assert!(
-                again.as_ref() == Some(&written),
+                self.round_trips(&input, &written),
                 "{name}: input {number} of seed {seed} changes when it is encoded again: {input:?}"
             );
         }

@@ -51,6 +51,8 @@ mod endpoint;
 mod error;
 mod event;
 mod frame;
+#[doc(hidden)]
+pub mod fuzzing;
 mod gate;
 mod genesis;
 mod gossip;

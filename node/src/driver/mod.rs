@@ -83,3 +83,14 @@ pub use self::storage::archive_file::ArchiveError;
 pub use self::storage::block_log::SharedBlocks;
 pub use self::storage::records::DiskRecords;
 pub(crate) use self::storage::space::is_full;
+
+/// The private decoders and encoders that the fuzz targets in `testnet/fuzz` use.
+#[doc(hidden)]
+pub mod fuzzing {
+    pub use crate::driver::committee::fuzzing::*;
+    pub use crate::driver::intake::fuzzing::*;
+    pub use crate::driver::storage::archive_file::{
+        BLOCK as ARCHIVE_BLOCK, CERTIFICATE as ARCHIVE_CERTIFICATE, beginning as archive_header,
+        entry as archive_entry,
+    };
+}

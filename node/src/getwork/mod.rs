@@ -18,6 +18,8 @@ mod call;
 mod config;
 mod credentials;
 mod dispatcher;
+#[doc(hidden)]
+pub mod fuzzing;
 pub mod layout;
 pub mod server;
 mod units;

@@ -20,6 +20,8 @@ mod context;
 mod contracts;
 mod discover;
 pub mod ethereum;
+#[doc(hidden)]
+pub mod fuzzing;
 pub(crate) mod hosts;
 mod large;
 pub mod limits;

@@ -107,7 +107,7 @@ pub(crate) fn lock_file(wallet: &Path, name: &str) -> Outcome<(File, PathBuf)> {
 }
 
 /// Returns a dummy `NonceLock` for tests in which no other process uses the wallet directory.
-#[cfg(test)]
-pub(crate) fn unshared_lock(wallet: &Path) -> NonceLock {
+#[doc(hidden)]
+pub fn unshared_lock(wallet: &Path) -> NonceLock {
     NonceLock(lock_file(wallet, "unshared").expect("the directory is writable").0)
 }

@@ -36,6 +36,8 @@ use self::layout::{Layout, is_total};
 pub use self::number::Mark;
 use self::number::{Marks, Number, is_mangled_address};
 pub use self::records::read_text;
+#[doc(hidden)]
+pub use self::records::text_of;
 use self::records::{PAIRS, Record, records};
 use self::titles::{Role, is_like_a_symbol};
 use crate::names::{address_in, as_meant};

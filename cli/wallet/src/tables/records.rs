@@ -34,7 +34,8 @@ pub fn read_text(path: &Path, limit: usize) -> Outcome<String> {
 ///
 /// # Errors
 /// Fails if the bytes are not text.
-pub(super) fn text_of(bytes: &[u8]) -> Outcome<String> {
+#[doc(hidden)]
+pub fn text_of(bytes: &[u8]) -> Outcome<String> {
     if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xD0\xCF\x11\xE0") {
         return Err(
             Failure::failed("file", "this is a spreadsheet's own format").hint("save the sheet as CSV")

@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used)]
 
-use super::records::text_of;
 use super::*;
 use crate::names::Account;
 use crate::text::amount::decimal;

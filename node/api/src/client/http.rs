@@ -104,14 +104,16 @@ fn read_until(
 
 /// Returns true if the body has reached its Content-Length. A body without that header ends when the
 /// connection closes.
-fn is_whole(answer: &[u8]) -> Result<bool, HttpError> {
+#[doc(hidden)]
+pub fn is_whole(answer: &[u8]) -> Result<bool, HttpError> {
     let Some(body) = body_start(answer) else { return Ok(false) };
     Ok(promised_length(&answer[..body])?.is_some_and(|length| answer.len() - body >= length))
 }
 
 /// Returns true if the response body has reached its Content-Length. Fails if that header is missing, because
 /// a persistent connection does not close to mark the end of the body.
-fn is_whole_and_kept(answer: &[u8]) -> Result<bool, HttpError> {
+#[doc(hidden)]
+pub fn is_whole_and_kept(answer: &[u8]) -> Result<bool, HttpError> {
     let Some(body) = body_start(answer) else { return Ok(false) };
     let length = promised_length(&answer[..body])?;
     Ok(answer.len() - body >= length.ok_or_else(|| HttpError::Answer("no Content-Length".to_owned()))?)
@@ -133,7 +135,9 @@ fn promised_length(head: &[u8]) -> Result<Option<usize>, HttpError> {
     Ok(None)
 }
 
-fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
+/// Returns the body of a response, or the error that its status or length indicates.
+#[doc(hidden)]
+pub fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
     let Some(start) = body_start(&answer) else {
         // A node that is stopping closes the connection before or during its response.
         let is_begun = answer.iter().zip(b"HTTP/1.").all(|(byte, expected)| byte == expected);

@@ -11,6 +11,7 @@
 
 mod book;
 mod feeler;
+pub(crate) mod fuzzing;
 #[cfg(test)]
 mod model;
 mod selector;

@@ -24,6 +24,7 @@ pub(super) mod epoch;
 pub(super) mod execution;
 #[cfg(test)]
 pub(super) mod fixture;
+pub(super) mod fuzzing;
 mod members;
 pub(super) mod payload;
 pub(super) mod proofs;

@@ -11,7 +11,7 @@ use synod_types::codec;
 use crate::network::{Network, PeerName, RequestError, Subject};
 
 /// The maximum size of a response, which fits one certificate per member of the largest possible committee.
-const ANSWER_LIMIT: usize = 512 * 1024;
+pub(super) const ANSWER_LIMIT: usize = 512 * 1024;
 /// The maximum number of members in a committee.
 const MEMBERS: usize = 64;
 /// The timeout for a peer's response.

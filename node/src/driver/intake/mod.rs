@@ -25,6 +25,7 @@ mod backlog;
 mod batches;
 mod demand;
 mod direct;
+pub(super) mod fuzzing;
 mod pipeline;
 mod pool_sync;
 mod shared_pool;

@@ -41,7 +41,7 @@ const PIECE_BYTES: usize = 1024 * 1024;
 const LISTED: usize = 4_096;
 const ASKED: usize = 1_024;
 /// The maximum size of a response: `PIECE_BYTES` of transactions, plus framing and one more transaction.
-const ANSWER_LIMIT: usize = 2 * PIECE_BYTES;
+pub(super) const ANSWER_LIMIT: usize = 2 * PIECE_BYTES;
 /// The minimum age of a transaction before it is listed to peers, in milliseconds. The delay gives gossip
 /// time to deliver it.
 const GRACE_MS: u64 = 1_000;
@@ -67,7 +67,7 @@ const LONGEST_ROUND: Duration = Duration::from_secs(480);
 
 /// A mempool synchronisation request to a peer.
 #[derive(Debug, Serialize, Deserialize)]
-enum Query {
+pub(super) enum Query {
     /// Requests the IDs of the transactions whose arrival sequence number is greater than `after`. The
     /// response is a [`Listing`].
     List { after: u64 },
@@ -77,7 +77,7 @@ enum Query {
 
 /// One page of a peer's pending transaction IDs, in arrival order.
 #[derive(Debug, Serialize, Deserialize)]
-struct Listing {
+pub(super) struct Listing {
     /// The arrival sequence number and ID of each transaction.
     entries: Vec<(u64, TransactionId)>,
     /// True if more transactions follow this page.
@@ -86,7 +86,7 @@ struct Listing {
 
 /// A response that contains requested transactions.
 #[derive(Debug, Serialize, Deserialize)]
-struct Piece {
+pub(super) struct Piece {
     /// The requested transactions that are still pending, in encoded form.
     transactions: Vec<Bytes>,
     /// The number of requested IDs that this response covers, counted from the start of the request.

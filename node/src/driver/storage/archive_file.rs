@@ -19,8 +19,10 @@ use crate::driver::error::NodeError;
 
 const MAGIC: &[u8; 8] = b"SYNODARC";
 const VERSION: u32 = 1;
-pub(in crate::driver) const BLOCK: u8 = 1;
-pub(in crate::driver) const CERTIFICATE: u8 = 2;
+/// The kind of an entry that holds a block.
+pub const BLOCK: u8 = 1;
+/// The kind of an entry that holds a certificate.
+pub const CERTIFICATE: u8 = 2;
 
 pub(in crate::driver) enum Entry {
     Block(Box<Block>),
@@ -37,11 +39,13 @@ impl Entry {
     }
 }
 
-pub(in crate::driver) fn beginning(genesis: B256) -> Vec<u8> {
+/// Encodes the header of an archive.
+pub fn beginning(genesis: B256) -> Vec<u8> {
     [&MAGIC[..], &VERSION.to_be_bytes(), genesis.as_slice()].concat()
 }
 
-pub(in crate::driver) fn entry(kind: u8, bytes: &[u8]) -> Vec<u8> {
+/// Encodes one entry of an archive, with its length and checksum.
+pub fn entry(kind: u8, bytes: &[u8]) -> Vec<u8> {
     [&[kind][..], &(bytes.len() as u32).to_be_bytes(), bytes, &sha256(&[bytes])[..8]].concat()
 }
 

@@ -28,6 +28,7 @@ mod debug;
 mod events;
 mod fees;
 mod filters;
+pub(super) mod fuzzing;
 mod logs;
 mod network;
 mod overrides;

@@ -349,7 +349,11 @@ fn install<T>(
 
 /// Decodes the headers in a response, highest first. Returns `None` unless exactly `count` headers form a
 /// hash chain that ends at `expected`.
-fn read_headers(answer: &[u8], count: u32, expected: BlockHash) -> Option<Vec<Header>> {
+pub(in crate::driver::committee) fn read_headers(
+    answer: &[u8],
+    count: u32,
+    expected: BlockHash,
+) -> Option<Vec<Header>> {
     let (chunks, rest) = answer.as_chunks::<HEADER_LENGTH>();
     if !rest.is_empty() || chunks.len() != count as usize {
         return None;
@@ -369,7 +373,7 @@ fn read_headers(answer: &[u8], count: u32, expected: BlockHash) -> Option<Vec<He
 
 /// Decodes the blocks in a response. Returns `None` if there are no blocks, or if a block does not match its
 /// expected hash.
-fn read_blocks(answer: &[u8], expected: &[BlockHash]) -> Option<Vec<Block>> {
+pub(in crate::driver::committee) fn read_blocks(answer: &[u8], expected: &[BlockHash]) -> Option<Vec<Block>> {
     let encoded: Vec<Bytes> = codec::decode::<_, ANSWER_LIMIT>(answer).ok()?;
     if encoded.is_empty() {
         return None;

@@ -63,7 +63,7 @@ impl Answer {
         codec::encode(self).into()
     }
 
-    fn from_bytes(bytes: &[u8]) -> Option<Self> {
+    pub(in crate::driver::committee) fn from_bytes(bytes: &[u8]) -> Option<Self> {
         codec::decode::<Self, ANSWER_LIMIT>(bytes).ok()
     }
 }

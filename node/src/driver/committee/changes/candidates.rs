@@ -46,7 +46,11 @@ impl Seats {
 
     /// Returns the validator keys that the node has proved it holds. A key without a vote journal is returned
     /// as `Err`.
-    pub(super) fn proven(&self, genesis: B256, name: PeerName) -> Vec<Result<CandidateView, PublicKey>> {
+    pub(in crate::driver::committee) fn proven(
+        &self,
+        genesis: B256,
+        name: PeerName,
+    ) -> Vec<Result<CandidateView, PublicKey>> {
         let keys = self.node.keys.proven(TAG, genesis, name);
         let view = |(&key, offer): (&PublicKey, &Offer)| {
             let incarnation = match offer {

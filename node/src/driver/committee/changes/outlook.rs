@@ -18,7 +18,7 @@ const LISTED: usize = 256;
 /// validator's release supports and the non-voting nodes (followers) connected to it, and says whether its
 /// RPC requires access tokens.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(super) struct Seen {
+pub(in crate::driver::committee) struct Seen {
     /// The names of the chain rule changes that the member's release supports.
     pub(in crate::driver) rules: Vec<String>,
     pub(in crate::driver) followers: Vec<FollowerView>,

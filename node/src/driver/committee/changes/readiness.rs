@@ -35,7 +35,7 @@ use crate::rpc::types::{
 /// no parameters, so the body is a constant.
 const QUERY: &[u8] = &[0];
 /// The maximum size of a readiness response, in bytes. Each proof of misbehaviour may take 64 KiB.
-const ANSWER_LIMIT: usize = 5 * 1024 * 1024;
+pub(in crate::driver::committee) const ANSWER_LIMIT: usize = 5 * 1024 * 1024;
 /// The maximum number of consensus protocols listed in a response.
 const ORDERINGS: usize = 64;
 /// The timeout for a validator's response to a readiness request. It must be shorter than the 10 s for which

@@ -157,7 +157,7 @@ impl Contacts {
     ///
     /// # Errors
     /// Returns [`Malformed`] if the response cannot be decoded or has too many records.
-    pub(super) fn take(
+    pub(in crate::driver::committee) fn take(
         &self,
         answer: &[u8],
         over_loopback: bool,

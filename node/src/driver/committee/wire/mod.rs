@@ -42,7 +42,7 @@ use crate::network::{
 };
 
 /// The maximum size of a direct message between nodes, in bytes.
-const WIRE_LIMIT: usize = MESSAGE_LIMIT + 1024;
+pub(super) const WIRE_LIMIT: usize = MESSAGE_LIMIT + 1024;
 
 /// Messages up to this size, in bytes, are decoded directly by the network task that receives them. This
 /// saves a hand-off to the `wire` thread, which decodes all other messages.
@@ -64,7 +64,7 @@ const STRANGER: Peer = Peer(u64::MAX);
 
 /// A message that is sent directly from one node to another, rather than by gossip.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-enum Wire {
+pub(super) enum Wire {
     /// Proves which committee member the sender is.
     Introduction(Introduction),
     /// A message of the consensus protocol.
