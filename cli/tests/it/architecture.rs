@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each package's folder and name, with the packages of ours that it may depend on. Names are without `synod-`.
-pub(crate) const PACKAGES: [(&str, &str, &str); 18] = [
+pub(crate) const PACKAGES: [(&str, &str, &str); 19] = [
     ("ledger/types", "types", ""),
     ("ledger/hostile", "hostile", "types"),
     ("ledger/log", "log", "types"),
@@ -24,6 +24,7 @@ pub(crate) const PACKAGES: [(&str, &str, &str); 18] = [
     ("cli/client", "client", "types consensus-core api files"),
     ("cli/wallet", "wallet", "types api files client"),
     ("testnet", "testnet", "types ledger consensus api files node client"),
+    ("testnet/fuzz", "fuzz", "types hostile ledger consensus-core api network node client wallet"),
     ("cli", "cli", "types vm ledger consensus api files node testnet client wallet"),
 ];
 
@@ -115,18 +116,18 @@ fn one_file_names_sled_and_one_crate_names_libp2p() {
 fn every_package_can_be_published() {
     let workspace = manifest(".");
     // `cargo package` refuses a dependency that has a path and no version.
-    for (_, name, _) in PACKAGES.iter().filter(|(folder, ..)| *folder != "cli") {
+    for (_, name, _) in PACKAGES.iter().filter(|(folder, ..)| !["cli", "testnet/fuzz"].contains(folder)) {
         let version = workspace["workspace"]["dependencies"][format!("synod-{name}")].get("version");
         assert_eq!(version.and_then(toml::Value::as_str), Some(env!("CARGO_PKG_VERSION")), "{name}");
     }
 }
 
 #[test]
-fn the_shipped_build_has_neither_mutants_nor_revm() {
+fn the_shipped_build_has_no_mutants_no_revm_and_no_fuzz_targets() {
     // `up.sh` selects the workspace, and `cargo install` the command, which has no other features.
     let shipped = built("--workspace --edges normal,build");
     let tested = built("--workspace");
-    for word in ["mutants", "revm v"] {
+    for word in ["mutants", "revm v", "[targets]"] {
         let found = |all: &BTreeSet<String>| all.iter().find(|package| package.contains(word)).cloned();
         assert_eq!(found(&shipped), None);
         assert!(found(&tested).is_some(), "the tests have {word}");

@@ -1,0 +1,3 @@
+#![no_main]
+
+synod_libfuzzer::fuzz!(rpc_requests);

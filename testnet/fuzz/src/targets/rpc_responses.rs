@@ -1,0 +1,131 @@
+//! Fuzzes what clients parse: HTTP responses, WebSocket frames, JSON-RPC responses and their results, and node
+//! URLs. No connection is opened.
+
+use std::hint::black_box;
+use std::io::Read;
+
+use serde_json::{Value, json};
+use synod_api::client::{HttpError, Url, answer, batch_answer, http, read_frame};
+use synod_api::types::{BlockView, ErrorCode, Event, Refusal, TransactionView, revert_reason};
+use synod_hostile::Decoder;
+use synod_ledger::testing;
+use synod_types::{Address, B256, BlockHash, U256};
+
+use crate::chain;
+use crate::oracles::{json, parser};
+
+/// Builds the target.
+pub fn decoders() -> Vec<Decoder> {
+    let mut decoders =
+        vec![http_response(), websocket_frames(), response(), batch_response(), revert_data(), url()];
+    decoders.extend(results());
+    decoders
+}
+
+fn http_response() -> Decoder {
+    let body = error_response().to_string();
+    let samples = [
+        format!(
+            "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        ),
+        format!("HTTP/1.0 413 Payload Too Large\r\n\r\n{body}"),
+    ];
+    parser("HTTP response", samples.map(String::into_bytes).into(), |bytes| {
+        if matches!(http::is_whole_and_kept(bytes), Ok(true)) {
+            assert!(matches!(http::is_whole(bytes), Ok(true)), "the two kinds of connection disagree");
+        }
+        let Ok(body) = http::body_of(bytes.to_vec()) else { return false };
+        assert!(bytes.ends_with(&body));
+        true
+    })
+}
+
+/// The input is a stream of frames. The seeds use each of the three encodings of a length.
+fn websocket_frames() -> Decoder {
+    const TEXT: u8 = 0x81;
+    const PING: u8 = 0x89;
+    let text = event().to_string().into_bytes();
+    let medium = [&[PING, 0, TEXT, 126][..], &(text.len() as u16).to_be_bytes(), &text].concat();
+    let long = [&[TEXT, 127][..], &2_u64.to_be_bytes(), b"{}"].concat();
+    parser("WebSocket frames", vec![medium, long], |bytes| {
+        let mut rest = bytes;
+        while !rest.is_empty() {
+            let Ok((_, payload)) =
+                read_frame(&mut |buffer| rest.read_exact(buffer).map_err(HttpError::Broken))
+            else {
+                return false;
+            };
+            assert!(bytes[..bytes.len() - rest.len()].ends_with(&payload));
+        }
+        true
+    })
+}
+
+fn response() -> Decoder {
+    let samples = [json!({"jsonrpc": "2.0", "id": 0, "result": [1]}), error_response()];
+    parser("JSON-RPC response", samples.map(|sample| sample.to_string().into_bytes()).into(), |bytes| {
+        let Ok(result) = answer::<Value>(bytes) else { return false };
+        black_box(result.map_err(|refusal| refusal.to_string())).ok();
+        true
+    })
+}
+
+fn batch_response() -> Decoder {
+    const CALLS: usize = 2;
+    let sample = json!([error_response(), {"jsonrpc": "2.0", "id": 0, "result": 5}]);
+    parser("JSON-RPC batch response", vec![sample.to_string().into_bytes()], |bytes| {
+        let Ok(Ok(results)) = batch_answer::<u64>(bytes, CALLS) else { return false };
+        assert_eq!(results.len(), CALLS);
+        true
+    })
+}
+
+fn error_response() -> Value {
+    let refusal =
+        Refusal::new(ErrorCode::Busy, "the node is busy").hint("try again").details(json!({"limit": 1}));
+    let error = json!({"code": refusal.code.number(), "message": refusal.message, "data": refusal.to_data()});
+    json!({"jsonrpc": "2.0", "id": 1, "error": error})
+}
+
+fn results() -> [Decoder; 3] {
+    let genesis = testing::genesis();
+    let block = chain::blocks(&genesis).remove(0);
+    let blocks = [true, false].map(|is_full| json!(BlockView::new(&block, is_full, genesis.hash())));
+    let views =
+        block.transactions.iter().map(|one| TransactionView::new(one, one.id(genesis.hash()), one.sender()));
+    let transactions: Vec<_> = views.map(|view| json!(view)).collect();
+    [
+        json::<BlockView>("block", &blocks),
+        json::<TransactionView>("transaction", &transactions),
+        json::<Event>("event", &[event()]),
+    ]
+}
+
+fn event() -> Value {
+    let hash = BlockHash(B256::repeat_byte(5)).to_string();
+    let block = json!({
+        "hash": hash, "height": 12, "parent": hash, "time": 1_700_000_000_000_u64, "transactions": 1,
+        "gas_used": 21_000, "fee_recipient": Address::repeat_byte(1),
+    });
+    json!({"kind": "block", "cursor": format!("12:{hash}"), "block": block})
+}
+
+/// A contract writes this data, and the CLI prints the reason.
+fn revert_data() -> Decoder {
+    const ERROR_SELECTOR: [u8; 4] = [0x08, 0xc3, 0x79, 0xa0];
+    const PANIC_SELECTOR: [u8; 4] = [0x4e, 0x48, 0x7b, 0x71];
+    let word = |number: u8| U256::from(number).to_be_bytes::<32>();
+    let error = [&ERROR_SELECTOR[..], &word(32), &word(32), &[b'a'; 32]].concat();
+    let panic = [&PANIC_SELECTOR[..], &word(0x11)].concat();
+    parser("revert data", vec![error, panic], |bytes| {
+        let Some(reason) = revert_reason(bytes) else { return false };
+        assert!(!reason.contains(char::is_control), "the reason could control a terminal: {reason:?}");
+        true
+    })
+}
+
+fn url() -> Decoder {
+    let samples = ["8545", "https://al:token@node.example/paris/", "http://[::1]:8545"];
+    Decoder::text("node URL", &samples, |text| Url::parse(text).ok().map(|url| url.to_string()))
+}
