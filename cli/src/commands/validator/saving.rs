@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use synod_files::write::replace_shared_with;
@@ -9,8 +10,12 @@ use synod_files::write::replace_shared_with;
 use crate::ownership::copy_owner;
 
 /// Writes `contents` to `path` durably, and atomically if the file can be replaced. An existing file keeps its
-/// owner and its mode.
+/// owner, its mode and its links.
 pub(super) fn save(path: &Path, contents: &[u8]) -> io::Result<()> {
+    if path.is_symlink() && !path.exists() {
+        // Create the link's target, so that the target is replaced instead of the link.
+        File::create(path)?;
+    }
     let Ok(old) = path.metadata() else {
         return replace_shared_with(path, |mut file| file.write_all(contents));
     };
@@ -19,7 +24,11 @@ pub(super) fn save(path: &Path, contents: &[u8]) -> io::Result<()> {
         return fs::write(path, contents);
     }
     // Opening the file first also rejects a write-protected file, which a rename would replace.
-    let mut original = File::options().write(true).open(path)?;
+    let original = File::options().write(true).open(path)?;
+    if old.nlink() > 1 {
+        // After a rename, the file's other hard links would keep the old contents.
+        return write_in_place(original, contents);
+    }
     let replaced = replace_shared_with(&path.canonicalize()?, |mut file| {
         file.set_permissions(old.permissions())?;
         copy_owner(file, &old)?;
@@ -28,9 +37,13 @@ pub(super) fn save(path: &Path, contents: &[u8]) -> io::Result<()> {
     if !replaced.as_ref().is_err_and(forbids_replacing) {
         return replaced;
     }
-    original.write_all(contents)?;
-    original.set_len(contents.len() as u64)?;
-    original.sync_all()
+    write_in_place(original, contents)
+}
+
+fn write_in_place(mut file: File, contents: &[u8]) -> io::Result<()> {
+    file.write_all(contents)?;
+    file.set_len(contents.len() as u64)?;
+    file.sync_all()
 }
 
 /// Returns true if the error means that a file can only be written in place. Examples are another user's
@@ -77,5 +90,30 @@ mod tests {
 
         assert_eq!(fs::read_to_string(&path).unwrap(), "two signatures");
         assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o660);
+    }
+
+    #[test]
+    fn the_missing_target_of_a_link_is_created() {
+        let folder = tempfile::tempdir().unwrap();
+        let link = folder.path().join("link.json");
+        symlink("change.json", &link).unwrap();
+
+        save(&link, b"one signature").unwrap();
+
+        assert!(link.is_symlink());
+        assert_eq!(fs::read_to_string(folder.path().join("change.json")).unwrap(), "one signature");
+    }
+
+    #[test]
+    fn every_hard_link_shows_the_new_signature() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("change.json");
+        let link = folder.path().join("link.json");
+        fs::write(&path, "one signature").unwrap();
+        fs::hard_link(&path, &link).unwrap();
+
+        save(&path, b"two signatures").unwrap();
+
+        assert_eq!(fs::read_to_string(&link).unwrap(), "two signatures");
     }
 }
