@@ -222,6 +222,10 @@ pub(super) fn failure(error: &RunError) -> Failure {
             return Failure::usage("config", message)
                 .hint(format!("specify the node's configuration file with --config FILE; {step}"));
         }
+        RunError::Config(ConfigError::Environment { variable, .. }) => {
+            return Failure::usage("config", message)
+                .hint(format!("correct or unset the environment variable {variable}"));
+        }
         RunError::Config(_) | RunError::Logging(_) => return misconfigured(message),
         RunError::System(_) | RunError::Stopped(_) => return Failure::failed("node", message),
         RunError::Forked(_) => {

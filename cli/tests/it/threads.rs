@@ -36,6 +36,25 @@ fn nodes_divide_the_cores_unless_their_threads_are_set() {
     net.pay(0);
 }
 
+#[test]
+fn an_invalid_variable_is_blamed_instead_of_the_files() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
+    net.json(&["testnet", "down"]);
+    let run = |arguments: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
+        command.args(arguments).current_dir(net.folder(0));
+        command.env_clear().env("SYNOD_HOME", net.0.path()).env("SYNOD_THREADS", "0");
+        command.output().unwrap()
+    };
+
+    let checked = run(&["chain", "check", "."]);
+    assert!(checked.status.success(), "{checked:?}");
+
+    let started = run(&["node", "--config", "node.toml"]);
+    let message = String::from_utf8_lossy(&started.stderr);
+    assert!(message.contains("unset the environment variable SYNOD_THREADS"), "{message}");
+}
+
 fn verification_threads(net: &Net, node: usize) -> usize {
     let pid = fs::read_to_string(net.folder(node).join("node.pid")).unwrap();
     let tasks = fs::read_dir(format!("/proc/{}/task", pid.trim())).unwrap();

@@ -16,6 +16,8 @@ pub(super) const FILE_LIMIT: usize = 1024 * 1024;
 /// The maximum length of a parse error that is shown in full. The error quotes the offending line, which may
 /// be very long in a file that is not TOML.
 const LONGEST_QUOTE: usize = 2_000;
+/// The keys that belong to no section. TOML assigns a key at the end of a file to the last section.
+const TOP_LEVEL_KEYS: [&str; 3] = ["name", "folder", "threads"];
 
 /// The reason why a configuration is invalid.
 #[derive(Debug, thiserror::Error)]
@@ -186,7 +188,11 @@ impl Config {
 
 /// Describes a parse error, with its line and column.
 fn explain(error: &toml::de::Error, text: &str) -> String {
-    let whole = error.to_string();
+    let mut whole = error.to_string();
+    let is_misplaced = |key: &&str| error.message().starts_with(&format!("unknown field `{key}`"));
+    if let Some(key) = TOP_LEVEL_KEYS.into_iter().find(is_misplaced) {
+        whole.push_str(&format!("to set the node's `{key}`, move the line above the first [section]"));
+    }
     if whole.len() <= LONGEST_QUOTE {
         return visible(whole.trim_end());
     }

@@ -44,7 +44,8 @@ pub(super) fn check(
 fn check_once(folder: &Path, genesis: &Genesis, lowest: Option<Height>) -> Result<Vec<Damage>, NodeError> {
     let floor = floor::read(folder);
     let hash = genesis.hash();
-    let settings = Config::read(&folder.join("node.toml"))
+    // An invalid environment variable is not damage to the data directory.
+    let settings = Config::read_with(&folder.join("node.toml"), |_| None)
         .map_err(NodeError::from)
         .and_then(|config| Node::check(&config));
     let faults = [
