@@ -311,8 +311,13 @@ impl Submissions {
         if transactions.is_empty() {
             return Ok(());
         }
-        self.log.append(transactions)?;
-        if !self.log.is_due(self.intake.pool.lock().local_bytes()) {
+        let needs_compaction = match self.log.append(transactions) {
+            Ok(()) => self.log.is_due(self.intake.pool.lock().local_bytes()),
+            // The transactions are already in the mempool, so the compaction writes and syncs them.
+            Err(JournalError::Full) => true,
+            Err(error) => return Err(error),
+        };
+        if !needs_compaction {
             return Ok(());
         }
         let live: Vec<Transaction> =
