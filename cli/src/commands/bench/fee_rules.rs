@@ -47,6 +47,11 @@ impl fmt::Display for FeeRules {
             "  under the default rules, the base fee rises above {} coin transfers a second",
             self.default_transfers_per_second
         )?;
-        write!(formatter, "  for a network that needs more, add to `synod init`: {}", self.init_flags)
+        writeln!(formatter, "  for a network that needs more, add to `synod init`: {}", self.init_flags)?;
+        write!(
+            formatter,
+            "  with that block gas, a hostile block can take over a minute: see \"The worst block\" in \
+             docs/chain-rules.md"
+        )
     }
 }
