@@ -118,11 +118,15 @@ impl<P: ViewBased> Builder<'_, P> {
         }
     }
 
-    /// Offers an attestation, and block certificates alone and inside VIEW-CHANGEs.
+    /// Offers an attestation and forgeries, and block certificates alone and inside VIEW-CHANGEs.
     fn blocks(&mut self, value: Value) {
         let statement = value.block();
         let attestation = Attestation::new(&self.setting.committee, self.setting.signer(self.me), statement);
         self.offer(Content::Attestation(attestation), Variant::Plain, MessageSet::ZERO);
+        for member in self.setting.committee.indexes() {
+            let forged = Attestation { member, signature: INVALID_SIGNATURE, ..attestation };
+            self.offer(Content::Attestation(forged), Variant::Forged(member), MessageSet::ZERO);
+        }
         let meaning = Meaning::of_block(Kind::Attestation, statement);
         for (signatures, needed) in self.signature_sets(meaning, ATTESTATION_TAG, &codec::encode(&statement))
         {
@@ -220,8 +224,33 @@ impl<P: ViewBased> Builder<'_, P> {
         }
     }
 
+    /// Returns the sets of signatures that are offered as a certificate for `choice` in `phase`. They include
+    /// genuine certificates of other statements, which differ in the phase, the view or the value.
     fn vote_sets(&mut self, phase: P::Phase, choice: Choice) -> Vec<(Signatures, MessageSet)> {
-        self.signature_sets(Meaning::of_vote(phase, choice), phase.tag(), &codec::encode(&choice))
+        let meaning = Meaning::of_vote(phase, choice);
+        let mut sets = self.signature_sets(meaning, phase.tag(), &codec::encode(&choice));
+        let [_, first_vote, commit] = P::Phase::ALL;
+        let other_phase = if phase == commit { first_vote } else { commit };
+        sets.push(self.quorum_of(other_phase, choice));
+        let other_views = self.setting.views().map(|view| Choice { view, ..choice });
+        let other_values = Value::ALL.map(|value| value.choice(choice.view));
+        for other in other_views.chain(other_values).filter(|other| *other != choice) {
+            sets.push(self.quorum_of(phase, other));
+        }
+        sets
+    }
+
+    /// Returns the votes of one quorum that includes this member, with the honest statements that they need.
+    fn quorum_of(&mut self, phase: P::Phase, choice: Choice) -> (Signatures, MessageSet) {
+        let setting = self.setting;
+        let members = setting.byzantine.iter().chain(&setting.honest);
+        let mut signatures = BTreeMap::new();
+        let mut needed = MessageSet::ZERO;
+        for &member in members.take(setting.committee.quorum()) {
+            signatures.insert(member, self.vote(member, phase, choice).signature);
+            needed |= self.needs(member, Meaning::of_vote(phase, choice));
+        }
+        (Signatures::new(&signatures), needed)
     }
 
     /// Returns sets of signatures of one statement, each with the honest statements that it needs: the

@@ -15,7 +15,8 @@
 //! - **The Byzantine member** sees every message. It sends votes of all phases and views and attestations, for
 //!   both payloads and the empty block; certificates from any subset of the existing signatures;
 //!   VIEW-CHANGEs with any of those certificates; and NEW-VIEWs with any selection of one view's VIEW-CHANGEs
-//!   and any proposal. It also tries invalid and repeated signatures.
+//!   and any proposal. It also tries invalid and repeated signatures, and presents one quorum's votes as the
+//!   certificate of another phase, view or value.
 //!
 //! # Reductions
 //!
@@ -44,6 +45,8 @@
 //! - Slow payloads and slow execution: a missing payload arrives at once, and a decision is executed at once.
 //! - STANDING, requests for payloads, and fetched blocks. The responses only repeat what is available.
 //! - Byzantine VIEW-CHANGEs with several entries, such as a BPCon promise with both a proof and an echo.
+//! - Honest votes that the Byzantine member relays, because the network can deliver them anyway.
+//! - A proposal whose payload differs from its digest, and a single signature reused for another statement.
 
 mod adversary;
 mod honest;
