@@ -8,17 +8,30 @@ skip() {
   echo "skipped: the power loss test needs $1"
   exit 77
 }
+# Prints the path of the binary $2, which the variable $1 names.
+binary() {
+  command -v "$2" || {
+    echo "$1=$2 is not a program: correct the variable, or unset it to build the binary" >&2
+    exit 2
+  }
+}
 [ "$(id -u)" = 0 ] || skip "root, to mount disk images"
 [ -e /dev/loop-control ] || skip "Linux with loop devices"
 unshare --mount --net --pid --fork --mount-proc true || skip "the right to create namespaces"
 
-if [ -n "${SYNOD:-}" ]; then synod="$(command -v "$SYNOD")"; else . "$root/testnet/build.sh"; fi
+# Check the arguments before the long builds.
+SYNOD='' SYNOD_0_4='' python3 -B "$root/testnet/operators/power/main.py" --only-check-arguments "$@"
+case " $* " in *" -h "* | *" --help "*) exit 0 ;; esac
+
+if [ -n "${SYNOD:-}" ]; then synod="$(binary SYNOD "$SYNOD")"; else . "$root/testnet/build.sh"; fi
 if [ -z "${SYNOD_0_4:-}" ]; then
   release="$root/target/4b2b94d"
   mkdir -p "$release"
   git -C "$root" archive 4b2b94d | tar -x -C "$release"
   (cd "$release" && cargo build --locked --target-dir target --bin synod)
   SYNOD_0_4="$release/target/debug/synod"
+else
+  SYNOD_0_4="$(binary SYNOD_0_4 "$SYNOD_0_4")"
 fi
 SYNOD="$(realpath "$synod")"
 SYNOD_0_4="$(realpath "$SYNOD_0_4")"

@@ -60,6 +60,8 @@ ORDERINGS = ["pbft", "bpcon", "paxos", "fast-paxos", "zab", "epaxos"]
 
 def main() -> int:
     options = parse_options()
+    if options.only_check_arguments:
+        return 0
     require(os.getpid() == 1, "run power.sh, which creates the test's namespaces")
     # Process 1 would otherwise ignore SIGTERM, which a timeout sends.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
@@ -89,6 +91,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, help="how often each scenario repeats its operation")
     parser.add_argument("--ordering", choices=ORDERINGS, default="pbft", help="the consensus protocol (default: pbft)")
     parser.add_argument("--verbose", action="store_true", help="also list the cuts of scenarios that pass")
+    parser.add_argument("--only-check-arguments", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     for name in options.scenarios:
         if name not in SCENARIOS:
@@ -142,7 +145,9 @@ def play(scenario: Scenario, network: Network, rounds: int) -> str:
         raise
     require(not fault, "the planted fault was not caught")
     network.check_health()
-    return f"{len(network.cuts)} cuts"
+    # The first rounds only count the syncs, so a shortened scenario may hit none.
+    require(network.cuts_at_syncs or rounds < scenario.rounds, "no cut has hit a sync")
+    return f"{len(network.cuts)} cuts, {network.cuts_at_syncs} of them at a sync"
 
 
 def report_failure(names: list[str], options: argparse.Namespace) -> None:

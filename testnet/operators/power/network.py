@@ -26,6 +26,7 @@ class Network:
         self.payer = "dev0"
         self.payee_count = 0
         self.cuts: list[str] = []
+        self.cuts_at_syncs = 0
 
     def create_test_network(self, ordering: str) -> None:
         """Creates a network whose keys have no password, so that nodes and commands start quickly."""
@@ -122,5 +123,7 @@ class Network:
     def _record_cut(self, victims: Sequence[Machine], commit_metadata: bool, step: str) -> None:
         names = ", ".join(machine.name for machine in victims)
         places = [machine.control.place.decode() for machine in victims if machine.is_stalled()]
+        if places:
+            self.cuts_at_syncs += 1
         place = places[0].replace(f"{MOUNTS}/", "") if places else f"at the end of {step}"
         self.cuts.append(f"cut {names} {place}{', with metadata committed' if commit_metadata else ''}")

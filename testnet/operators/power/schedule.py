@@ -47,6 +47,10 @@ class Schedule:
     def cut(self, is_acknowledged: Callable[[], object]) -> None:
         """Cuts the power at the selected moment, or at the end of the operation if that comes first."""
         until("the operation reaches its cut", lambda: self.machine.is_stalled() or is_acknowledged())
-        self.moment_count = max(self.moment_count, self.machine.control.moment_count)
+        reached = self.machine.control.moment_count
+        self.moment_count = max(self.moment_count, reached)
+        if not self.machine.is_stalled():
+            # The operation was shorter than the one that was counted. Its later moments would be missed again.
+            self.remaining = [choice for choice in self.remaining if choice[0] <= reached]
         is_blackout = self.network.random.random() < 0.2
         self.network.cut(self.network.machines if is_blackout else [self.machine], self.commit_metadata)
