@@ -11,6 +11,8 @@ use super::{TlsError, Url};
 
 /// How often a blocked read checks the deadline and the cancellation flag.
 const SLICE: Duration = Duration::from_millis(100);
+/// A read that should block for one `SLICE` and takes this long shows that the process was suspended.
+const SUSPENSION: Duration = Duration::from_secs(1);
 
 /// The reason why an HTTP request failed.
 #[derive(Debug, thiserror::Error)]
@@ -69,16 +71,27 @@ impl<'a> RequestTimeout<'a> {
 
     /// Retries an I/O operation that blocks for at most `SLICE`, until it finishes, the deadline passes or
     /// the caller cancels.
+    ///
+    /// The time for which this process is suspended, for example by Ctrl-Z, does not count. Otherwise the request
+    /// would time out as soon as the process continues, even if the response has arrived.
     fn wait_for<T>(self, mut step: impl FnMut() -> io::Result<T>) -> Result<T, HttpError> {
+        let mut suspended = Duration::ZERO;
         loop {
             if self.interrupted.is_some_and(|flag| flag.load(Ordering::Relaxed)) {
                 return Err(HttpError::Interrupted);
             }
+            let step_begun = Instant::now();
             match step() {
                 Ok(result) => return Ok(result),
                 Err(error) if !is_pause(&error) => return Err(HttpError::Broken(error)),
-                Err(_) if self.begun.elapsed() < self.timeout => {}
-                Err(_) => return Err(HttpError::Timeout(self.timeout)),
+                Err(_) => {}
+            }
+            let step_time = step_begun.elapsed();
+            if step_time >= SUSPENSION {
+                suspended += step_time - SLICE;
+            }
+            if self.begun.elapsed().saturating_sub(suspended) >= self.timeout {
+                return Err(HttpError::Timeout(self.timeout));
             }
         }
     }
@@ -161,3 +174,23 @@ fn is_pause(error: &io::Error) -> bool {
 /// The former name of [`RequestTimeout`].
 #[deprecated(note = "use `RequestTimeout`")]
 pub type Patience<'a> = RequestTimeout<'a>;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_suspension_of_the_process_does_not_use_up_the_timeout() {
+        let mut was_suspended = false;
+        let read = || {
+            if was_suspended {
+                return Ok("the response");
+            }
+            was_suspended = true;
+            std::thread::sleep(SUSPENSION);
+            Err(ErrorKind::Interrupted.into())
+        };
+        let result = RequestTimeout::of(SUSPENSION).wait_for(read);
+        assert!(matches!(result, Ok("the response")), "{result:?}");
+    }
+}
