@@ -308,6 +308,7 @@ fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Resul
             enabled: options.mining_threads > 0 && !is_member,
             threads: options.mining_threads,
             reward_to: Some(reward_to),
+            ..MiningConfig::default()
         },
         getwork: GetworkConfig {
             enabled: !is_member,

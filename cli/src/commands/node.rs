@@ -37,7 +37,8 @@ use crate::wallet::password::{Password, PasswordSource};
 ///
 /// Settings come from the configuration file that `synod init` creates. Environment variables
 /// (SYNOD_RPC_LISTEN, SYNOD_P2P_LISTEN, SYNOD_WEB_LISTEN, SYNOD_PEERS, SYNOD_P2P_ANNOUNCE, SYNOD_RPC_HOSTS,
-/// SYNOD_MINE, SYNOD_REWARD_TO, SYNOD_THREADS, SYNOD_LOG) override the file, and flags override both.
+/// SYNOD_MINE, SYNOD_MINE_PRIORITY, SYNOD_REWARD_TO, SYNOD_THREADS, SYNOD_LOG) override the file, and flags
+/// override both.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod node --config node.toml --check\n  synod node --config node.toml --probe\n  synod node --config node.toml --mine 2 --reward-to alice\n  synod node --config node.toml --password-file /run/secrets/node --log-format json",

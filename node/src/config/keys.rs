@@ -81,6 +81,8 @@ keys! {
          loopback address", "", "";
     mining.enabled: "run the built-in miner (proof of work only)", "--mine", "SYNOD_MINE";
     mining.threads: "the number of mining threads; 0 is treated as 1", "--mine", "SYNOD_MINE";
+    mining.priority:
+        "`idle` mines only with the CPU time that other programs leave; `normal` shares the CPU with them", "", "SYNOD_MINE_PRIORITY";
     mining.reward_to: "the account that receives the mining rewards or, under a committee, the tips", "--reward-to", "SYNOD_REWARD_TO";
     getwork.enabled: "serve external miners over the `getwork` protocol", "--getwork-listen", "";
     getwork.listen: "the listen address for `getwork` miners", "--getwork-listen", "SYNOD_GETWORK_LISTEN";

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use synod_types::address::parse_address;
 
+use super::priority::{MINING_PRIORITY_VARIABLE, MiningPriority};
 use super::threads::{self, THREADS_VARIABLE};
 use super::{Config, Settings};
 use crate::files::{self, FileError};
@@ -171,6 +172,11 @@ impl Config {
             value: variable(name).unwrap_or_default(),
             problem,
         };
+        if let Some(text) = variable(MINING_PRIORITY_VARIABLE) {
+            let priority = text.parse::<MiningPriority>();
+            self.mining.priority =
+                priority.map_err(|problem| refused(MINING_PRIORITY_VARIABLE, problem.to_owned()))?;
+        }
         let mine = variable("SYNOD_MINE").map(|text| text.parse()).transpose();
         let reward_to = variable("SYNOD_REWARD_TO").map(|text| parse_address(&text)).transpose();
         self.apply(Settings {

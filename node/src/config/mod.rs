@@ -14,6 +14,7 @@ mod limits;
 mod load;
 mod normal;
 mod p2p;
+mod priority;
 mod saved_peers;
 mod settings;
 mod span;
@@ -34,6 +35,7 @@ pub use self::keys::{KEYS, Key};
 pub use self::limits::PoolConfig;
 pub use self::load::ConfigError;
 pub use self::p2p::P2pConfig;
+pub use self::priority::{MINING_PRIORITY_VARIABLE, MiningPriority};
 #[doc(hidden)]
 pub use self::saved_peers::save_peers;
 pub use self::settings::Settings;
@@ -157,6 +159,10 @@ pub struct MiningConfig {
     pub enabled: bool,
     /// The number of mining threads. 0 is treated as 1.
     pub threads: usize,
+    /// The scheduling priority of the mining threads. The default is not written, because earlier releases would
+    /// reject the key.
+    #[serde(skip_serializing_if = "MiningPriority::is_idle")]
+    pub priority: MiningPriority,
     /// The account that gets the rewards; needed when mining is enabled.
     #[serde(with = "address_text", skip_serializing_if = "Option::is_none")]
     pub reward_to: Option<Address>,

@@ -47,7 +47,10 @@ fn flags_win_over_both_and_leave_what_they_do_not_name() {
     let reward_to = Some(Address::repeat_byte(1));
     config.apply(Settings { rpc: Some(loopback(3)), mine: Some(2), reward_to, ..Settings::default() });
     assert_eq!((config.rpc.listen, config.name.as_str()), (loopback(3), "one"));
-    assert_eq!(config.mining, MiningConfig { enabled: true, threads: 2, reward_to });
+    assert_eq!(
+        config.mining,
+        MiningConfig { enabled: true, threads: 2, reward_to, ..MiningConfig::default() }
+    );
     config.apply(Settings { mine: Some(0), ..Settings::default() });
     assert!(!config.mining.enabled);
 }
@@ -88,7 +91,12 @@ fn nobody_mines_where_a_committee_orders() {
     genesis.ordering = synod_types::genesis::Ordering::Pbft;
     let mut config = load("", &[]).expect("valid");
     assert_eq!(config.check_with(&genesis).map_err(|error| error.to_string()), Ok(()));
-    config.mining = MiningConfig { enabled: true, threads: 1, reward_to: Some(Address::repeat_byte(1)) };
+    config.mining = MiningConfig {
+        enabled: true,
+        threads: 1,
+        reward_to: Some(Address::repeat_byte(1)),
+        ..MiningConfig::default()
+    };
     let refused = config.check_with(&genesis).expect_err("refused").to_string();
     assert!(refused.contains("mining.enabled") && refused.contains("a committee"), "{refused}");
     config.mining.enabled = false;
@@ -97,9 +105,28 @@ fn nobody_mines_where_a_committee_orders() {
 }
 
 #[test]
+fn the_mining_priority_is_idle_unless_the_file_or_the_environment_changes_it() {
+    let default = load("", &[]).expect("valid");
+    assert_eq!(default.mining.priority, MiningPriority::Idle);
+    assert!(!default.to_toml().contains("priority"), "earlier releases reject the key");
+
+    let file = "[mining]\npriority = \"normal\"";
+    assert_eq!(load(file, &[]).expect("valid").mining.priority, MiningPriority::Normal);
+    let overridden = load(file, &[(MINING_PRIORITY_VARIABLE, "idle")]).expect("valid");
+    assert_eq!(overridden.mining.priority, MiningPriority::Idle);
+    let error = load("", &[(MINING_PRIORITY_VARIABLE, "high")]).expect_err("no such priority");
+    assert!(error.contains(MINING_PRIORITY_VARIABLE) && error.contains("`normal`"), "{error}");
+}
+
+#[test]
 fn what_is_written_is_read_back() {
     let mut config = load("", &[]).expect("valid");
-    config.mining = MiningConfig { enabled: true, threads: 2, reward_to: Some(Address::repeat_byte(1)) };
+    config.mining = MiningConfig {
+        enabled: true,
+        threads: 2,
+        reward_to: Some(Address::repeat_byte(1)),
+        ..MiningConfig::default()
+    };
     config.folder = PathBuf::from(".");
     let read: Config = toml::from_str(&config.to_toml()).expect("valid");
     assert_eq!(read, config);

@@ -160,7 +160,12 @@ impl Started {
             pool: Default::default(),
             p2p: P2pConfig { listen: vec![p2p], ..P2pConfig::default() },
             web: WebConfig { listen: web, ..WebConfig::default() },
-            mining: MiningConfig { enabled: threads > 0, threads: threads.max(1), reward_to: Some(MINER) },
+            mining: MiningConfig {
+                enabled: threads > 0,
+                threads: threads.max(1),
+                reward_to: Some(MINER),
+                ..MiningConfig::default()
+            },
             getwork: Default::default(),
             committee: synod_node::config::CommitteeConfig::default(),
             sync: SyncConfig::default(),

@@ -15,6 +15,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Duration;
 
 use clap::Args;
+use synod_node::config::{MINING_PRIORITY_VARIABLE, MiningPriority};
 use synod_node::miner::{Kernel, Miner, Settings, Share};
 use synod_types::B256;
 use synod_types::address::format_address;
@@ -54,6 +55,9 @@ pub(crate) struct Mine {
     /// Percentage of time that each thread spends mining
     #[arg(long, default_value_t = 100, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(1..=100))]
     share: u32,
+    /// `idle` uses only the CPU time that other programs leave; `normal` shares the CPU with them
+    #[arg(long, default_value = "idle", env = MINING_PRIORITY_VARIABLE, hide_env_values = true)]
+    priority: MiningPriority,
     /// Stop after mining this many blocks
     #[arg(long, value_name = "COUNT")]
     blocks: Option<u64>,
@@ -86,7 +90,8 @@ impl Mine {
         let (events, received) = sync_channel(64);
         let kernel = Kernel::best();
         let share = Share::per_mille(self.share * 10);
-        let settings = Settings { kernel, threads: usize::from(self.threads), polite: true, share };
+        let polite = self.priority.is_idle();
+        let settings = Settings { kernel, threads: usize::from(self.threads), polite, share };
         let reports = events.clone();
         // The loop below never waits for the miner, so the channel is full only when the loop has ended.
         let miner = Miner::start(settings, move |report| drop(reports.try_send(Event::Search(report))))

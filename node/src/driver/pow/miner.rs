@@ -14,6 +14,7 @@ use synod_consensus_core::pow::{Body, Outcome, ProofOfWork, Target};
 use synod_types::hash::sha256;
 use synod_types::{Block, Header, codec};
 
+use crate::config::MiningPriority;
 use crate::miner::{Job, JobId, Kernel, Miner, MinerError, Report, Settings, Share, Snapshot, Solution};
 
 /// An unsolved block whose header can be computed for any extra nonce.
@@ -79,14 +80,16 @@ pub(in crate::driver) struct OwnMiner {
 }
 
 impl OwnMiner {
-    /// Starts `threads` mining threads at the lowest priority. They stay idle until they get a template.
+    /// Starts `threads` mining threads. They wait until they get a template.
     pub(in crate::driver) fn start(
         threads: usize,
+        priority: MiningPriority,
         salt: u32,
         ordering: Sender<Input<ProofOfWork>>,
     ) -> Result<Self, MinerError> {
+        let polite = priority.is_idle();
         let settings =
-            Settings { kernel: Kernel::best(), threads: threads.max(1), polite: true, share: Share::FULL };
+            Settings { kernel: Kernel::best(), threads: threads.max(1), polite, share: Share::FULL };
         let current: Current = Arc::default();
         let found = Arc::new(AtomicU64::new(0));
         let reported = current.clone();
@@ -194,9 +197,11 @@ mod tests {
     #[test]
     fn a_solution_reaches_ordering_as_a_block_that_meets_its_target() {
         let (ordering, inbox) = crossbeam_channel::bounded(4);
-        let miner = OwnMiner::start(1, 5, ordering).expect("a thread");
+        let miner = OwnMiner::start(1, MiningPriority::Normal, 5, ordering).expect("a thread");
         miner.search(unsolved());
-        let Ok(Input::Done(Outcome::Solved(body))) = inbox.recv() else { panic!("a solution is due") };
+        let Ok(Input::Done(Outcome::Solved(body))) = inbox.recv_timeout(crate::testing::DEADLINE) else {
+            panic!("a solution is due")
+        };
         let target = Target::from_compact(0x207f_ffff).expect("the easiest target");
         assert!(target.is_met_by(body.hash()) && body.mismatch().is_none());
         assert_eq!(miner.figures().found, 1);

@@ -173,5 +173,6 @@ fn own_miner(
         return Ok(None);
     }
     let salt = u32::from_be_bytes(random::<4>()?);
-    Ok(Some(Arc::new(OwnMiner::start(config.mining.threads, salt, answers.clone())?)))
+    let miner = OwnMiner::start(config.mining.threads, config.mining.priority, salt, answers.clone())?;
+    Ok(Some(Arc::new(miner)))
 }
