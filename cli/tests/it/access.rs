@@ -1,12 +1,12 @@
 //! Tests nodes that require RPC tokens, and the CLI's access to them through TLS.
 
 use std::os::unix::fs::PermissionsExt;
-use std::time::Duration;
 
 use serde_json::{Value, json};
-use synod_api::client::{HttpError, RequestTimeout, Url, WebSocket, http};
+use synod_api::client::{HttpError, Url, WebSocket, http};
 
 use crate::support::browser::Browser;
+use crate::support::deadline::{RunInTime, WaitInTime, request_timeout};
 use crate::support::net::{Net, PAY};
 use crate::support::{self, Home, Ran, tls};
 
@@ -53,24 +53,20 @@ impl Guarded {
     }
 
     fn get(&self, user: &str, path: &str) -> String {
-        http::get(&Url::parse(&format!("{user}{}{path}", self.web)).unwrap(), time_limit()).unwrap()
+        http::get(&Url::parse(&format!("{user}{}{path}", self.web)).unwrap(), request_timeout()).unwrap()
     }
 
     fn page_socket(&self, token: &str) -> Result<WebSocket, HttpError> {
         let web = &self.web;
         let headers = format!("Host: {web}\r\nOrigin: http://{web}\r\nAuthorization: Bearer {token}\r\n");
-        WebSocket::open_with(&Url::parse(&format!("{web}/page/rpc")).unwrap(), &headers, time_limit())
+        WebSocket::open_with(&Url::parse(&format!("{web}/page/rpc")).unwrap(), &headers, request_timeout())
     }
 
     /// The files of the home, the node's log among them, that contain the token.
     fn leaks(&self) -> String {
         let mut grep = std::process::Command::new("grep");
-        support::ran(grep.args(["-rl", &self.token]).arg(self.net.0.path()).output().unwrap()).stdout
+        support::ran(grep.args(["-rl", &self.token]).arg(self.net.0.path()).output_in_time()).stdout
     }
-}
-
-fn time_limit() -> RequestTimeout<'static> {
-    RequestTimeout::of(Duration::from_secs(60))
 }
 
 #[test]
@@ -82,7 +78,7 @@ fn a_wrong_token_gets_nothing() {
         for line in [&["chain", "status"][..], &PAY, &["doctor"]] {
             assert_eq!(node.run(&[line, &["--rpc", &url]].concat()).error_code(1), "unauthorized");
         }
-        let socket = WebSocket::open(&Url::parse(&url).unwrap(), time_limit());
+        let socket = WebSocket::open(&Url::parse(&url).unwrap(), request_timeout());
         assert!(matches!(socket, Err(HttpError::Unauthorized)), "{socket:?}");
         for path in ["/", "/page/main.js", "/page/settings.json", "/page/names.json", "/tx/1", "/metrics"] {
             let refused = node.get(user, path);
@@ -104,7 +100,7 @@ fn a_wrong_token_gets_nothing() {
 
     let mut page = node.page_socket(&node.token).unwrap();
     node.node_token(&["alice", "--withdraw"]);
-    assert!(matches!(page.message(time_limit()), Err(HttpError::Broken(_))));
+    assert!(matches!(page.message(request_timeout()), Err(HttpError::Broken(_))));
     assert!(node.get(&right, "/metrics").starts_with("HTTP/1.1 401"));
     assert_eq!(node.leaks(), "");
 }
@@ -190,7 +186,7 @@ fn the_command_pays_through_tls_and_keeps_the_token_to_itself() {
         std::fs::write(&out, text).unwrap();
         let mut command =
             home.command(&["chain", "status", "--json", "--rpc", &bare, "--rpc-token-file", "bob.token"]);
-        support::ran(command.env("SSL_CERT_FILE", tls::CERTIFICATE).output().unwrap())
+        support::ran(command.env("SSL_CERT_FILE", tls::CERTIFICATE).output_in_time())
     };
     status(format!("\u{FEFF}{}\r\n", token.trim())).json();
     status(format!("{WRONG}\nhttps://localhost:1 {WRONG}\n{bare} {token}")).json();
@@ -227,7 +223,7 @@ fn a_token_in_the_wrong_place_is_neither_sent_nor_shown() {
         assert!(!shown.contains("s3cret") && !shown.contains(WRONG), "{shown}");
     }
     let help =
-        support::ran(home.command(&["doctor", "--help"]).env("SYNOD_RPC", &with_user).output().unwrap());
+        support::ran(home.command(&["doctor", "--help"]).env("SYNOD_RPC", &with_user).output_in_time());
     assert!(help.stdout.contains("SYNOD_RPC") && !help.stdout.contains("s3cret"));
     listener.set_nonblocking(true).unwrap();
     assert!(listener.accept().is_err());
@@ -255,7 +251,7 @@ fn tokens_are_made_replaced_and_withdrawn() {
         assert_eq!(home.folder().join(name).metadata().unwrap().permissions().mode() & 0o777, 0o600);
     }
     let at_once = ["bo", "cy", "di", "ed"].map(|name| home.start(&["node", "token", name]));
-    assert!(at_once.into_iter().all(|mut child| child.wait().unwrap().success()));
+    assert!(at_once.into_iter().all(|mut child| child.wait_in_time().success()));
     token(&["al", "--withdraw"]).json();
     assert_eq!(token(&["al", "--withdraw"]).error_code(1), "no_such_caller");
     assert_eq!(token(&["--list"]).json()["callers"].as_array().unwrap().len(), 4);

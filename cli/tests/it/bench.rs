@@ -2,10 +2,11 @@
 //! members' logs.
 
 use serde_json::{Value, json};
-use synod_api::client::{self, RequestTimeout, Url, http};
+use synod_api::client::{self, Url, http};
 
 use crate::support;
 use crate::support::Home;
+use crate::support::deadline::{WaitInTime, request_timeout, until};
 use crate::support::net::Net;
 
 /// The result of a bench whose figures are plausible. They come from a second or two, which one stall can fill, so the bench
@@ -206,10 +207,9 @@ fn the_leaders_clients_wait_for_another_leader_and_what_was_final_stays(protocol
         "1",
         "--no-sync",
     ];
-    let result = home.run(&[&load[..], &["--json", "--protocol", protocol]].concat()).json();
-    let killed = &result["leader_killed"];
-    assert!(killed["gap_ms"].as_f64().unwrap() > 50.0, "{result}");
-    assert_eq!(killed["lost"], 0, "{result}");
+    let line = [&load[..], &["--json", "--protocol", protocol]].concat();
+    let result = measure(&home, &line, |result| result["leader_killed"]["gap_ms"].as_f64() > Some(50.0));
+    assert_eq!(result["leader_killed"]["lost"], 0, "{result}");
 }
 
 /// A member stands still for hundreds of slots: the others do not keep so many for it, and nothing serves old payloads.
@@ -260,7 +260,7 @@ fn with_a_member_left_behind(seconds: u64) -> Option<Value> {
     if !is_behind {
         bench.kill().unwrap();
     }
-    let output = bench.wait_with_output().unwrap();
+    let output = bench.output_in_time();
     is_behind.then(|| support::ran(output).json())
 }
 
@@ -270,7 +270,7 @@ fn height(folder: &std::path::Path) -> Option<u64> {
     let rpc = config.split_once("[rpc]")?.1.split_once("listen = \"")?.1;
     let url = Url::parse(rpc.split_once('"')?.0).ok()?;
     let call = client::request(1, "synod_ordered", json!([]));
-    let body = http::post(&url, &call, RequestTimeout::of(std::time::Duration::from_secs(10))).ok()?;
+    let body = http::post(&url, &call, request_timeout()).ok()?;
     client::answer::<Value>(&body).ok()?.ok()?["height"].as_u64()
 }
 
@@ -294,7 +294,7 @@ fn members_do_not_outlive_the_bench_however_it_ends() {
         let flag = format!("-{signal}");
         let id = bench.id().to_string();
         assert!(std::process::Command::new("kill").args([flag, id]).status().unwrap().success());
-        let ended = bench.wait().unwrap();
+        let ended = bench.wait_in_time();
         assert_eq!(ended.code(), cleans_up.then_some(130), "{signal}");
         until("no member runs", || pids.iter().all(|pid| !runs(pid.trim())));
         let files = members.join("node0/genesis.json").exists();
@@ -314,16 +314,6 @@ fn runs(pid: &str) -> bool {
     let pid: u32 = pid.parse().expect("a pid file is whole or absent");
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     stat.rsplit(')').next().is_some_and(|rest| !rest.trim().is_empty() && !rest.trim().starts_with('Z'))
-}
-
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    for _ in 0..1_200 {
-        if holds() {
-            return;
-        }
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
-    panic!("{what}: that did not come about");
 }
 
 #[test]

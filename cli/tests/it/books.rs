@@ -1,13 +1,14 @@
 //! Tests payment lists, tokens and account statements on networks of real nodes.
 
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::{Value, json};
-use synod_api::client::{self, RequestTimeout, Url, http};
+use synod_api::client::{self, Url, http};
 use synod_types::amount::{SYN, format_syn, parse_amount};
 use synod_types::{Address, U256};
 
+use crate::support::deadline::request_timeout;
 use crate::support::net::Net;
 use crate::support::node::FakeNode;
 use crate::support::{Home, ran};
@@ -187,8 +188,7 @@ fn pay_with_kills(rows: u64, kills: u64) {
 
 fn account_at(rpc: &str, address: Address) -> Value {
     let request = client::request(1, "synod_account", json!([address]));
-    let body =
-        http::post(&Url::parse(rpc).unwrap(), &request, RequestTimeout::of(Duration::from_secs(60))).unwrap();
+    let body = http::post(&Url::parse(rpc).unwrap(), &request, request_timeout()).unwrap();
     client::answer(&body).unwrap().unwrap()
 }
 

@@ -37,7 +37,7 @@ fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_
     assert!(net.number(other, "ballot") > ballot);
     // The fifth member votes before the killed one is back, which then comes through an epoch that is over.
     net.json(&["testnet", "join"]);
-    let added = net.change(&["validator", "add", "4", "--rpc", &net.rpc(other)]);
+    let added = net.json(&["validator", "add", "4", "--rpc", &net.rpc(other)]);
     assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(4)), "{added}");
     net.until_fact(4, "votes", "true");
     net.pay(4);

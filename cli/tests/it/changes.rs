@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use crate::support::net::Net;
-use crate::support::{Ran, ran};
+use crate::support::{Ran, once_ready, ran};
 
 /// Runs `synod validator`. Words that end in `.json` or `.key` are files in the home.
 fn validator(net: &Net, line: &str) -> Ran {
@@ -18,7 +18,7 @@ fn validator(net: &Net, line: &str) -> Ran {
 
 #[track_caller]
 fn done(net: &Net, line: &str) -> Value {
-    validator(net, &format!("{line} --json")).json()
+    once_ready(|| validator(net, &format!("{line} --json"))).json()
 }
 
 #[test]

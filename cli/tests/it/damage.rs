@@ -20,6 +20,7 @@ use serde_json::{Value, json};
 use synod_ledger::disk::Choices;
 
 use self::world::{Process, TIP, copy, older, remove, status};
+use crate::support::deadline::DEADLINE;
 use crate::support::net::{Net, logs};
 use crate::years::{call, text};
 
@@ -230,7 +231,7 @@ impl Oracle {
             if is_mended && checked["last"] == TIP && proves() {
                 break checked;
             }
-            let keep_running = process.runs() && begun.elapsed() < Duration::from_secs(240);
+            let keep_running = process.runs() && begun.elapsed() < DEADLINE;
             assert!(keep_running, "{checked} {:?}{}", differing.first(), logs(net.0.path()));
             std::thread::sleep(Duration::from_millis(250));
         };

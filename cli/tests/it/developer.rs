@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 
+use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
 use crate::support::{Home, Ran, ask, ran};
 
@@ -76,7 +77,7 @@ fn a_tilde_is_the_users_home_unless_it_holds_a_home_itself() {
     let add = || {
         let mut command =
             home.command(&["wallet", "contact", "add", "bob", "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed"]);
-        ran(command.env("HOME", home.folder().join("user")).env("SYNOD_HOME", "~/chain").output().unwrap())
+        ran(command.env("HOME", home.folder().join("user")).env("SYNOD_HOME", "~/chain").output_in_time())
     };
     assert_eq!(add().stderr, "");
     std::fs::rename(home.folder().join("user"), home.folder().join("~")).unwrap();

@@ -16,6 +16,7 @@ use synod_node::rpc::methods::Method;
 use synod_node::rpc::{self, Form, Parameter, RpcLimits};
 
 use crate::support;
+use crate::support::deadline::RunInTime;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
@@ -360,7 +361,7 @@ fn every_command_and_flag_in_the_manual_exists() {
 fn help(path: &[&str]) -> String {
     static KNOWN: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
     let ask = || {
-        let output = Command::new(env!("CARGO_BIN_EXE_synod")).args(path).arg("--help").output().unwrap();
+        let output = Command::new(env!("CARGO_BIN_EXE_synod")).args(path).arg("--help").output_in_time();
         String::from_utf8(output.stdout).unwrap()
     };
     KNOWN.lock().unwrap().entry(path.join(" ")).or_insert_with(ask).clone()
@@ -381,7 +382,7 @@ fn run_blocks(page: &str) {
     let mut shell = Command::new("sh");
     shell.args(["-ec", &script]).current_dir(root()).env("PATH", path).env("SYNOD_HOME", home.folder());
     shell.env("SYNOD_PASSWORD_FILE", home.folder().join("password")).env_remove("SYNOD_RPC");
-    let ran = support::ran(shell.output().unwrap());
+    let ran = support::ran(shell.output_in_time());
     let down = home.run(&["testnet", "down"]);
     assert_eq!(ran.code, 0, "{page}: {ran:?}");
     assert!(down.code == 0 || page.contains("quickstart"), "{down:?}");

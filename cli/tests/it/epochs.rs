@@ -35,7 +35,7 @@ fn members_come_and_go_and_proofs_lead_over_every_epoch() {
     assert_eq!(net.refuses(&["validator", "remove", "4", "--rpc", &rpc], "3·1 + 1 = 4")["exit"], 3);
 
     // A member that was down at the end of an epoch catches up, and votes in the current one.
-    let again = net.change(&["validator", "add", "0", "--rpc", &rpc]);
+    let again = net.json(&["validator", "add", "0", "--rpc", &rpc]);
     assert_eq!(again["epoch"], 3, "{again}");
     net.json(&["testnet", "start", "1"]);
     net.until_fact(1, "epoch", "3");

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use crate::support;
 use crate::support::Home;
+use crate::support::deadline::RunInTime;
 use crate::support::node::FakeNode;
 
 #[test]
@@ -210,10 +211,10 @@ fn a_closed_pipe_is_quiet_and_a_full_disk_is_not() {
     let home = Home::new();
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let closed = home.command(&["completions", "bash"]).stdout(writer).output().unwrap();
+    let closed = home.command(&["completions", "bash"]).output_to(writer);
     assert_eq!((closed.status.code(), closed.stderr), (Some(0), Vec::new()));
     let full = std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap();
-    let full = home.command(&["wallet", "list"]).stdout(full).output().unwrap();
+    let full = home.command(&["wallet", "list"]).output_to(full);
     assert_eq!(full.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&full.stderr).contains("cannot write the output"));
 }

@@ -15,8 +15,14 @@ fn any_member_decides_without_the_leader_and_three_of_four_go_on_without_it() {
     for payment in 0..8 {
         net.pay(payment % 4);
     }
-    // The machine may be so busy that the leader settles some.
-    assert!(net.number(0, "fast_decisions") > 0, "{}", net.json(&["chain", "status"]));
+    // On a busy machine, the leader may have settled every payment so far.
+    net.until("a decision without the leader", || {
+        let has_fast_decision = net.number(0, "fast_decisions") > 0;
+        if !has_fast_decision {
+            net.pay(1);
+        }
+        has_fast_decision
+    });
     let said = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
     let said = String::from_utf8_lossy(&said.stdout).into_owned();
     assert!(said.contains("fast-paxos: ballot ") && said.contains("in one exchange of messages"), "{said}");
@@ -42,6 +48,9 @@ fn a_payment_whose_member_dies_is_proposed_by_another() {
     net.json(&["testnet", "stop", "3"]);
     let stuck = net.synod(&[&PAY[..], &["--json", "--timeout", "2", "--rpc", &net.rpc(1)]].concat());
     assert_eq!(stuck.status.code(), Some(5), "{stuck:?}");
+    net.until("node0 to learn of the payment", || {
+        net.json(&["chain", "status", "--rpc", &net.rpc(0)])["mempool"]["transactions"] == 1
+    });
     net.json(&["testnet", "stop", "1", "--kill"]);
     for node in ["2", "3"] {
         net.json(&["testnet", "start", node]);

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support;
 use crate::support::Home;
+use crate::support::deadline::RunInTime;
 pub(crate) use crate::support::process::{Node, start, until};
 use crate::support::process::{init, ports};
 
@@ -20,7 +21,7 @@ fn a_nodes_key_opens_with_its_password_alone() {
     let node = ["node", "--json", "--config", "one/node.toml"];
     let wrong = home.run(&[&node[..], &["--password-file", "wrong"]].concat());
     assert_eq!(wrong.error_code(1), "wrong_password");
-    let none = home.command(&node).env_remove("SYNOD_PASSWORD_FILE").output().unwrap();
+    let none = home.command(&node).env_remove("SYNOD_PASSWORD_FILE").output_in_time();
     assert_eq!(support::ran(none).error_code(2), "password_needed");
     std::fs::remove_file(home.folder().join("one/node.key")).unwrap();
     let missing = home.run(&[&node[..], &["--check"]].concat());

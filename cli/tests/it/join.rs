@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::init::{Node, start, until};
+use crate::support::deadline::{RunInTime, watching};
 use crate::support::{self, Home, Ran};
 
 pub(crate) const SHOP: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
@@ -74,7 +75,8 @@ impl Person {
 
 pub(crate) fn printed(process: &mut Node, fits: impl Fn(&Value) -> bool) -> Value {
     let lines = BufReader::new(process.0.stdout.take().unwrap()).lines();
-    let found = lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap()).find(fits);
+    let mut events = lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap());
+    let found = watching(process.0.id(), || events.find(fits));
     found.unwrap_or_else(|| panic!("{:?}", std::io::read_to_string(process.0.stderr.take().unwrap())))
 }
 
@@ -169,7 +171,7 @@ fn the_hints_of_join_lead_to_a_node_that_can_invite() {
     assert!(hint(&format!("{on_taken_ports} --mine 1"), 2).contains("wallet new"));
     let with_variable = |line: &str, account: &str| {
         support::ran(
-            guest.home.command(&words(line)).arg("--json").env("SYNOD_REWARD_TO", account).output().unwrap(),
+            guest.home.command(&words(line)).arg("--json").env("SYNOD_REWARD_TO", account).output_in_time(),
         )
     };
     let join = format!("join {invitation} {on_taken_ports} --mine 1");

@@ -2,12 +2,12 @@
 //! safe to paste.
 
 use std::os::unix::fs::PermissionsExt;
-use std::time::Duration;
 
 use serde_json::{Value, json};
-use synod_api::client::{self, RequestTimeout, Url, WebSocket};
+use synod_api::client::{self, Url, WebSocket};
 
 use crate::books::write;
+use crate::support::deadline::{RunInTime, request_timeout};
 use crate::support::net::Net;
 use crate::support::{Home, ask, ran};
 
@@ -66,10 +66,9 @@ fn contracts_and_files_of_strangers_spoil_nothing_else() {
         assert!([1, 2].contains(&said.code) && said.stderr.len() < 3_000, "{:.500}", said.stderr);
     }
 
-    let time_limit = || RequestTimeout::of(Duration::from_secs(60));
-    let mut socket = WebSocket::open(&Url::parse(&net.rpc(0)).unwrap(), time_limit()).unwrap();
+    let mut socket = WebSocket::open(&Url::parse(&net.rpc(0)).unwrap(), request_timeout()).unwrap();
     socket.send(&client::request(1, "eth_subscribe", json!(["logs"]))).unwrap();
-    let mut next = || serde_json::from_slice::<Value>(&socket.message(time_limit()).unwrap()).unwrap();
+    let mut next = || serde_json::from_slice::<Value>(&socket.message(request_timeout()).unwrap()).unwrap();
     next();
     let filter = ask(&net.rpc(0), "eth_newFilter", json!([{}])).unwrap();
     // More events than the node holds for a subscriber at once, then a block with one.
@@ -104,7 +103,7 @@ fn init_quotes_names_and_paths_and_hides_the_miners_password() {
 
     let listen = format!("127.0.0.1:{}", crate::support::ports());
     let mut init = home.command(&["init", "mined", "--getwork-listen", &listen, "--reward-to", HOLDER]);
-    assert!(init.env("SYNOD_GETWORK_PASSWORD", "twelve-letters").output().unwrap().status.success());
+    assert!(init.env("SYNOD_GETWORK_PASSWORD", "twelve-letters").output_in_time().status.success());
     let is_warned =
         || home.run(&["node", "--config", "mined/node.toml", "--check"]).stderr.contains("chmod 600 mined");
     assert!(!is_warned());

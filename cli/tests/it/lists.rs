@@ -6,6 +6,7 @@
 use serde_json::{Value, json};
 use synod_types::amount::SYN;
 
+use crate::support::deadline::WaitInTime;
 use crate::support::node::{FakeNode, Mood, genesis};
 use crate::support::{Home, Ran, ran};
 
@@ -166,7 +167,7 @@ fn a_lost_pool_lost_answers_and_a_reorganisation_change_nothing() {
     node.reorganise_everything();
     node.wait_for_pool(3);
     node.mine(100);
-    assert_eq!(counts(&ran(child.wait_with_output().unwrap()).json()), [3, 0, 0]);
+    assert_eq!(counts(&ran(child.output_in_time()).json()), [3, 0, 0]);
     assert_eq!(node.payments(), [(0, SYN), (1, 2 * SYN), (2, 3 * SYN)]);
 }
 

@@ -51,7 +51,7 @@ fn a_change_after_which_too_few_could_vote_is_refused_and_a_newcomer_counts_once
     assert_eq!(run(&net, &["validator", "submit", &file]).error_code(3), "not_ready");
 
     net.json(&["testnet", "join"]);
-    net.change(&["validator", "add", "4"]);
+    net.json(&["validator", "add", "4"]);
     net.pay(0);
     assert_eq!(run(&net, &["validator", "replace", "1", "--key", STRANGER]).error_code(3), "not_ready");
 }
@@ -63,7 +63,7 @@ fn a_key_is_replaced_while_its_member_runs_and_while_it_is_down() {
     net.json(&["testnet", "stop", "3", "--kill"]);
 
     // Every decision needs the member whose key changes.
-    let changed = net.change(&["validator", "replace", "1"]);
+    let changed = net.json(&["validator", "replace", "1"]);
     assert_eq!(changed["members"], json!(["node0", "node1", "node2", "node3"]));
     net.pay(0);
 
@@ -120,7 +120,7 @@ fn gen_3_a_restored_next_key_gives_no_vote_and_a_former_member_returns_with_its_
     net.until_fact(1, "votes", "true");
 
     net.json(&["validator", "remove", "1"]);
-    net.change(&["validator", "add", "lyon", "--key", next["key"].as_str().unwrap()]);
+    net.json(&["validator", "add", "lyon", "--key", next["key"].as_str().unwrap()]);
     net.until_fact(1, "epoch", "4");
     net.until_fact(1, "votes", "true");
 }

@@ -10,6 +10,7 @@ use std::process::Child;
 use serde_json::{Value, json};
 use synod_types::amount::SYN;
 
+use crate::support::deadline::{RunInTime, WaitInTime, until, watching};
 use crate::support::node::{FakeNode, Mood, genesis};
 use crate::support::{Home, ran};
 
@@ -70,7 +71,7 @@ fn final_waits_until_the_network_calls_it_settled() {
     node.wait_for_submission(1);
     node.mine(98);
     node.mine(0);
-    let paid = ran(child.wait_with_output().unwrap()).json();
+    let paid = ran(child.output_in_time()).json();
     assert_eq!((&paid["status"], &paid["depth"]), (&"settled".into(), &100.into()));
 }
 
@@ -118,7 +119,7 @@ fn a_reported_payment_never_swallows_the_next_equal_one() {
     // The command succeeds, although the reader of its output has gone.
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    assert!(home.command(&submitted).stdout(writer).status().unwrap().success());
+    assert!(home.command(&submitted).output_to(writer).status.success());
     assert_eq!(home.run(&submitted).json()["resumed"], false);
     assert_eq!(node.payments(), [(0, PAID), (1, PAID), (2, PAID)]);
 }
@@ -184,7 +185,7 @@ fn a_payment_that_is_pruned_while_its_command_waits_is_not_called_lost() {
     let waiting = home.start(&SEND);
     node.wait_for_submission(1);
     node.mine_and_prune();
-    assert_eq!(ran(waiting.wait_with_output().unwrap()).error_code(5), "outcome_unknown");
+    assert_eq!(ran(waiting.output_in_time()).error_code(5), "outcome_unknown");
     assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
 }
 
@@ -207,12 +208,12 @@ fn a_waiting_command_follows_a_bump_from_another_terminal() {
     let first = home.run_unheard(&with(&SEND, &["--wait", "submitted"])).error(1);
     let mut child = home.start(&["wallet", "send", "--from", "dev0", "--to", "dev1", "12.5"]);
     let mut note = String::new();
-    BufReader::new(child.stderr.as_mut().unwrap()).read_line(&mut note).unwrap();
+    watching(child.id(), || BufReader::new(child.stderr.as_mut().unwrap()).read_line(&mut note).unwrap());
     assert!(note.starts_with("resuming"), "{note}");
     let bumped =
         home.run(&["wallet", "bump", "--json", &id_of(&first["details"]), "--wait", "submitted"]).json();
     node.mine(0);
-    let waited = ran(child.wait_with_output().unwrap());
+    let waited = ran(child.output_in_time());
     assert!(waited.code == 0 && waited.stdout.contains(&id_of(&bumped)), "{waited:?}");
 }
 
@@ -307,7 +308,7 @@ fn processes_that_pay_at_once_from_one_account_take_turns() {
     };
     let children: Vec<Child> = amounts.iter().map(|amount| home.start(&line(amount))).collect();
     for child in children {
-        ran(child.wait_with_output().unwrap()).json();
+        ran(child.output_in_time()).json();
     }
     let payments = node.payments();
     assert_eq!(payments.iter().map(|(nonce, _)| *nonce).collect::<Vec<_>>(), [0, 1, 2, 3, 4]);
@@ -325,7 +326,7 @@ fn equal_payments_at_once_are_one_payment_until_it_is_reported() {
     let children: Vec<Child> = (0..3).map(|_| home.start(&line)).collect();
     let id = |child: Child| {
         // A command that starts late finds the first one ended, and times out itself.
-        let ended = ran(child.wait_with_output().unwrap());
+        let ended = ran(child.output_in_time());
         id_of(&ended.error(if ended.stderr.contains("payment_in_progress") { 1 } else { 5 })["details"])
     };
     let ids: Vec<String> = children.into_iter().map(id).collect();
@@ -343,7 +344,7 @@ fn what_a_pool_forgot_or_a_reorganisation_dropped_is_submitted_again() {
     node.forget_pool();
     node.wait_for_submission(2);
     node.mine(0);
-    ran(child.wait_with_output().unwrap()).json();
+    ran(child.output_in_time()).json();
 
     node.reorganise_everything();
     assert_eq!(node.payments(), []);
@@ -361,7 +362,7 @@ fn a_nonce_that_went_elsewhere_is_told_and_the_way_is_free_again() {
     node.wait_for_submission(1);
     sign_elsewhere(&node, "3");
     node.mine(100);
-    let lost = ran(child.wait_with_output().unwrap()).error(3);
+    let lost = ran(child.output_in_time()).error(3);
     assert_eq!(lost["code"], "nonce_too_low");
     assert_eq!(home.unresolved().len(), 0, "what can never be included is not under way");
     assert_eq!(home.run(&with(&SEND, &["--wait", "submitted"])).json()["nonce"], 1);
@@ -375,7 +376,7 @@ fn ctrl_c_tells_the_id_and_the_payment_goes_on() {
     let child = home.start(&SEND);
     node.wait_for_submission(1);
     interrupt(&child);
-    let error = ran(child.wait_with_output().unwrap()).error(130);
+    let error = ran(child.output_in_time()).error(130);
     assert_eq!(error["code"], "interrupted");
     let id = error["details"]["id"].as_str().unwrap().to_owned();
     node.mine(0);
@@ -396,7 +397,7 @@ fn bump_and_cancel_take_the_payments_place() {
     let cancel = home.start(&["wallet", "cancel", "--json", &id_of(&bumped)]);
     node.wait_for_submission(3);
     node.mine(0);
-    let cancelled = ran(cancel.wait_with_output().unwrap()).json();
+    let cancelled = ran(cancel.output_in_time()).json();
     assert_eq!((&cancelled["value"], &cancelled["from"]), (&"0".into(), &cancelled["to"]));
     assert_eq!(node.payments(), [(0, 0)]);
     let late = home.run(&["wallet", "bump", "--json", &id_of(&first)]).error(3);
@@ -501,7 +502,7 @@ fn too_little_money_is_told_before_anything_is_signed() {
     node.set_balance(address, SYN);
     // There is no password, and none is asked for.
     let mut send = home.command(&["wallet", "send", "--json", "--from", "alice", "--to", "dev1", "1"]);
-    let error = ran(send.env_remove("SYNOD_PASSWORD_FILE").output().unwrap()).error(3);
+    let error = ran(send.env_remove("SYNOD_PASSWORD_FILE").output_in_time()).error(3);
     assert_eq!(error["code"], "insufficient_funds");
     assert!(error["hint"].as_str().unwrap().contains("--from dev0 --to alice"));
     assert_eq!(home.unresolved().len(), 0);
@@ -668,13 +669,12 @@ fn the_blocks_of_an_isolated_node_neither_settle_a_payment_nor_extend_its_timeou
     home.run(&["wallet", "new", "--json", "alice"]).json();
     let send = ["wallet", "send", "--json", "--from", "alice", "--to", "alice", "1"];
     let mut child = home.start(&with(&send, &["--wait", "final", "--timeout", "1"]));
-    let has_ended = (0..1_200).any(|_| {
+    until("the command to time out although blocks arrive", || {
         node.mine(100);
-        std::thread::sleep(std::time::Duration::from_millis(50));
         child.try_wait().unwrap().is_some()
     });
-    let stopped = ran(child.wait_with_output().unwrap()).error(5);
-    assert!(has_ended && stopped["details"]["reason"] == "isolated", "{stopped}");
+    let stopped = ran(child.output_in_time()).error(5);
+    assert_eq!(stopped["details"]["reason"], "isolated", "{stopped}");
     let paid = home.run(&send).json();
     assert!(paid["status"] == "included" && paid["warnings"].to_string().contains("no peer"), "{paid}");
 }

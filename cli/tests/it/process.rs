@@ -12,14 +12,14 @@ use synod_consensus::pow::Target;
 use synod_types::Header;
 
 use crate::support;
+use crate::support::deadline::{DEADLINE, RunInTime, WaitInTime, watching};
 use crate::support::net::Net;
 use crate::support::process::{Node, until};
 use crate::support::{Home, Ran};
 
 const ACCOUNT: &str = "0x0000000000000000000000000000000000000001";
 
-/// The only node of a mined network. The test finds its blocks: a miner at idle priority would starve beside other tests,
-/// and delay even the exit of its process.
+/// The only node of a mined network. The node does not mine; the test finds its blocks.
 struct Lone {
     home: Home,
     first_port: u16,
@@ -108,11 +108,11 @@ fn a_node_whose_log_nobody_reads_makes_blocks() {
         command.stderr(Stdio::piped());
     });
     let mut log = BufReader::new(node.0.stderr.take().unwrap());
-    log.read_line(&mut String::new()).unwrap();
+    watching(node.0.id(), || log.read_line(&mut String::new()).unwrap());
     drop(log);
     lone.grows();
     signal(&node, "-TERM");
-    assert_eq!(node.0.wait().unwrap().code(), Some(0));
+    assert_eq!(node.0.wait_in_time().code(), Some(0));
     // A disk without room, for both the log file and standard error.
     let full = || std::fs::File::options().write(true).open("/dev/full").unwrap();
     let _node = lone.start(|command| {
@@ -142,10 +142,10 @@ fn is_cut_short_by_a_second_signal(lone: &Lone) -> bool {
     lone.grows();
     signal(&node, "-TERM");
     let mut log = BufReader::new(node.0.stderr.take().unwrap()).lines();
-    assert!(log.any(|line| line.unwrap().contains("stopping")));
+    assert!(watching(node.0.id(), || log.any(|line| line.unwrap().contains("stopping"))));
     signal(&node, "-TERM");
-    let was_graceful = log.any(|line| line.unwrap().ends_with(": stopped"));
-    node.0.wait().unwrap().code() == Some(143) && !was_graceful
+    let was_graceful = watching(node.0.id(), || log.any(|line| line.unwrap().ends_with(": stopped")));
+    node.0.wait_in_time().code() == Some(143) && !was_graceful
 }
 
 /// 300 idle connections, and a system that allows few files: others are answered, and the ledger has its own.
@@ -178,7 +178,7 @@ fn a_node_that_may_open_few_files_answers_beside_idle_connections() {
     drop(idle);
     signal(&node, "-TERM");
     let mut log = String::new();
-    node.0.stderr.take().unwrap().read_to_string(&mut log).unwrap();
+    watching(node.0.id(), || node.0.stderr.take().unwrap().read_to_string(&mut log).unwrap());
     // The warning comes at most once a minute.
     let warnings = log.matches("too many connections").count() as u64;
     assert!((1..=1 + begun.elapsed().as_secs() / 60).contains(&warnings), "{log}");
@@ -188,7 +188,7 @@ fn a_node_that_may_open_few_files_answers_beside_idle_connections() {
 fn a_log_level_that_is_none_is_refused_and_a_known_one_is_read() {
     let lone = Lone::new(&[]);
     let with = |level: &str, line: &[&str]| -> Ran {
-        support::ran(lone.home.command(line).env("SYNOD_LOG", level).output().unwrap())
+        support::ran(lone.home.command(line).env("SYNOD_LOG", level).output_in_time())
     };
     let check = ["node", "--config", "net/node.toml", "--check"];
     for level in ["debgu", "verbose"] {
@@ -218,6 +218,7 @@ fn names_that_are_listed_may_call_the_rpc_and_others_are_told_of_the_setting() {
         let body = r#"{"jsonrpc":"2.0","id":1,"method":"synod_status","params":[ ]}"#;
         let head = "POST / HTTP/1.1\r\nContent-Type: application/json\r\nConnection: close\r\n";
         write!(stream, "{head}Host: {host}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+        stream.set_read_timeout(Some(DEADLINE)).unwrap();
         let mut answer = String::new();
         stream.read_to_string(&mut answer).unwrap();
         answer
@@ -232,9 +233,7 @@ fn names_that_are_listed_may_call_the_rpc_and_others_are_told_of_the_setting() {
 /// Runs a stopped node of a test network in the foreground, until it ends by itself.
 fn run_in_foreground(net: &Net, node: usize, more: &[&str]) -> Ran {
     let config = net.0.path().join(format!("testnet/node{node}/node.toml"));
-    let mut command = Command::new("timeout");
-    command.args(["60", env!("CARGO_BIN_EXE_synod"), "node", "--config"]).arg(config).args(more);
-    support::ran(command.env("SYNOD_HOME", net.0.path()).output().unwrap())
+    support::ran(net.command(&["node", "--config"]).arg(config).args(more).output_in_time())
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use crate::support::deadline::RunInTime;
 use crate::support::net::{Net, up};
 use crate::support::{port_flags, ran};
 
@@ -12,7 +13,7 @@ fn the_archive_is_whole_and_makes_a_first_payment_within_ten_seconds() {
     let net = Net::new();
     let folder = tempfile::tempdir().unwrap();
     let run = |command: &mut Command| {
-        let ran = ran(command.current_dir(folder.path()).output().unwrap());
+        let ran = ran(command.current_dir(folder.path()).output_in_time());
         assert_eq!(ran.code, 0, "{command:?}: {ran:?}");
         ran.stdout
     };

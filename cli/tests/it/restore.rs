@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::support;
 use crate::support::Home;
+use crate::support::deadline::{WaitInTime, until};
 use crate::support::net::Net;
 use crate::support::node::FakeNode;
 
@@ -101,16 +102,13 @@ fn a_network_goes_back_to_its_snapshot_as_a_whole_or_not_at_all() {
 fn under_proof_of_work_mine_waits_for_the_miners() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    let child = home.start(&["testnet", "mine", "3", "--json"]);
-    std::thread::scope(|scope| {
-        let waiting = scope.spawn(|| support::ran(child.wait_with_output().unwrap()).json());
-        while !waiting.is_finished() {
-            node.mine(0);
-            std::thread::sleep(std::time::Duration::from_millis(20));
-        }
-        let made = waiting.join().unwrap();
-        assert!(made["height"].as_u64() >= Some(13), "{made}");
+    let mut child = home.start(&["testnet", "mine", "3", "--json"]);
+    until("the command to end", || {
+        node.mine(0);
+        child.try_wait().unwrap().is_some()
     });
+    let made = support::ran(child.output_in_time()).json();
+    assert!(made["height"].as_u64() >= Some(13), "{made}");
 }
 
 #[test]

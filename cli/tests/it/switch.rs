@@ -24,7 +24,7 @@ const ROUND: [&str; 30] = [
 ];
 
 fn order(net: &Net, node: usize, ordering: &str) -> Value {
-    let told = net.change(&["validator", "order", ordering, "--rpc", &net.rpc(node)]);
+    let told = net.json(&["validator", "order", ordering, "--rpc", &net.rpc(node)]);
     assert_eq!(told["ordering"], ordering, "{told}");
     told
 }
@@ -170,7 +170,7 @@ fn a_switch_after_which_nobody_could_decide_is_refused() {
     assert!(message.contains(expected), "{message}");
     net.pay(1);
     // Without one of the two stopped members, the other three are enough.
-    let told = net.change(&["validator", "order", "pbft", "--remove", "node4"]);
+    let told = net.json(&["validator", "order", "pbft", "--remove", "node4"]);
     assert_eq!((&told["ordering"], &told["quorum"]), (&json!("pbft"), &json!(3)), "{told}");
     net.pay(0);
 }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use crate::support::deadline::RunInTime;
 use crate::support::net::{Net, up};
 use crate::support::port_flags;
 
@@ -14,7 +15,7 @@ fn nodes_divide_the_cores_unless_their_threads_are_set() {
         let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
         command.args(up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"], &ports));
         command.env_clear().env("SYNOD_HOME", net.0.path()).env("SYNOD_THREADS", threads);
-        let output = command.output().unwrap();
+        let output = command.output_in_time();
         assert!(output.status.success(), "{output:?}");
     };
     start("16");

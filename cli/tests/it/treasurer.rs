@@ -14,6 +14,7 @@ use synod_types::Address;
 use synod_types::amount::{SYN, parse_amount};
 
 use crate::books::{statement, write};
+use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
 use crate::support::proxy::Proxy;
 use crate::support::token::{self, KEEPS_A_FEE, SAYS_FALSE, WRAP};
@@ -195,7 +196,7 @@ impl Treasurer {
     }
 
     fn run(&self, line: &str) -> Ran {
-        ran(self.command(line).output().unwrap())
+        ran(self.command(line).output_in_time())
     }
 
     fn succeed(&self, line: &str) -> Ran {

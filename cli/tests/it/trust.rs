@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use synod_api::types::{ErrorCode, Refusal};
 use synod_types::{Address, B256};
 
+use crate::support::deadline::DEADLINE;
 use crate::support::liar::{Answer, Call, Liar};
 use crate::support::net::Net;
 use crate::support::{Home, Ran, ask, ran, token};
@@ -335,7 +336,7 @@ fn a_refused_payment_is_not_made_twice() {
         }
         _ => call.truth(),
     });
-    let run_kept = || ask(&world.net.rpc(0), "synod_submit", kept.recv().unwrap());
+    let run_kept = || ask(&world.net.rpc(0), "synod_submit", kept.recv_timeout(DEADLINE).unwrap());
 
     // The second try takes the nonce of the first.
     world.lied_to(&send("dev1")).error(3);

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use synod_testnet::process::{Signal, is_paused, signal};
 use synod_types::hash::sha256;
 
+use crate::support::deadline::RunInTime;
 use crate::support::net::Net;
 use crate::support::{Ran, ask, ports, ran};
 
@@ -298,13 +299,13 @@ impl Walk {
         eprintln!("$ synod testnet {line}");
         let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
         command.arg("testnet").args(line.split_whitespace()).arg("--json").current_dir(self.net.0.path());
-        command.env_clear().envs(crate::support::inherited_threads()).env("SYNOD_HOME", &self.home);
+        command.env_clear().envs(crate::support::node_environment()).env("SYNOD_HOME", &self.home);
         command.env("SYNOD_RPC_LISTEN", format!("127.0.0.1:{}", self.ports + 50));
         command
     }
 
     fn run(&self, line: &str) -> Ran {
-        ran(self.command(line).output().unwrap())
+        ran(self.command(line).output_in_time())
     }
 
     fn below(&mut self, bound: usize) -> usize {

@@ -4,8 +4,9 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
-use synod_api::client::{self, RequestTimeout, Url, http};
+use synod_api::client::{self, Url, http};
 
+use crate::support::deadline::request_timeout;
 use crate::support::net::Net;
 use crate::support::ports;
 
@@ -15,8 +16,7 @@ pub(crate) fn text(path: &Path) -> &str {
 
 /// The result of a call, or its error.
 pub(crate) fn call(url: &str, method: &str, params: Value) -> Value {
-    let time_limit = RequestTimeout::of(std::time::Duration::from_secs(60));
-    let body = http::post(&Url::parse(url).unwrap(), &client::request(1, method, params), time_limit);
+    let body = http::post(&Url::parse(url).unwrap(), &client::request(1, method, params), request_timeout());
     let answer = body.map(|body| serde_json::from_slice::<Value>(&body).unwrap());
     answer.map_or(Value::Null, |answer| answer.get("result").unwrap_or(&answer["error"]).clone())
 }

@@ -3,10 +3,10 @@
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
+use crate::support::deadline::{WaitInTime, watching};
 use crate::support::{Home, Ran, port_flags, ran};
 
 /// A network of one node that mines, in a home of its own.
@@ -151,12 +151,13 @@ fn a_token_is_deployed_called_and_traced_by_name() {
     let mut follower =
         net.0.start(&["contract", "events", "TOKEN", "--from-block", "0", "--follow", "--json"]);
     let mut stream = BufReader::new(follower.stdout.take().unwrap()).lines();
-    assert_eq!(stream.by_ref().take(2).count(), 2);
+    assert_eq!(watching(follower.id(), || stream.by_ref().take(2).count()), 2);
     let later = net.send(&["TOKEN", "transfer", "dev2", "1"]);
-    let seen: Value = serde_json::from_str(&stream.next().unwrap().unwrap()).unwrap();
+    let seen: Value =
+        serde_json::from_str(&watching(follower.id(), || stream.next()).unwrap().unwrap()).unwrap();
     assert_eq!(seen["transaction"], later["id"]);
     std::process::Command::new("kill").args(["-INT", &follower.id().to_string()]).status().unwrap();
-    assert_eq!(ran(follower.wait_with_output().unwrap()).code, 0);
+    assert_eq!(ran(follower.output_in_time()).code, 0);
 
     // If a contract has two names, the output uses the one in the command.
     let address = deployed["contract"].as_str().unwrap();
@@ -355,17 +356,9 @@ fn values_and_functions_are_typed_as_people_copy_them() {
     // The command ends when the reader of its output is gone, even if no more events come.
     let mut follower = net.0.start(&["contract", "events", "TOKEN", "--follow"]);
     let mut stream = BufReader::new(follower.stdout.take().unwrap()).lines();
-    assert!(stream.next().unwrap().unwrap().contains("Transfer("));
+    assert!(watching(follower.id(), || stream.next()).unwrap().unwrap().contains("Transfer("));
     drop(stream);
-    let until = Instant::now() + Duration::from_secs(30);
-    let ended = loop {
-        match follower.try_wait().unwrap() {
-            None if Instant::now() < until => std::thread::sleep(Duration::from_millis(20)),
-            ended => break ended,
-        }
-    };
-    follower.kill().unwrap();
-    assert_eq!(ended.and_then(|status| status.code()), Some(0));
+    assert_eq!(follower.wait_in_time().code(), Some(0));
 }
 
 #[test]

@@ -1,11 +1,13 @@
-//! Integration tests with real miners. Mining threads run at the lowest priority, so these tests are a
-//! separate program from `it`, whose busy committees would starve them.
+//! Integration tests with real miners. Miners use every core that they can get, so these tests are a separate
+//! program from `it`, whose committees they would slow down.
 
 #![allow(clippy::unwrap_used)]
 
 mod contracts;
 mod init;
 mod mining;
+#[cfg(target_os = "linux")]
+mod priority;
 #[path = "../support/mod.rs"]
 mod support;
 mod testnet;

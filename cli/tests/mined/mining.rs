@@ -2,11 +2,12 @@
 //! a real chain accepted.
 
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 
 use crate::support::browser::Browser;
+use crate::support::deadline::{WaitInTime, watching};
 use crate::support::net::Net;
 use crate::support::node::FakeNode;
 use crate::support::{Home, ran};
@@ -40,7 +41,7 @@ fn ctrl_c_ends_the_miner_with_its_sum() {
     node.wait_for_solution();
     let sent = std::process::Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap();
     assert!(sent.success());
-    let mined = ran(child.wait_with_output().unwrap());
+    let mined = ran(child.output_in_time());
     assert_eq!(mined.code, 0, "{mined:?}");
     assert_eq!(lines(&mined.stdout).last().unwrap()["event"], "stopped");
 }
@@ -60,20 +61,14 @@ fn a_miner_waits_for_a_clock_that_was_set_back_and_says_so() {
     net.until("the concern", || status()["concerns"][0]["code"] == "chain_time");
     let illness = ran(net.synod(&["doctor", "--json"])).error(1);
 
-    let mut miner = Command::new(env!("CARGO_BIN_EXE_synod"));
-    let mut miner = miner
-        .args(mine)
-        .env_clear()
-        .env("SYNOD_HOME", net.0.path())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut miner = net.command(&mine).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let mut said = BufReader::new(miner.stderr.take().unwrap()).lines();
-    assert!(said.any(|line| line.unwrap().contains("no block can be made for another")));
+    let explains_the_wait =
+        |line: std::io::Result<String>| line.unwrap().contains("no block can be made for another");
+    assert!(watching(miner.id(), || said.any(explains_the_wait)));
     let advice = illness["hint"].as_str().unwrap().split('`').nth(1).unwrap();
     net.json(&advice.split(' ').skip(1).collect::<Vec<_>>());
-    assert!(miner.wait().unwrap().success() && net.head(0).0 > height);
+    assert!(miner.wait_in_time().success() && net.head(0).0 > height);
 }
 
 #[test]

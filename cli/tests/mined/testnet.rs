@@ -5,16 +5,18 @@ use std::io::Write as _;
 
 use serde_json::Value;
 
+use crate::support::deadline::{DEADLINE, RunInTime};
 use crate::support::net::{Net, logs, up};
-use crate::support::port_flags;
 use crate::support::socket::Subscriber;
+use crate::support::{port_flags, ran};
 
 #[test]
 fn nodes_that_are_killed_under_load_come_back_and_forget_nothing() {
     let (net, started) = Net::up(&["--ordering", "pow", "--nodes", "3", "--spacing", "1"]);
     assert_eq!(started["started"].as_array().unwrap().len(), 3);
     let kills = std::env::var("SYNOD_SOAK_KILLS").unwrap_or_else(|_| "3".to_owned());
-    let report = net.json(&["testnet", "soak", "--kills", &kills, "--payers", "2"]);
+    let mut soak = net.command(&["testnet", "soak", "--kills", &kills, "--payers", "2", "--json"]);
+    let report = ran(soak.output_within(DEADLINE * kills.parse().unwrap())).json();
     assert_eq!(report["violations"], Value::Array(Vec::new()));
     assert!(report["kills"].as_u64().unwrap() >= kills.parse().unwrap());
     assert!(report["submitted"].as_u64().unwrap() > 0);
@@ -28,8 +30,9 @@ fn a_partition_is_healed_and_the_losing_side_reorganises() {
     // One node on each side, with a subscriber and a payment that only this side knows.
     let sides = [(0, "dev5", "dev6"), (3, "dev7", "dev8")];
     let mut subscribers = sides.map(|(node, ..)| Subscriber::of_blocks(&net.rpc(node)));
+    let timeout = DEADLINE.as_secs().to_string();
     let paid = sides.map(|(node, from, to)| {
-        let send = ["wallet", "send", "--from", from, "--to", to, "1.5", "--timeout", "600"];
+        let send = ["wallet", "send", "--from", from, "--to", to, "1.5", "--timeout", &timeout];
         net.json(&[&send[..], &["--rpc", &net.rpc(node)]].concat())
     });
     let (before, _) = net.head(0);

@@ -4,14 +4,13 @@
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, sync_channel};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::deadline::{DEADLINE, until};
+
 /// The most unread messages.
 const WAITING: usize = 1 << 12;
-/// The longest wait for a message.
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A browser with one page.
 pub struct Browser {
@@ -79,9 +78,7 @@ impl Browser {
         }
         browser.call("Page.navigate", json!({ "url": url }));
         let is_coming = "location.href === 'about:blank' || document.readyState !== 'complete'";
-        while browser.look(is_coming) == true {
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        until("the page to load", || browser.look(is_coming) != true);
         Some(browser)
     }
 
@@ -93,8 +90,9 @@ impl Browser {
         }
         self.told.write_all(format!("{message}\0").as_bytes()).unwrap();
         loop {
+            // A wait inside the page must time out first, because its failure shows the page's text.
             let mut answer =
-                self.messages.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("{method}: no answer"));
+                self.messages.recv_timeout(2 * DEADLINE).unwrap_or_else(|_| panic!("{method}: no answer"));
             match answer["method"].as_str() {
                 Some("Runtime.exceptionThrown") => self.complaints.push(answer.to_string()),
                 Some("Log.entryAdded") if answer["params"]["entry"]["level"] == "error" => {
@@ -122,9 +120,11 @@ impl Browser {
     /// Waits until an expression has a true value, and returns it.
     #[track_caller]
     pub fn until(&mut self, expression: &str) -> Value {
+        let deadline_ms = DEADLINE.as_millis();
         self.look(&format!(
-            "new Promise((done, fail) => {{ let left = 3000; const look = () => {{ const found = ({expression}); \
-             if (found) done(found); else if (left-- === 0) fail(document.body.innerText); \
+            "new Promise((done, fail) => {{ const end = performance.now() + {deadline_ms}; \
+             const look = () => {{ const found = ({expression}); \
+             if (found) done(found); else if (performance.now() > end) fail(document.body.innerText); \
              else setTimeout(look, 20); }}; look(); }})"
         ))
     }

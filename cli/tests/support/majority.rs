@@ -45,10 +45,12 @@ pub fn goes_on_without_its_leader(ordering: &str) -> Net {
 
 /// The leader that a node reports, as soon as there is one.
 pub fn leader(net: &Net, node: usize) -> usize {
-    let leader = || net.fact(node, "leader").parse().ok();
-    net.until("a leader", || leader().is_some());
-    // The leader may be gone again.
-    leader().unwrap_or_else(|| self::leader(net, node))
+    let mut leader = None;
+    net.until("a leader", || {
+        leader = net.fact(node, "leader").parse().ok();
+        leader.is_some()
+    });
+    leader.unwrap()
 }
 
 /// Certificates and proofs name their assumption about the members.
@@ -74,7 +76,7 @@ pub fn comes_through_an_epoch_that_is_over(ordering: &str) {
     net.json(&["testnet", "stop", "1", "--kill"]);
     net.pay(0);
     net.json(&["testnet", "join"]);
-    let added = net.change(&["validator", "add", "3", "--rpc", &net.rpc(0)]);
+    let added = net.json(&["validator", "add", "3", "--rpc", &net.rpc(0)]);
     assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(3)), "{added}");
     net.until_fact(3, "votes", "true");
     net.pay(3);

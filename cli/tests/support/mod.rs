@@ -4,6 +4,7 @@
 #![allow(dead_code, missing_docs, unreachable_pub)]
 
 pub mod browser;
+pub mod deadline;
 pub mod liar;
 pub mod majority;
 pub mod net;
@@ -20,6 +21,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
+use synod_node::config::{MINING_PRIORITY_VARIABLE, THREADS_VARIABLE};
+
+use self::deadline::{RunInTime, WaitInTime, poll, request_timeout};
 
 /// A temporary home, and the command in it.
 pub struct Home {
@@ -54,7 +58,7 @@ impl Home {
         let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
         command.args(line).env_clear().env("SYNOD_HOME", self.folder()).current_dir(self.folder());
         command.env("SYNOD_PASSWORD_FILE", self.folder().join("password")).stdin(Stdio::null());
-        command.envs(inherited_threads());
+        command.envs(node_environment());
         if let Some(rpc) = &self.rpc {
             command.env("SYNOD_RPC", rpc);
         }
@@ -62,13 +66,13 @@ impl Home {
     }
 
     pub fn run(&self, line: &[&str]) -> Ran {
-        ran(self.command(line).output().unwrap())
+        ran(self.command(line).output_in_time())
     }
 
     /// Runs a command that cannot write its result, because the output is a full disk.
     pub fn run_unheard(&self, line: &[&str]) -> Ran {
         let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
-        ran(self.command(line).stdout(full).output().unwrap())
+        ran(self.command(line).output_to(full))
     }
 
     pub fn start(&self, line: &[&str]) -> Child {
@@ -85,7 +89,7 @@ impl Home {
             .spawn()
             .unwrap();
         child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
-        ran(child.wait_with_output().unwrap())
+        ran(child.output_in_time())
     }
 
     /// The bytes of all payment journals. They change whenever the wallet signs a transaction.
@@ -103,9 +107,16 @@ impl Home {
     }
 }
 
-/// Returns this test run's `SYNOD_THREADS`, for a command whose environment is cleared.
-pub fn inherited_threads() -> Option<(&'static str, String)> {
-    std::env::var("SYNOD_THREADS").ok().map(|count| ("SYNOD_THREADS", count))
+/// Returns the environment variables for a command that may start nodes or miners.
+///
+/// Miners run at normal priority, because at idle priority they find no blocks beside a busy process. This test run's
+/// `SYNOD_THREADS` is included for commands whose environment is cleared.
+pub fn node_environment() -> Vec<(&'static str, String)> {
+    let mut variables = vec![(MINING_PRIORITY_VARIABLE, "normal".to_owned())];
+    if let Ok(count) = std::env::var(THREADS_VARIABLE) {
+        variables.push((THREADS_VARIABLE, count));
+    }
+    variables
 }
 
 pub fn ran(output: Output) -> Ran {
@@ -144,7 +155,7 @@ impl Ran {
 /// for a node that has just started.
 pub fn once_ready(change: impl Fn() -> Ran) -> Ran {
     let is_decided = |ran: &Ran| ran.code != 3 || !ran.stderr.contains("\"not_ready\"");
-    (0..30).map(|_| change()).find(is_decided).unwrap_or_else(change)
+    poll(|| Some(change()).filter(is_decided)).unwrap_or_else(change)
 }
 
 /// The first of 63 free ports. No other test gets them, in this run or in another one beside it.
@@ -161,9 +172,11 @@ pub fn port_flags() -> Vec<String> {
 
 /// Calls a method of the node at `url`.
 pub fn ask(url: &str, method: &str, parameters: Value) -> Result<Value, synod_api::types::Refusal> {
-    use synod_api::client::{self, RequestTimeout, Url};
-    let time_limit = RequestTimeout::of(std::time::Duration::from_secs(60));
-    let body =
-        client::http::post(&Url::parse(url).unwrap(), &client::request(1, method, parameters), time_limit);
+    use synod_api::client::{self, Url};
+    let body = client::http::post(
+        &Url::parse(url).unwrap(),
+        &client::request(1, method, parameters),
+        request_timeout(),
+    );
     client::answer(&body.unwrap()).unwrap()
 }

@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::{Value, json};
 
-use super::{once_ready, port_flags, ran};
+use super::deadline::{RunInTime, poll, request_timeout};
+use super::{Ran, node_environment, once_ready, port_flags, ran};
 
 /// A payment. `--rpc` selects the node.
 pub const PAY: [&str; 8] = ["wallet", "send", "--from", "dev1", "--to", "dev5", "1", "--yes"];
@@ -26,13 +27,16 @@ impl Net {
         (net, started)
     }
 
+    pub fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
+        command.args(arguments).env("SYNOD_HOME", self.0.path()).env_remove("SYNOD_RPC");
+        command.envs(node_environment());
+        command
+    }
+
+    #[track_caller]
     pub fn synod(&self, arguments: &[&str]) -> Output {
-        Command::new(env!("CARGO_BIN_EXE_synod"))
-            .args(arguments)
-            .env("SYNOD_HOME", self.0.path())
-            .env_remove("SYNOD_RPC")
-            .output()
-            .unwrap()
+        self.command(arguments).output_in_time()
     }
 
     /// The error of a command that must fail, with its exit code added as `exit`.
@@ -54,21 +58,14 @@ impl Net {
         error
     }
 
-    /// The result of a command that must succeed.
-    pub fn json(&self, arguments: &[&str]) -> Value {
-        let output = self.synod(&[arguments, &["--json"]].concat());
-        let stdout = String::from_utf8_lossy(&output.stdout);
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{arguments:?}: {stderr}{stdout}{}", logs(self.0.path()));
-        serde_json::from_str(&stdout).unwrap_or_else(|error| panic!("{arguments:?}: {error}: {stdout}"))
-    }
-
-    /// The result of a change of the committee that needs a node which may still be connecting.
+    /// The result of a command that must succeed. A change of the committee is repeated until enough members are
+    /// ready for it.
     #[track_caller]
-    pub fn change(&self, arguments: &[&str]) -> Value {
+    pub fn json(&self, arguments: &[&str]) -> Value {
         let ended = once_ready(|| ran(self.synod(&[arguments, &["--json"]].concat())));
-        assert_eq!(ended.code, 0, "{arguments:?}: {ended:?}{}", logs(self.0.path()));
-        ended.json()
+        let Ran { code, stdout, stderr } = ended;
+        assert_eq!(code, 0, "{arguments:?}: {stderr}{stdout}{}", logs(self.0.path()));
+        serde_json::from_str(&stdout).unwrap_or_else(|error| panic!("{arguments:?}: {error}: {stdout}"))
     }
 
     pub fn rpc(&self, node: usize) -> String {
@@ -79,12 +76,12 @@ impl Net {
 
     /// The value of a series in a node's `/metrics`.
     pub fn metric(&self, node: usize, series: &str) -> Option<u64> {
-        use synod_api::client::{RequestTimeout, Url, http};
+        use synod_api::client::{Url, http};
         let text = std::fs::read_to_string(self.0.path().join("testnet/endpoints.json")).unwrap();
         let endpoints: Value = serde_json::from_str(&text).unwrap();
         let url =
             Url::parse(&format!("{}/metrics", endpoints["nodes"][node]["web"].as_str().unwrap())).unwrap();
-        let page = http::get(&url, RequestTimeout::of(std::time::Duration::from_secs(60))).ok()?;
+        let page = http::get(&url, request_timeout()).ok()?;
         page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
     }
 
@@ -150,16 +147,11 @@ impl Net {
         });
     }
 
-    /// Polls until `holds`, because blocks come at random times.
-    pub fn until(&self, what: &str, holds: impl Fn() -> bool) {
-        for attempt in 1..1_500 {
-            if holds() {
-                return;
-            }
-            // Each question starts a process, and many tests ask at once.
-            std::thread::sleep(std::time::Duration::from_millis((25 * attempt).min(200)));
-        }
-        panic!("{what} did not come about{}", logs(self.0.path()));
+    /// Waits until a condition holds. A failure shows the nodes' logs.
+    #[track_caller]
+    pub fn until(&self, what: &str, mut holds: impl FnMut() -> bool) {
+        let has_held = poll(|| holds().then_some(())).is_some();
+        assert!(has_held, "timed out waiting for {what}{}", logs(self.0.path()));
     }
 }
 

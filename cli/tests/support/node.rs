@@ -227,7 +227,7 @@ impl FakeNode {
     fn wait_until(&self, holds: impl Fn(&State) -> bool) {
         let guard = self.state.0.lock().unwrap();
         let (_guard, timeout) =
-            self.state.1.wait_timeout_while(guard, Duration::from_secs(60), |state| !holds(state)).unwrap();
+            self.state.1.wait_timeout_while(guard, super::deadline::DEADLINE, |state| !holds(state)).unwrap();
         assert!(!timeout.timed_out(), "the command never came so far");
     }
 }

@@ -1,11 +1,11 @@
 //! Runs nodes created by `synod init` as child processes of a test.
 
 use std::process::{Child, Command};
-use std::time::Duration;
 
 use serde_json::Value;
 
 use super::Home;
+use super::deadline::{WaitInTime, poll};
 
 /// A node's process, killed with the test.
 pub struct Node(pub Child);
@@ -22,7 +22,7 @@ impl Node {
     pub fn end(mut self) -> i32 {
         let asked = Command::new("kill").args(["-TERM", &self.0.id().to_string()]).status().unwrap();
         assert!(asked.success());
-        self.0.wait().unwrap().code().unwrap()
+        self.0.wait_in_time().code().unwrap()
     }
 }
 
@@ -43,14 +43,15 @@ pub fn start(home: &Home, folder: &str) -> Node {
     Node(home.start(&["node", "--config", &config, "--log-file", &log]))
 }
 
-/// Asks until the answer pleases: blocks come by chance, and nothing here depends on how fast.
-pub fn until(home: &Home, line: &[&str], pleases: impl Fn(&Value) -> bool) -> Value {
-    for _ in 0..1_200 {
+/// Repeats a command until it succeeds with a result for which `holds` is true. Returns that result.
+#[track_caller]
+pub fn until(home: &Home, line: &[&str], holds: impl Fn(&Value) -> bool) -> Value {
+    let found = poll(|| {
         let ran = home.run(line);
-        if ran.code == 0 && pleases(&ran.json()) {
-            return ran.json();
+        if ran.code != 0 {
+            return None;
         }
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    panic!("{line:?} never pleased: {:?}", home.run(line));
+        Some(ran.json()).filter(&holds)
+    });
+    found.unwrap_or_else(|| panic!("timed out waiting for the result of {line:?}: {:?}", home.run(line)))
 }

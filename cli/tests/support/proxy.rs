@@ -4,10 +4,11 @@
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use serde_json::Value;
-use synod_api::client::{RequestTimeout, Url, http};
+use synod_api::client::{Url, http};
+
+use super::deadline::request_timeout;
 
 use super::node::read_request;
 
@@ -80,7 +81,6 @@ impl Proxy {
     }
 
     fn forward(&self, request: &Value) -> Option<Vec<u8>> {
-        http::post(&self.node, request.to_string().as_bytes(), RequestTimeout::of(Duration::from_secs(60)))
-            .ok()
+        http::post(&self.node, request.to_string().as_bytes(), request_timeout()).ok()
     }
 }

@@ -1,15 +1,14 @@
 //! A JSON WebSocket client for tests, and a subscriber built on it.
 
 use std::sync::mpsc::{Receiver, sync_channel};
-use std::time::Duration;
 
 use serde_json::{Value, json};
-use synod_api::client::{HttpError, RequestTimeout, Url, WebSocket};
+use synod_api::client::{HttpError, Url, WebSocket};
+
+use super::deadline::{DEADLINE, request_timeout};
 
 /// The most unread messages.
 const WAITING: usize = 1 << 16;
-/// The longest wait for a message.
-const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A subscription to the blocks of a node. A thread reads it all the time, because a node disconnects a client that
 /// does not answer its pings, and a test may be busy for long.
@@ -40,7 +39,7 @@ impl Subscriber {
     /// Follows the events until the view ends at the node's tip, which may move meanwhile.
     pub fn follow_to(&mut self, tip: impl Fn() -> String) {
         while self.view.last() != Some(&tip()) {
-            let message = self.messages.recv_timeout(TIMEOUT).expect("an event, or the end of the node");
+            let message = self.messages.recv_timeout(DEADLINE).expect("an event, or the end of the node");
             let event = &message["params"]["result"];
             let hash = event["block"]["hash"].as_str().unwrap_or_else(|| panic!("{message}")).to_owned();
             match event["kind"].as_str().unwrap() {
@@ -60,14 +59,14 @@ pub struct Socket(WebSocket);
 
 impl Socket {
     fn open(url: &str) -> Self {
-        Self(WebSocket::open(&Url::parse(url).unwrap(), RequestTimeout::of(TIMEOUT)).unwrap())
+        Self(WebSocket::open(&Url::parse(url).unwrap(), request_timeout()).unwrap())
     }
 
     /// The WebSocket of a node's page, for a page of `origin`. A refusal is the answer's status line.
     pub fn of_page(url: &str, host: &str, origin: &str) -> Result<Self, String> {
         let url = Url::parse(&format!("{url}/page/rpc")).unwrap();
         let headers = format!("Host: {host}\r\nOrigin: {origin}\r\n");
-        match WebSocket::open_with(&url, &headers, RequestTimeout::of(TIMEOUT)) {
+        match WebSocket::open_with(&url, &headers, request_timeout()) {
             Err(HttpError::Answer(status)) => Err(status),
             opened => Ok(Self(opened.unwrap())),
         }
@@ -78,6 +77,6 @@ impl Socket {
     }
 
     pub fn message(&mut self) -> Result<Value, HttpError> {
-        Ok(serde_json::from_slice(&self.0.message(RequestTimeout::of(TIMEOUT))?).unwrap())
+        Ok(serde_json::from_slice(&self.0.message(request_timeout())?).unwrap())
     }
 }

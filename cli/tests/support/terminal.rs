@@ -3,11 +3,13 @@
 use std::fs::File;
 use std::io::{Read, Write};
 use std::process::{Child, Command};
+use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 
 use super::Home;
+use super::deadline::{DEADLINE, WaitInTime};
 
 /// A command that runs on a terminal of its own.
 pub struct Terminal {
@@ -38,21 +40,21 @@ impl Terminal {
     /// Waits until the terminal shows `question`, and then pastes `text`.
     pub fn answer(&mut self, question: &str, text: &str) {
         while !self.shown.contains(question) {
-            assert!(self.read(30), "no {question:?} in {:?}", self.shown);
+            assert!(self.read(DEADLINE), "no {question:?} in {:?}", self.shown);
         }
         self.person.write_all(text.as_bytes()).unwrap();
     }
 
     /// Waits for the end. Returns the exit code, and how many bytes are left for the shell.
     pub fn end(&mut self) -> (Option<i32>, u64) {
-        let code = self.child.wait().unwrap().code();
+        let code = self.child.wait_in_time().code();
         let left = rustix::io::ioctl_fionread(&self.program).unwrap();
-        while self.read(0) {}
+        while self.read(Duration::ZERO) {}
         (code, left)
     }
 
-    fn read(&mut self, seconds: i64) -> bool {
-        let time_limit = Timespec { tv_sec: seconds, tv_nsec: 0 };
+    fn read(&mut self, timeout: Duration) -> bool {
+        let time_limit = Timespec::try_from(timeout).unwrap();
         if poll(&mut [PollFd::new(&self.person, PollFlags::IN)], Some(&time_limit)).unwrap() == 0 {
             return false;
         }

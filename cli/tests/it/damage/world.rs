@@ -15,6 +15,7 @@ use synod_ledger::log::{LogOptions, Salt};
 use synod_ledger::{Ledger, LoggedHistory, Options, testing};
 use synod_types::{Genesis, Height, UnixMillis};
 
+use crate::support::deadline::WaitInTime;
 use crate::support::net::{Net, logs};
 use crate::years::call;
 
@@ -40,7 +41,7 @@ impl Process {
         assert!(
             Command::new("sh").args(["-c", &format!("kill {}", self.0.id())]).status().unwrap().success()
         );
-        assert!(self.0.wait().unwrap().success(), "{}", logs(net.0.path()));
+        assert!(self.0.wait_in_time().success(), "{}", logs(net.0.path()));
     }
 }
 

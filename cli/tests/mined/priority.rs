@@ -1,0 +1,69 @@
+//! Tests the scheduling priority of mining threads, as Linux reports it.
+
+use std::fs;
+use std::process::{Command, Stdio};
+
+use synod_node::config::MINING_PRIORITY_VARIABLE;
+
+use crate::support::Home;
+use crate::support::deadline::{RunInTime, until};
+use crate::support::node::FakeNode;
+use crate::support::process::{self, Node, init, ports};
+
+const SCHED_OTHER: u32 = 0;
+const SCHED_IDLE: u32 = 5;
+const REWARD_TO: &str = "0x0000000000000000000000000000000000001234";
+
+#[test]
+fn the_cli_mines_at_idle_priority_unless_its_flag_says_normal() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    let mine = || {
+        let mut command = home.command(&["mine", "--to", "dev3"]);
+        command.env_remove(MINING_PRIORITY_VARIABLE);
+        command
+    };
+
+    let normal = start(mine().args(["--priority", "normal"]));
+    // A thread sets its priority before it mines.
+    node.wait_for_solution();
+    assert_eq!(scheduling_policy(&normal), Some(SCHED_OTHER));
+    drop(normal);
+
+    let idle = start(&mut mine());
+    until("idle priority", || scheduling_policy(&idle) == Some(SCHED_IDLE));
+}
+
+#[test]
+fn a_node_mines_at_idle_priority_unless_its_environment_says_normal() {
+    let home = Home::new();
+    let ports = ports();
+    let flags = ["--difficulty", "5000", "--mine", "1", "--reward-to", REWARD_TO];
+    let mut create = home.command(&init("net", &ports, &flags));
+    assert!(create.env_remove(MINING_PRIORITY_VARIABLE).output_in_time().status.success());
+    let node = || home.command(&["node", "--config", "net/node.toml"]);
+
+    let normal = start(node().env(MINING_PRIORITY_VARIABLE, "normal"));
+    let status = ["chain", "status", "--json", "--rpc", &ports[0]];
+    process::until(&home, &status, |status| status["head"]["height"].as_u64() > Some(0));
+    assert_eq!(scheduling_policy(&normal), Some(SCHED_OTHER));
+    drop(normal);
+
+    let idle = start(node().env_remove(MINING_PRIORITY_VARIABLE));
+    until("idle priority", || scheduling_policy(&idle) == Some(SCHED_IDLE));
+}
+
+fn start(command: &mut Command) -> Node {
+    Node(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
+}
+
+/// Returns the scheduling policy of the process's first mining thread, or `None` if it has no such thread yet.
+fn scheduling_policy(process: &Node) -> Option<u32> {
+    // `man proc_pid_stat` numbers the fields from 1, and the thread's name is the second.
+    const POLICY_FIELD: usize = 41;
+    let threads = fs::read_dir(format!("/proc/{}/task", process.0.id())).unwrap();
+    let mut stats =
+        threads.flatten().filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
+    let stat = stats.find(|stat| stat.contains("(mine-0)"))?;
+    stat.split(' ').nth(POLICY_FIELD - 1)?.parse().ok()
+}

@@ -1,0 +1,117 @@
+//! Gives every wait of the CLI's tests the same deadline.
+//!
+//! A test waits for an event, such as a condition, a line of output or the end of a process, and never for a fixed
+//! time. The deadline only turns a hang into a failure with a message.
+
+use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::sync::mpsc::{RecvTimeoutError, sync_channel};
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process};
+use synod_api::client::RequestTimeout;
+
+/// The longest wait for one event. A busy or stalled machine must not reach it.
+pub const DEADLINE: Duration = Duration::from_secs(300);
+
+/// The pause after the first check of a condition, and the amount by which each further pause grows.
+const PAUSE_STEP: Duration = Duration::from_millis(15);
+/// The longest pause between two checks. Most checks start a process, which takes CPU time from the nodes.
+const LONGEST_PAUSE: Duration = Duration::from_millis(200);
+
+/// Returns the timeout for an HTTP request or a WebSocket message.
+pub fn request_timeout() -> RequestTimeout<'static> {
+    RequestTimeout::of(DEADLINE)
+}
+
+/// Repeats `check` until it returns a value. Returns `None` at the deadline.
+pub fn poll<T>(mut check: impl FnMut() -> Option<T>) -> Option<T> {
+    let begun = Instant::now();
+    let mut pause = PAUSE_STEP;
+    loop {
+        let found = check();
+        if found.is_some() || begun.elapsed() > DEADLINE {
+            return found;
+        }
+        std::thread::sleep(pause);
+        pause = LONGEST_PAUSE.min(pause + PAUSE_STEP);
+    }
+}
+
+/// Waits until a condition holds. `what` names the condition in the failure's message.
+#[track_caller]
+pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
+    assert!(poll(|| holds().then_some(())).is_some(), "timed out waiting for {what}");
+}
+
+/// Runs `wait`, which blocks on the output or the end of the child process `pid`. At the deadline, kills that
+/// process, which unblocks `wait`, and fails the test.
+#[track_caller]
+pub fn watching<T>(pid: u32, wait: impl FnOnce() -> T) -> T {
+    watching_for(DEADLINE, pid, wait)
+}
+
+#[track_caller]
+fn watching_for<T>(deadline: Duration, pid: u32, wait: impl FnOnce() -> T) -> T {
+    let (waiting, ended) = sync_channel::<()>(0);
+    let watchdog = std::thread::spawn(move || {
+        let is_late = ended.recv_timeout(deadline) == Err(RecvTimeoutError::Timeout);
+        if is_late {
+            // The process may have ended just now.
+            let _ = kill_process(Pid::from_raw(pid.cast_signed()).unwrap(), Signal::KILL);
+        }
+        is_late
+    });
+    let result = wait();
+    drop(waiting);
+    assert!(!watchdog.join().unwrap(), "killed process {pid} after waiting for {deadline:?}");
+    result
+}
+
+/// Replaces `Command::output`, which would wait for ever for a process that hangs.
+pub trait RunInTime {
+    /// Runs the command without input, and collects its output.
+    #[track_caller]
+    fn output_in_time(&mut self) -> Output {
+        self.output_within(DEADLINE)
+    }
+
+    /// Like [`Self::output_in_time`], for a command whose work may take longer than [`DEADLINE`].
+    #[track_caller]
+    fn output_within(&mut self, deadline: Duration) -> Output;
+
+    /// Runs the command with `stdout` as its standard output, and collects its standard error.
+    #[track_caller]
+    fn output_to(&mut self, stdout: impl Into<Stdio>) -> Output;
+}
+
+impl RunInTime for Command {
+    fn output_within(&mut self, deadline: Duration) -> Output {
+        let child = self.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        watching_for(deadline, child.id(), || child.wait_with_output().unwrap())
+    }
+
+    fn output_to(&mut self, stdout: impl Into<Stdio>) -> Output {
+        self.stdin(Stdio::null()).stdout(stdout).stderr(Stdio::piped()).spawn().unwrap().output_in_time()
+    }
+}
+
+/// Replaces `Child::wait` and `Child::wait_with_output`, which would wait for ever for a process that hangs.
+pub trait WaitInTime {
+    /// Waits for the end of the process.
+    #[track_caller]
+    fn wait_in_time(&mut self) -> ExitStatus;
+
+    /// Waits for the end of the process, and collects its output.
+    #[track_caller]
+    fn output_in_time(self) -> Output;
+}
+
+impl WaitInTime for Child {
+    fn wait_in_time(&mut self) -> ExitStatus {
+        watching(self.id(), || self.wait().unwrap())
+    }
+
+    fn output_in_time(self) -> Output {
+        watching(self.id(), || self.wait_with_output().unwrap())
+    }
+}
