@@ -188,9 +188,8 @@ pub(super) fn answer(status: Status, bytes: &Bytes) -> Vec<u8> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::tests::DEADLINE;
     use libp2p::futures::io::Cursor;
-
-    const SECOND: Duration = Duration::from_secs(1);
 
     #[tokio::test]
     async fn a_frame_comes_back_and_a_longer_one_is_refused_by_its_length_alone() {
@@ -198,18 +197,18 @@ mod tests {
         append(&mut buffer, b"hello");
         assert_eq!(buffer, b"\0\0\0\x05hello");
         let mut stream = Cursor::new(buffer);
-        let length = read_length(&mut stream, 5, SECOND).await.unwrap();
-        assert_eq!(read_body(&mut stream, length, SECOND).await.unwrap(), b"hello");
+        let length = read_length(&mut stream, 5, DEADLINE).await.unwrap();
+        assert_eq!(read_body(&mut stream, length, DEADLINE).await.unwrap(), b"hello");
 
         let mut stream = Cursor::new(u32::MAX.to_be_bytes());
-        let error = read_length(&mut stream, 5, SECOND).await.unwrap_err();
+        let error = read_length(&mut stream, 5, DEADLINE).await.unwrap_err();
         assert!(error.is_misbehaviour(), "{error}");
     }
 
     #[tokio::test]
     async fn a_torn_frame_is_an_error_and_allocates_what_came() {
         let mut stream = Cursor::new(b"abc".to_vec());
-        let error = read_body(&mut stream, 8 << 20, SECOND).await.unwrap_err();
+        let error = read_body(&mut stream, 8 << 20, DEADLINE).await.unwrap_err();
         assert!(matches!(error, FrameError::Stream(_)), "{error}");
     }
 

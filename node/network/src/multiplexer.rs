@@ -144,6 +144,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::tests::DEADLINE;
     use libp2p::futures::AsyncReadExt;
     use libp2p::tcp::tokio::TcpStream as Socket;
     use std::future::poll_fn;
@@ -203,7 +204,7 @@ mod tests {
                 continue;
             }
             let mut heard = [0; 12];
-            peer.read_exact(&mut heard).await.unwrap();
+            tokio::time::timeout(DEADLINE, peer.read_exact(&mut heard)).await.expect("a frame").unwrap();
             let length = u32::from_be_bytes(heard[8..].try_into().unwrap());
             match heard[1] {
                 WINDOW_UPDATE => credit += length,

@@ -51,23 +51,24 @@ fn start_boxed(
     config: NetworkConfig,
     registry: &mut Registry,
 ) -> BoxFuture<'_, Result<(Network, NetworkEvents), NetworkError>> {
-    Box::pin(start_with(config, registry, Lookup::system()))
+    let clocks = Timeouts::of(config.testnet);
+    Box::pin(start_with(config, registry, Lookup::system(), clocks))
 }
 
-/// Like [`start`], but with a custom DNS resolver.
+/// Like [`start`], but with a custom DNS resolver and custom timeouts.
 pub(super) async fn start_with(
     config: NetworkConfig,
     registry: &mut Registry,
     lookup: Lookup,
+    clocks: Timeouts,
 ) -> Result<(Network, NetworkEvents), NetworkError> {
     check(&config)?;
     let metrics = Metrics::register(registry);
-    let mut swarm = swarm::build(&config, registry).map_err(NetworkError::Configuration)?;
+    let mut swarm = swarm::build(&config, clocks, registry).map_err(NetworkError::Configuration)?;
     swarm.behaviour_mut().gossip.is_closed = config.door.guests.is_some();
     let (listening, early) = listen(&mut swarm, &config.listen).await?;
     let local = config.key.name();
     let limits = config.limits;
-    let clocks = Timeouts::of(config.testnet);
     let links = Arc::<Links>::default();
     let (to_node, events) = EventSender::new(limits.events, limits.gossip_bytes);
     let (sender, commands) = mpsc::channel(COMMANDS);

@@ -32,8 +32,11 @@ pub(super) struct Stack {
 }
 
 /// Builds the swarm; it neither listens nor dials yet.
-pub(super) fn build(config: &NetworkConfig, registry: &mut Registry) -> Result<Swarm<Stack>, String> {
-    let clocks = Timeouts::of(config.testnet);
+pub(super) fn build(
+    config: &NetworkConfig,
+    clocks: Timeouts,
+    registry: &mut Registry,
+) -> Result<Swarm<Stack>, String> {
     let stack = stack(config, registry)?;
     let swarm = SwarmBuilder::with_existing_identity(config.key.keypair())
         .with_tokio()

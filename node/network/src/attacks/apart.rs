@@ -33,7 +33,7 @@ impl Apart {
         let addresses: Vec<PeerAddress> =
             at.split_whitespace().map(|address| address.parse().unwrap()).collect();
         let config = with_short_clocks(2, addresses[..1].to_vec());
-        let (friend, mut friend_events) = start(config, &mut Registry::default()).await.unwrap();
+        let (friend, mut friend_events) = start_for_test(config, &mut Registry::default()).await;
         connected(&mut friend_events).await;
         let mut apart = Self { process, addresses, friend, friend_events, rounds: 0 };
         apart.still_works().await;
@@ -129,7 +129,7 @@ fn victim() {
         // Eight addresses, so that a flood of short connections does not run out of ports.
         let listen = (1..=8).map(|last| SocketAddr::from(([127, 0, 0, last], 0))).collect();
         let config = NetworkConfig { listen, ..with_short_clocks(1, Vec::new()) };
-        let (network, mut events) = start(config, &mut Registry::default()).await.unwrap();
+        let (network, mut events) = start_for_test(config, &mut Registry::default()).await;
         let addresses: Vec<String> = network.addresses().iter().map(ToString::to_string).collect();
         apart::announce(&addresses.join(" "));
         let (orders, mut ordered) = mpsc::channel(4);

@@ -13,7 +13,7 @@ async fn says(victim: &Victim, bytes: &[u8]) {
     let mut attacker = Attacker::connect(victim.address(), OTHER).await;
     let mut stream = attacker.direct().await;
     // The victim may close the connection before all of it is written.
-    let _ = attacker.during(frame::write(&mut stream, bytes, BOUND)).await;
+    let _ = attacker.during(frame::write(&mut stream, bytes, DEADLINE)).await;
     attacker.is_dropped().await;
 }
 
@@ -25,7 +25,7 @@ async fn gen_6_a_peer_of_another_genesis_is_dropped_at_its_hello() {
     hello.genesis.0[31] ^= 1;
     let mut attacker = Attacker::connect(victim.address(), OTHER).await;
     let mut stream = attacker.direct().await;
-    let error = attacker.during(hello.exchange(&mut stream, BOUND)).await.unwrap_err();
+    let error = attacker.during(hello.exchange(&mut stream, DEADLINE)).await.unwrap_err();
     assert!(matches!(error, frame::HelloError::Genesis { theirs: GENESIS, .. }), "{error}");
     attacker.is_dropped().await;
     victim.still_works().await;
@@ -60,7 +60,7 @@ async fn s_n4_an_oversized_frame_drops_the_peer_and_keeps_it_out_for_a_while() {
     let mut victim = Victim::new().await;
     let (mut attacker, mut stream) = Attacker::joined(&mut victim, OTHER).await;
     let length = u32::try_from(MESSAGE_LIMIT + 1).unwrap().to_be_bytes();
-    let _ = attacker.during(frame::write(&mut stream, &length, BOUND)).await;
+    let _ = attacker.during(frame::write(&mut stream, &length, DEADLINE)).await;
     attacker.is_dropped().await;
     while !matches!(victim.event().await, NetworkEvent::Disconnected { .. }) {}
     assert_eq!(victim.figure("refused_total{reason=\"frame\"}"), 1);
@@ -74,11 +74,11 @@ async fn a_second_direct_stream_is_reset_and_the_first_lives_on() {
     let mut victim = Victim::new().await;
     let (mut attacker, mut stream) = Attacker::joined(&mut victim, &wire_name(&GENESIS, "vote")).await;
     let mut second = attacker.open().await.unwrap();
-    let exchanged = attacker.during(Hello::ours(GENESIS).exchange(&mut second, BOUND)).await;
+    let exchanged = attacker.during(Hello::ours(GENESIS).exchange(&mut second, DEADLINE)).await;
     assert!(matches!(exchanged, Err(frame::HelloError::Missing(_))), "{exchanged:?}");
     let mut message = Vec::new();
     frame::append(&mut message, b"still here");
-    attacker.during(frame::write(&mut stream, &message, BOUND)).await.unwrap();
+    attacker.during(frame::write(&mut stream, &message, DEADLINE)).await.unwrap();
     loop {
         if let NetworkEvent::Message { data, .. } = attacker.during(victim.event()).await {
             break assert_eq!(&data[..], b"still here");
@@ -102,7 +102,8 @@ async fn p2p_8_a_flood_that_nobody_reads_stops_at_the_sender() {
         body[..4].copy_from_slice(&written.to_be_bytes());
         let mut framed = Vec::new();
         frame::append(&mut framed, &body);
-        let time_limit = if written as usize * FRAME >= waiting { Duration::from_millis(500) } else { BOUND };
+        let time_limit =
+            if written as usize * FRAME >= waiting { Duration::from_millis(500) } else { DEADLINE };
         if attacker.during(frame::write(&mut stream, &framed, time_limit)).await.is_err() {
             break;
         }
@@ -131,7 +132,7 @@ async fn s_n4_hostile_bytes_after_a_good_hello_do_no_harm() {
     for _ in 0..40 {
         let (mut attacker, mut stream) = Attacker::joined(&mut victim, OTHER).await;
         let bytes = rng.bytes(300);
-        let _ = attacker.during(frame::write(&mut stream, &bytes, BOUND)).await;
+        let _ = attacker.during(frame::write(&mut stream, &bytes, DEADLINE)).await;
         let _ = attacker.during(stream.close()).await;
         attacker
             .during(async { while !matches!(victim.event().await, NetworkEvent::Disconnected { .. }) {} })

@@ -155,7 +155,9 @@ impl Flooder {
 
     /// Runs until all inputs were sent.
     async fn run(mut self, total: u64) {
+        let mut last_progress = Instant::now();
         while self.tally.total() < total {
+            let sent_before = self.tally.total();
             match self.tally.next() {
                 Front::Gossip => self.gossip().await,
                 Front::Direct => self.direct().await,
@@ -164,6 +166,10 @@ impl Flooder {
                 Front::Hello => self.hello().await,
                 Front::Yamux => self.yamux().await,
             }
+            if self.tally.total() > sent_before {
+                last_progress = Instant::now();
+            }
+            assert!(last_progress.elapsed() < DEADLINE, "the victim accepts no more inputs");
         }
     }
 
@@ -351,7 +357,18 @@ async fn a7_and_p2p_7_nothing_that_a_peer_says_piles_up() {
     victim.end(&format!("{rounds} new messages, other topics, stalled frames, unread streams")).await;
 }
 
-async fn raw_gossip(to: PeerAddress) -> Option<(Attacker, Stream, Stream)> {
+/// Opens a gossip stream, and tries again while the victim has no capacity for another peer.
+async fn raw_gossip(to: &PeerAddress) -> (Attacker, Stream, Stream) {
+    let begun = Instant::now();
+    loop {
+        if let Some(opened) = try_raw_gossip(to.clone()).await {
+            return opened;
+        }
+        assert!(begun.elapsed() < DEADLINE, "the victim accepts no more peers");
+    }
+}
+
+async fn try_raw_gossip(to: PeerAddress) -> Option<(Attacker, Stream, Stream)> {
     let mut attacker = Attacker::try_connect(to, MESHSUB).await?;
     let mut direct = attacker.direct_or_end().await?;
     attacker.during(Hello::ours(GENESIS).exchange(&mut direct, STEP)).await.ok()?;
@@ -364,7 +381,7 @@ async fn ever_new_messages(to: PeerAddress, count: u64) {
     let mut said = 0;
     let name = topic(Topic::Blocks);
     while said < count {
-        let Some((mut attacker, _direct, mut stream)) = raw_gossip(to.clone()).await else { continue };
+        let (mut attacker, _direct, mut stream) = raw_gossip(&to).await;
         while said < count && !attacker.dropped {
             let mut buffer = Vec::new();
             for _ in 0..256 {
@@ -384,7 +401,7 @@ async fn ever_new_messages(to: PeerAddress, count: u64) {
 async fn long_messages_on_other_topics(to: PeerAddress) {
     let mut said = 0;
     while said < 64 {
-        let Some((mut attacker, _direct, mut stream)) = raw_gossip(to.clone()).await else { continue };
+        let (mut attacker, _direct, mut stream) = raw_gossip(&to).await;
         while said < 64 {
             said += 1;
             let content = publish(&format!("/nobody/{said}"), &vec![said; 4 * MIB]);

@@ -82,7 +82,7 @@ impl Raw {
         buffer.extend_from_slice(content);
         let stream = &mut self.gossip;
         let work = async { stream.write_all(&buffer).await.is_ok() && stream.flush().await.is_ok() };
-        timeout(BOUND, self.attacker.during(work)).await.expect("the victim reads or hangs up")
+        self.attacker.during(work).await
     }
 }
 

@@ -31,7 +31,7 @@ impl NotYamux {
             let _ = stream.close().await;
         }
         // A reset counts as a close, too.
-        let _ = timeout(BOUND, stream.read_to_end(&mut Vec::new())).await.expect("the victim hangs up");
+        let _ = timeout(DEADLINE, stream.read_to_end(&mut Vec::new())).await.expect("the victim hangs up");
         Err(io::Error::other("played"))
     }
 }
@@ -79,7 +79,7 @@ pub(super) async fn try_instead_of_yamux(to: PeerAddress, bytes: Vec<u8>, ending
         .authenticate(noise::Config::new(&key).unwrap())
         .multiplex(NotYamux { bytes, ending });
     let options = TransportDial { role: Endpoint::Dialer, port_use: PortUse::New };
-    let dialled = timeout(BOUND, transport.dial(to.endpoint.multiaddr(), options).unwrap()).await.unwrap();
+    let dialled = timeout(DEADLINE, transport.dial(to.endpoint.multiaddr(), options).unwrap()).await.unwrap();
     format!("{:?}", dialled.map(drop).expect_err("the upgrade never succeeds")).contains("played")
 }
 
@@ -113,7 +113,7 @@ async fn s_n4_hostile_bytes_at_every_layer_do_no_harm() {
         let _ = tokio::io::AsyncWriteExt::shutdown(&mut stream).await;
         let mut said = Vec::new();
         let hung_up = tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut said);
-        let _ = timeout(BOUND, hung_up).await.expect("the victim hangs up");
+        let _ = timeout(DEADLINE, hung_up).await.expect("the victim hangs up");
         instead_of_yamux(victim.address(), rng.bytes(200), true).await;
     }
     victim.still_works().await;
@@ -134,7 +134,9 @@ async fn p2p_6_half_open_handshakes_are_bounded_and_end() {
         // Reads what the victim sends until it closes the connection, at once or after the handshake's
         // timeout.
         while !matches!(
-            timeout(BOUND, tokio::io::AsyncReadExt::read(&mut stream, &mut byte)).await.expect("it hangs up"),
+            timeout(DEADLINE, tokio::io::AsyncReadExt::read(&mut stream, &mut byte))
+                .await
+                .expect("it hangs up"),
             Ok(0) | Err(_)
         ) {}
     }
@@ -147,7 +149,7 @@ async fn p2p_6_strangers_find_no_place_where_reserved_peers_do() {
     let reserved = NetworkKey::from_bytes([3; 32]).name();
     let mut registry = Registry::default();
     let config = NetworkConfig { limits, reserved: vec![reserved], ..configuration(1, Vec::new()) };
-    let (network, mut events) = start(config, &mut registry).await.unwrap();
+    let (network, mut events) = start_for_test(config, &mut registry).await;
     let to = network.addresses()[0].clone();
     let _first = Attacker::connect(to.clone(), "/nothing/1").await;
     for _ in 0..5 {
@@ -155,6 +157,6 @@ async fn p2p_6_strangers_find_no_place_where_reserved_peers_do() {
             refused.is_dropped().await;
         }
     }
-    let (member, _member_events) = start(configuration(3, vec![to]), &mut Registry::default()).await.unwrap();
+    let (member, _member_events) = start_for_test(configuration(3, vec![to]), &mut Registry::default()).await;
     assert_eq!(connected(&mut events).await, member.name());
 }

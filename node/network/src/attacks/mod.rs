@@ -19,9 +19,9 @@ use super::frame::Hello;
 use super::gossip::gossip as honest_gossip;
 use super::kind::{Subject, Topic, wire_name};
 use super::streams::{Names, Opening, StreamEvent, Streams};
-use super::tests::{GENESIS, configuration, with_short_clocks};
+use super::tests::{DEADLINE, GENESIS, configuration, start_for_test, with_short_clocks};
 use super::throttle::Gossip;
-use super::{Network, NetworkConfig, NetworkEvent, NetworkEvents, NetworkKey, PeerAddress, PeerName, start};
+use super::{Network, NetworkConfig, NetworkEvent, NetworkEvents, NetworkKey, PeerAddress, PeerName};
 use alloy_primitives::Bytes;
 use libp2p::futures::StreamExt;
 use libp2p::swarm::dial_opts::DialOpts;
@@ -32,9 +32,6 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard, oneshot};
 use tokio::time::timeout;
-
-/// On an idle machine, everything here takes less than a tenth of this.
-const BOUND: Duration = Duration::from_secs(60);
 
 /// A node under attack, and an honest peer that tests whether it still works.
 struct Victim {
@@ -62,9 +59,9 @@ impl Victim {
     async fn launch(config: NetworkConfig) -> Self {
         let mut registry = Registry::default();
         let testnet = config.testnet;
-        let (network, mut events) = start(config, &mut registry).await.unwrap();
+        let (network, mut events) = start_for_test(config, &mut registry).await;
         let config = NetworkConfig { testnet, ..configuration(2, network.addresses()) };
-        let (friend, mut friend_events) = start(config, &mut Registry::default()).await.unwrap();
+        let (friend, mut friend_events) = start_for_test(config, &mut Registry::default()).await;
         connected(&mut events).await;
         connected(&mut friend_events).await;
         Self { network, events, registry, friend, friend_events, rounds: 0 }
@@ -117,7 +114,7 @@ impl Victim {
 }
 
 async fn event(events: &mut NetworkEvents) -> NetworkEvent {
-    timeout(BOUND, events.recv()).await.expect("an event within the bound").expect("the network runs")
+    timeout(DEADLINE, events.recv()).await.expect("an event before the deadline").expect("the network runs")
 }
 
 async fn connected(events: &mut NetworkEvents) -> PeerName {
@@ -172,7 +169,7 @@ impl Attacker {
         let victim = to.name.peer_id();
         swarm.dial(DialOpts::peer_id(victim).addresses(vec![to.endpoint.multiaddr()]).build()).unwrap();
         loop {
-            match timeout(BOUND, swarm.select_next_some()).await.expect("an answer to the dial") {
+            match timeout(DEADLINE, swarm.select_next_some()).await.expect("an answer to the dial") {
                 SwarmEvent::ConnectionEstablished { connection_id: connection, .. } => {
                     return Some(Self { swarm, victim, connection, dropped: false, direct: None });
                 }
@@ -193,7 +190,8 @@ impl Attacker {
     }
 
     async fn hear(&mut self) {
-        let event = timeout(BOUND, self.swarm.select_next_some()).await.expect("something within the bound");
+        let event =
+            timeout(DEADLINE, self.swarm.select_next_some()).await.expect("something before the deadline");
         self.note(event);
     }
 
@@ -241,10 +239,11 @@ impl Attacker {
 
     /// Drives the swarm while `work` runs.
     async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let work = timeout(DEADLINE, work);
         tokio::pin!(work);
         loop {
             tokio::select! {
-                done = &mut work => return done,
+                done = &mut work => return done.expect("the victim reacts before the deadline"),
                 event = self.swarm.select_next_some() => self.note(event),
             }
         }
@@ -261,7 +260,7 @@ impl Attacker {
     async fn joined(victim: &mut Victim, second: &str) -> (Self, Stream) {
         let mut attacker = Self::connect(victim.address(), second).await;
         let mut stream = attacker.direct().await;
-        attacker.during(Hello::ours(GENESIS).exchange(&mut stream, BOUND)).await.unwrap();
+        attacker.during(Hello::ours(GENESIS).exchange(&mut stream, DEADLINE)).await.unwrap();
         let name = PeerName::of(attacker.swarm.local_peer_id());
         let let_in = connected(&mut victim.events);
         assert_eq!(Some(attacker.during(let_in).await), name);
@@ -274,7 +273,7 @@ impl Attacker {
             .dial(DialOpts::peer_id(self.victim).addresses(vec![to.endpoint.multiaddr()]).build())
             .unwrap();
         loop {
-            match timeout(BOUND, self.swarm.select_next_some()).await.expect("an answer to the dial") {
+            match timeout(DEADLINE, self.swarm.select_next_some()).await.expect("an answer to the dial") {
                 SwarmEvent::Behaviour(MaskEvent::Streams(StreamEvent::Direct { .. })) => return true,
                 SwarmEvent::OutgoingConnectionError { .. } | SwarmEvent::ConnectionClosed { .. } => {
                     return false;

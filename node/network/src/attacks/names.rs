@@ -2,6 +2,7 @@
 //! older release.
 
 use super::*;
+use crate::config::Timeouts;
 use crate::lookup::Lookup;
 use crate::start::start_with;
 use crate::{RequestError, Subject};
@@ -24,11 +25,13 @@ async fn a_host_name_is_looked_up_again_at_each_dial() {
     let name = NetworkKey::from_bytes([1; 32]).name();
     let address = format!("/dns4/paris.example/tcp/30300/p2p/{name}").parse().unwrap();
     let (_near, mut near_events) =
-        start_with(configuration(2, vec![address]), &mut Registry::default(), lookup).await.unwrap();
-    let twice = timeout(BOUND, asked.acquire_many(2)).await.expect("it dials again").unwrap();
+        start_with(configuration(2, vec![address]), &mut Registry::default(), lookup, Timeouts::of(false))
+            .await
+            .unwrap();
+    let twice = timeout(DEADLINE, asked.acquire_many(2)).await.expect("it dials again").unwrap();
     drop(twice);
 
-    let (far, _far_events) = start(configuration(1, Vec::new()), &mut Registry::default()).await.unwrap();
+    let (far, _far_events) = start_for_test(configuration(1, Vec::new()), &mut Registry::default()).await;
     *answer.lock().unwrap() = far.listening()[0];
     assert_eq!(connected(&mut near_events).await, name);
 }

@@ -15,9 +15,9 @@ async fn ask(attacker: &mut Attacker, query: &[u8]) -> Option<u8> {
     let mut framed = Vec::new();
     frame::append(&mut framed, query);
     let work = async {
-        frame::write(&mut stream, &framed, BOUND).await.ok()?;
-        let length = frame::read_length(&mut stream, MIB, BOUND).await.ok()?;
-        frame::read_body(&mut stream, length, BOUND).await.ok()?.first().copied()
+        frame::write(&mut stream, &framed, DEADLINE).await.ok()?;
+        let length = frame::read_length(&mut stream, MIB, DEADLINE).await.ok()?;
+        frame::read_body(&mut stream, length, DEADLINE).await.ok()?.first().copied()
     };
     attacker.during(work).await
 }
@@ -25,6 +25,7 @@ async fn ask(attacker: &mut Attacker, query: &[u8]) -> Option<u8> {
 #[tokio::test]
 async fn p2p_5_a_flood_of_requests_is_limited_and_then_ends_the_connection() {
     let before = take_turn().await;
+    let begun = std::time::Instant::now();
     let limits = NetworkLimits { request_burst: 20, requests_per_second: 1, ..NetworkLimits::default() };
     let mut victim = Victim::with(limits).await;
     let (mut attacker, _direct) = Attacker::joined(&mut victim, &sync_name()).await;
@@ -56,10 +57,10 @@ async fn p2p_5_a_flood_of_requests_is_limited_and_then_ends_the_connection() {
     let served = with(Status::Here);
     let busy = with(Status::Busy);
     assert!(busy > 50, "{busy} were limited");
-    let events = timeout(BOUND, serving).await.unwrap().unwrap();
+    let events = timeout(DEADLINE, serving).await.unwrap().unwrap();
     assert_eq!(count.try_recv().unwrap(), served);
     // The burst, and what grew back during the test.
-    assert!((20..=20 + BOUND.as_secs() as usize).contains(&served), "{served} were served");
+    assert!((20..=21 + begun.elapsed().as_secs() as usize).contains(&served), "{served} were served");
     grew_at_most(before, 64 * MIB);
     Victim { network, events, registry, friend, friend_events, rounds }.still_works().await;
 }

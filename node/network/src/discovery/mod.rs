@@ -282,7 +282,7 @@ mod tests {
         assert_eq!(own, ["/dns/paris.example/tcp/1", "0.0.0.0:3"]);
         let found = ["10.0.0.5:1", "127.0.0.1:1", "169.254.1.1:1", "192.0.2.1:1"].map(socket);
         let lookup = Lookup::with(move |_, _| async move { Ok(found.to_vec()) });
-        let taken = resolve(&own, socket("203.0.113.5:9"), &lookup, Duration::from_secs(60)).await;
+        let taken = resolve(&own, socket("203.0.113.5:9"), &lookup, crate::tests::DEADLINE).await;
         assert_eq!(taken, ["192.0.2.1:1", "203.0.113.5:3"].map(socket));
     }
 }

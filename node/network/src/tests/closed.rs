@@ -32,13 +32,7 @@ impl Node {
     /// A refusal is no event, because the peer never was connected.
     async fn refused(&self) {
         let is_refused = || self.network.links().iter().any(|link| link.health.has_refused);
-        let mut ticks = tokio::time::interval(Duration::from_millis(5));
-        let waiting = async {
-            while !is_refused() {
-                ticks.tick().await;
-            }
-        };
-        timeout(BOUND, waiting).await.expect("a refusal within the bound");
+        until("a refusal", is_refused).await;
         assert!(self.network.peers().is_empty());
     }
 }

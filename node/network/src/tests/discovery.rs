@@ -27,10 +27,10 @@ async fn peers_of_one_node_meet_as_strangers_and_one_that_does_not_learn_is_left
     let has_both = |bytes: &Vec<u8>| {
         AddressBook::from_bytes(bytes, GENESIS).is_some_and(|book| book.reachable() == both)
     };
-    timeout(BOUND, stored.wait_for(has_both)).await.unwrap().unwrap();
+    timeout(DEADLINE, stored.wait_for(has_both)).await.unwrap().unwrap();
     assert_eq!((apart.network.peers().len(), apart.network.reached_from()), (1, None));
     let mut reached_from = one.network.0.reached_from.clone();
-    timeout(BOUND, reached_from.wait_for(|scope| *scope == Some(Scope::Loopback))).await.unwrap().unwrap();
+    timeout(DEADLINE, reached_from.wait_for(|scope| *scope == Some(Scope::Loopback))).await.unwrap().unwrap();
 
     // A closed network tells no addresses, even to a listed node.
     let list = Allowlist { nodes: [one.network.name()].into(), ..Allowlist::default() };

@@ -7,7 +7,10 @@
 mod closed;
 mod discovery;
 
+use crate::config::Timeouts;
+use crate::lookup::Lookup;
 use crate::ports::unused;
+use crate::start::start_with;
 use crate::*;
 use alloy_primitives::{B256, Bytes};
 use prometheus_client::registry::Registry;
@@ -20,8 +23,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// Nothing here takes a tenth of this on an idle machine.
-const BOUND: Duration = Duration::from_secs(60);
+/// The longest wait for one event in this crate's tests. A busy or stalled machine must not reach it.
+pub(crate) const DEADLINE: Duration = Duration::from_secs(120);
 pub(crate) const GENESIS: B256 = B256::repeat_byte(0xaa);
 
 struct Node {
@@ -29,7 +32,7 @@ struct Node {
     events: NetworkEvents,
 }
 
-/// It has the long timeouts of a public network, so that links outlast a stall of the machine.
+/// A node with the long timeouts of a public network.
 pub(crate) fn configuration(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig {
     NetworkConfig {
         genesis: GENESIS,
@@ -48,17 +51,41 @@ pub(crate) fn with_short_clocks(seed: u8, peers: Vec<PeerAddress>) -> NetworkCon
     NetworkConfig { testnet: true, ..configuration(seed, peers) }
 }
 
+/// Like [`start`], but a silent connection is not closed before the deadline, so that links outlast a stall of the
+/// machine.
+pub(crate) async fn start_for_test(
+    config: NetworkConfig,
+    registry: &mut Registry,
+) -> (Network, NetworkEvents) {
+    let clocks = Timeouts { dead: 2 * DEADLINE, ..Timeouts::of(config.testnet) };
+    Box::pin(start_with(config, registry, Lookup::system(), clocks)).await.unwrap()
+}
+
 async fn launch(config: NetworkConfig) -> Node {
-    let mut registry = Registry::default();
-    let (network, events) = start(config, &mut registry).await.unwrap();
+    let (network, events) = start_for_test(config, &mut Registry::default()).await;
     Node { network, events }
+}
+
+/// Starts a node that closes a silent connection after the few seconds of a test network.
+async fn launch_with_keep_alive_timeout(seed: u8, peers: Vec<PeerAddress>) -> Node {
+    let (network, events) = start(with_short_clocks(seed, peers), &mut Registry::default()).await.unwrap();
+    Node { network, events }
+}
+
+/// Waits until a condition that no event announces holds.
+async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+    let begun = Instant::now();
+    while !holds() {
+        assert!(begun.elapsed() < DEADLINE, "timed out waiting for {what}");
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
 }
 
 impl Node {
     async fn event(&mut self) -> NetworkEvent {
-        timeout(BOUND, self.events.recv())
+        timeout(DEADLINE, self.events.recv())
             .await
-            .expect("an event within the bound")
+            .expect("an event before the deadline")
             .expect("the network runs")
     }
 
@@ -291,16 +318,8 @@ async fn gen_6_nodes_of_different_chains_part_with_a_clear_line() {
         let mut config = with_short_clocks(2, first.network.addresses());
         config.genesis.0[last] ^= 1;
         let stranger = launch(config).await;
-        let parted = async {
-            loop {
-                match log.try_recv() {
-                    Ok(line) if line.contains("dropping peer") && line.contains("genesis") => break,
-                    Ok(_) => {}
-                    Err(_) => tokio::task::yield_now().await,
-                }
-            }
-        };
-        timeout(BOUND, parted).await.expect("a line that says why");
+        let says_why = |line: String| line.contains("dropping peer") && line.contains("genesis");
+        until("a line that says why", || log.try_iter().any(says_why)).await;
         assert!(stranger.network.peers().is_empty());
         assert!(first.network.peers().is_empty());
         stranger.network.shutdown().await;
@@ -348,11 +367,11 @@ async fn relay(mut inside: TcpStream, target: SocketAddr, mut wire: watch::Recei
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_proxy_between_two_nodes_can_part_them_and_they_heal() {
-    let mut far = launch(with_short_clocks(1, Vec::new())).await;
+    let mut far = launch_with_keep_alive_timeout(1, Vec::new()).await;
     let name = far.network.name();
     let socket = far.network.listening()[0];
     let (address, wire) = proxy(socket).await;
-    let mut near = launch(with_short_clocks(2, vec![PeerAddress::new(name, address)])).await;
+    let mut near = launch_with_keep_alive_timeout(2, vec![PeerAddress::new(name, address)]).await;
     for parted in [Wire::Cut, Wire::Stalled, Wire::Cut] {
         let outbound_address = near
             .until(|event| match event {
@@ -425,15 +444,13 @@ async fn of_two_that_dial_each_other_neither_waits_in_vain_for_gossip() {
             wires.push(wire);
         }
         // Both are being dialled, and neither knows.
-        while wires.iter().any(|wire| wire.receiver_count() < 2) {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
+        until("both dials", || wires.iter().all(|wire| wire.receiver_count() >= 2)).await;
         for wire in &wires {
             wire.send_replace(Wire::Open);
         }
         let begun = Instant::now();
         let mut nodes = <[Node; 2]>::try_from(nodes).ok().unwrap();
-        let lost = talk(&mut nodes, 20).await;
+        let lost = timeout(DEADLINE, talk(&mut nodes, 20)).await.expect("both hear each other");
         println!("round {round}: {:?}, lost {lost:?}", begun.elapsed());
         assert!(
             lost.iter().all(|lost| *lost <= 1),
@@ -454,14 +471,14 @@ async fn a_graceful_shutdown_sends_what_is_queued_and_frees_the_port() {
             number.to_be_bytes().to_vec().into()
         ));
     }
-    timeout(BOUND, leaving.network.shutdown()).await.expect("a shutdown within the bound");
+    timeout(DEADLINE, leaving.network.shutdown()).await.expect("a shutdown before the deadline");
     for number in 0..1000_u32 {
         assert_eq!(staying.message().await.1, Bytes::from(number.to_be_bytes().to_vec()));
     }
     staying.disconnected(leaving.network.name()).await;
     std::net::TcpListener::bind(leaving.network.listening()[0]).expect("the port is free again");
     let mut events = leaving.events;
-    while timeout(BOUND, events.recv()).await.expect("the events end").is_some() {}
+    while timeout(DEADLINE, events.recv()).await.expect("the events end").is_some() {}
     assert_eq!(leaving.network.gossip(Topic::Blocks, Bytes::new()), Err(GossipError::Stopped));
     let asked = leaving.network.request(staying.network.name(), Bytes::new()).await;
     assert_eq!(asked, Err(RequestError::Stopped));
@@ -566,12 +583,7 @@ async fn p2p_3_configured_peers_on_one_address_lose_no_points() {
     node.connected_to(crowd.len()).await;
     // One peer's demerit shows when the scores have been computed again.
     node.network.demote(crowd[0].network.name(), Demerit::Invalid);
-    let mut ticks = tokio::time::interval(Duration::from_millis(10));
-    let began = Instant::now();
-    while node.network.peers().iter().all(|peer| peer.standing >= 0.0) {
-        assert!(began.elapsed() < BOUND);
-        ticks.tick().await;
-    }
+    until("new scores", || node.network.peers().iter().any(|peer| peer.standing < 0.0)).await;
     let peers = node.network.peers();
     assert!(peers.iter().all(|peer| peer.score >= peer.standing), "{peers:?}");
 }
