@@ -32,3 +32,7 @@ pub mod snapshots;
 pub mod soak;
 mod time;
 pub use synod_types::test_accounts as accounts;
+
+/// The longest wait for one event in this crate's tests. A busy or stalled machine must not reach it.
+#[cfg(test)]
+const DEADLINE: std::time::Duration = std::time::Duration::from_secs(120);

@@ -231,6 +231,7 @@ fn apply(endpoints: &mut Endpoints, network: &mut Network, places: &BTreeMap<Soc
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::DEADLINE;
     use crate::folder::Folder;
     use crate::plan::{Options, Plan};
     use synod_node::config::Config;
@@ -280,7 +281,9 @@ mod tests {
         assert!(config(0).p2p.peers.iter().any(|peer| peer.contains(&dialled)), "{dialled}");
         drop(others);
         // A process that another test is starting holds copies of the listeners for a moment.
+        let begun = std::time::Instant::now();
         while from.iter().any(|address| std::net::TcpStream::connect(address).is_ok()) {
+            assert!(begun.elapsed() < DEADLINE, "timed out waiting for free ports");
             std::thread::sleep(std::time::Duration::from_millis(10));
         }
         let again = move_taken(root.path(), &mut endpoints, &mut network, &stopped).expect("free ports");

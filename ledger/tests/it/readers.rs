@@ -13,6 +13,9 @@ use synod_ledger::testing::{account, genesis};
 use synod_ledger::{Ledger, LoggedHistory, Options};
 use synod_types::{Block, Height, UnixMillis};
 
+/// The longest wait for one event. A busy or stalled machine must not reach it.
+const DEADLINE: Duration = Duration::from_secs(120);
+
 /// Holds a sync back. While the gate is closed, the next sync reports that it waits, and waits.
 #[derive(Debug, Clone, Default)]
 struct Gate(Arc<Mutex<Option<Closed>>>);
@@ -115,7 +118,7 @@ fn blocks_are_read_while_a_commit_waits_for_the_disk() {
     let (open, opened) = sync_channel(1);
     *gate.0.lock().unwrap() = Some((waiting, opened));
     let commit = std::thread::spawn(move || ledger.commit().map(drop).map_err(|error| error.to_string()));
-    waits.recv().unwrap();
+    waits.recv_timeout(DEADLINE).unwrap();
     let (read, reads) = sync_channel(1);
     let reading = std::thread::spawn(move || {
         let by_hash = reader.block(&old[0].hash()).unwrap();
@@ -124,7 +127,7 @@ fn blocks_are_read_while_a_commit_waits_for_the_disk() {
         read.send((by_hash, by_height, staged)).unwrap();
         old
     });
-    let answers = reads.recv_timeout(Duration::from_secs(20)).expect("a reader waits for the commit's sync");
+    let answers = reads.recv_timeout(DEADLINE).expect("a reader waits for the commit's sync");
     open.send(()).unwrap();
     commit.join().unwrap().unwrap();
     let old = reading.join().unwrap();

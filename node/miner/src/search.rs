@@ -165,7 +165,8 @@ impl Drop for Miner {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use core::ops::Range;
-    use std::sync::mpsc::{Receiver, sync_channel};
+    use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
+    use std::time::{Duration, Instant};
 
     use synod_types::U256;
 
@@ -174,10 +175,17 @@ mod tests {
     use super::*;
 
     const IMPOSSIBLE: U256 = U256::ZERO;
+    /// The longest wait for one event. A busy or stalled machine must not reach it.
+    const DEADLINE: Duration = Duration::from_secs(120);
 
+    /// Starts a miner at normal priority, because at idle priority it gets almost no CPU time beside a busy process.
     fn miner(threads: usize) -> (Miner, Receiver<Report>) {
+        start(threads, false)
+    }
+
+    fn start(threads: usize, polite: bool) -> (Miner, Receiver<Report>) {
         let (reports, received) = sync_channel(4096);
-        let settings = Settings { kernel: Kernel::best(), threads, polite: true, share: Share::FULL };
+        let settings = Settings { kernel: Kernel::best(), threads, polite, share: Share::FULL };
         (Miner::start(settings, move |report| reports.try_send(report).unwrap()).unwrap(), received)
     }
 
@@ -210,7 +218,9 @@ mod tests {
     }
 
     fn wait_for_hashes(miner: &Miner, beyond: u64) {
+        let begun = Instant::now();
         while miner.snapshot().total() <= beyond {
+            assert!(begun.elapsed() < DEADLINE, "timed out waiting for hashes");
             thread::yield_now();
         }
     }
@@ -233,12 +243,22 @@ mod tests {
         let (miner, reports) = miner(2);
         let target = U256::MAX >> 12;
         miner.search(job(7, target, 0..NONCES));
-        let Report::Solved(solution) = reports.recv().unwrap() else { panic!("not a solution") };
+        let Report::Solved(solution) = reports.recv_timeout(DEADLINE).unwrap() else {
+            panic!("not a solution")
+        };
         assert_eq!(solution.job, JobId(7));
         assert_eq!(solution.header[36..44], solution.extra_nonce.to_le_bytes());
         assert!(digest(&solution.header) <= target);
         miner.wait_until_idle();
         assert!(reports.try_recv().is_err(), "one report");
+    }
+
+    /// The job is so small that a thread at idle priority finishes it in its first time slice.
+    #[test]
+    fn a_polite_miner_finds_a_solution() {
+        let (miner, reports) = start(1, true);
+        miner.search(job(1, U256::MAX >> 4, 0..NONCES));
+        assert!(matches!(reports.recv_timeout(DEADLINE), Ok(Report::Solved(_))));
     }
 
     #[test]
@@ -258,7 +278,7 @@ mod tests {
     fn pow_11_a_job_without_a_header_is_exhausted_at_once() {
         let (miner, reports) = miner(1);
         miner.search(Job { extra_nonces: 4..4, ..job(2, IMPOSSIBLE, 0..NONCES) });
-        assert_eq!(reports.recv().unwrap(), Report::Exhausted(JobId(2)));
+        assert_eq!(reports.recv_timeout(DEADLINE).unwrap(), Report::Exhausted(JobId(2)));
     }
 
     #[test]
@@ -267,7 +287,9 @@ mod tests {
         miner.search(job(1, IMPOSSIBLE, 0..NONCES));
         wait_for_hashes(&miner, 0);
         miner.search(job(2, U256::MAX >> 4, 0..NONCES));
-        let Report::Solved(solution) = reports.recv().unwrap() else { panic!("not a solution") };
+        let Report::Solved(solution) = reports.recv_timeout(DEADLINE).unwrap() else {
+            panic!("not a solution")
+        };
         assert_eq!((solution.job, miner.job()), (JobId(2), Some(JobId(2))));
     }
 
@@ -325,7 +347,9 @@ mod tests {
         }
         miner.set_share(Share::FULL);
         miner.search(job(20, U256::MAX, 0..NONCES));
-        assert!(matches!(reports.recv().unwrap(), Report::Solved(solution) if solution.job == JobId(20)));
+        assert!(
+            matches!(reports.recv_timeout(DEADLINE).unwrap(), Report::Solved(solution) if solution.job == JobId(20))
+        );
     }
 
     #[test]
@@ -336,7 +360,7 @@ mod tests {
         assert_eq!(miner.live_threads(), 3);
         drop(miner);
         // The callback owned the other end, and was dropped with the last thread.
-        assert!(reports.recv().is_err());
+        assert_eq!(reports.try_recv(), Err(TryRecvError::Disconnected));
     }
 
     #[test]

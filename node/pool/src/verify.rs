@@ -333,6 +333,9 @@ mod tests {
     use super::*;
     use crate::fixture::{CHAIN, Terms, signed};
 
+    /// The longest wait for one event. A busy or stalled machine must not reach it.
+    const DEADLINE: Duration = Duration::from_secs(120);
+
     fn batch(count: u64) -> Vec<Transaction> {
         (0..count).map(|nonce| signed(&Terms { nonce, ..Terms::default() })).collect()
     }
@@ -412,7 +415,7 @@ mod tests {
                 let _ = held.recv();
             })
             .unwrap();
-        inside.recv().unwrap();
+        inside.recv_timeout(DEADLINE).unwrap();
         let (done, answers) = bounded(QUEUED_JOBS);
         for _ in 0..QUEUED_JOBS {
             let done = done.clone();
@@ -434,7 +437,7 @@ mod tests {
             let _ = held.recv();
         };
         verifier.offer(Vec::new(), occupy_thread).unwrap();
-        inside.recv().unwrap();
+        inside.recv_timeout(DEADLINE).unwrap();
         for _ in 0..CONGESTED_JOBS {
             verifier.offer(Vec::new(), |_| {}).unwrap();
         }

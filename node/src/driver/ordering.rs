@@ -438,8 +438,7 @@ mod tests {
         };
         let thread = thread.spawn().unwrap();
         inputs.answers.send(Input::Wake).unwrap();
-        let time_limit = Duration::from_secs(60);
-        let story: Vec<_> = (0..3).map(|_| told.recv_timeout(time_limit).unwrap()).collect();
+        let story: Vec<_> = (0..3).map(|_| told.recv_timeout(crate::testing::DEADLINE).unwrap()).collect();
         assert_eq!(story, ["a hint", "a sync", "a vote"]);
         stop.ask();
         thread.join().unwrap();

@@ -123,8 +123,7 @@ mod tests {
     use tracing_subscriber::fmt::Subscriber;
 
     use super::*;
-
-    const TIMEOUT: Duration = Duration::from_secs(60);
+    use crate::testing::DEADLINE;
 
     /// A mock disk that a test can switch between full and writable.
     #[derive(Clone, Default)]
@@ -151,7 +150,7 @@ mod tests {
         let lines = Lines::start(disk.clone()).unwrap();
         let said = |text: &str| {
             lines.push(text.as_bytes());
-            lines.flush(TIMEOUT);
+            lines.flush(DEADLINE);
         };
         said("one\n");
         disk.0.lock().unwrap().0 = true;
@@ -189,7 +188,7 @@ mod tests {
         assert!(lines.counts.lost.load(Ordering::Relaxed) >= QUEUED_LINES as u64);
         assert!(lines.counts.waiting_bytes.load(Ordering::Relaxed) <= QUEUED_BYTES);
         drop(release);
-        lines.flush(TIMEOUT);
+        lines.flush(DEADLINE);
         assert_eq!(lines.counts.waiting_bytes.load(Ordering::Relaxed), 0);
     }
 }

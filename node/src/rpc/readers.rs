@@ -82,6 +82,7 @@ impl Seat<'_> {
 mod tests {
     use super::*;
     use crate::rpc::types::ErrorCode;
+    use crate::testing::{DEADLINE, until};
     use std::sync::Arc;
     use std::sync::mpsc::sync_channel;
 
@@ -111,14 +112,12 @@ mod tests {
                     .await
             }
         });
-        tokio::task::spawn_blocking(move || inside.recv().unwrap()).await.unwrap();
+        tokio::task::spawn_blocking(move || inside.recv_timeout(DEADLINE).unwrap()).await.unwrap();
         let second = tokio::spawn({
             let readers = Arc::clone(&readers);
             async move { readers.run(|| Ok(2)).await }
         });
-        while readers.queue.available_permits() > 0 {
-            tokio::task::yield_now().await;
-        }
+        until("the second read to queue", async || readers.queue.available_permits() == 0).await;
         assert_eq!(readers.run(|| Ok(3)).await.unwrap_err().code, ErrorCode::Busy);
         drop(release);
         assert_eq!((first.await.unwrap(), second.await.unwrap()), (Ok(1), Ok(2)));

@@ -1,8 +1,6 @@
 //! Tests a real node as Ethereum tools use it: MetaMask's sequence of calls, and then a contract with events,
 //! reverts and traces.
 
-use std::time::Duration;
-
 use jsonrpsee_core::client::{ClientT, Error};
 use jsonrpsee_http_client::HttpClient;
 use serde_json::{Value, json};
@@ -11,7 +9,7 @@ use synod_types::amount::{GWEI, SYN};
 use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::{Address, B256, Bytes, Gas, Genesis, U256};
 
-use crate::support::{self, RunningNode, folder_with, miner};
+use crate::support::{self, RunningNode, folder_with, miner, poll, until};
 
 /// Without call data it reverts with one byte. Otherwise it stores the first word in slot 0, emits it with the topic 7,
 /// and returns it.
@@ -72,18 +70,20 @@ impl Tool {
         };
         let raw = alloy_primitives::hex::encode_prefixed(request.sign(&key()).raw());
         let hash = self.ask("eth_sendRawTransaction", json!([raw])).await;
-        loop {
+        let receipt = self.receipt(&hash).await;
+        assert_eq!(receipt["transactionHash"], hash);
+        // ethers reuses a nonce for 250 ms, and so signs the same bytes for an equal payment.
+        assert!(self.refusal("eth_sendRawTransaction", json!([raw])).await.starts_with("nonce too low"));
+        receipt
+    }
+
+    /// Waits for the receipt of a transaction.
+    pub(crate) async fn receipt(&self, hash: &Value) -> Value {
+        poll("a receipt", async || {
             let receipt = self.ask("eth_getTransactionReceipt", json!([hash])).await;
-            if !receipt.is_null() {
-                assert_eq!(receipt["transactionHash"], hash);
-                // ethers reuses a nonce for 250 ms, and so signs the same bytes for an equal payment.
-                assert!(
-                    self.refusal("eth_sendRawTransaction", json!([raw])).await.starts_with("nonce too low")
-                );
-                return receipt;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+            Some(receipt).filter(|receipt| !receipt.is_null())
+        })
+        .await
     }
 }
 
@@ -142,9 +142,7 @@ async fn pay_as_metamask_does(tool: &Tool) {
     assert!(next["hash"].is_null() && number(&next["number"]) > number(&block["number"]), "{next}");
     let code = json!({ to.to_string(): { "code": HASH_BELOW } });
     let above = json!([{ "to": to }, format!("{:#x}", number(&block["number"]) + 1), code]);
-    while tool.try_to("eth_call", above.clone()).await.is_err() {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    until("the next block", async || tool.try_to("eth_call", above.clone()).await.is_ok()).await;
     assert_eq!(tool.ask("eth_call", above).await, block["hash"], "contracts see the same hash");
 }
 

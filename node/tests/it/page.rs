@@ -8,6 +8,8 @@ use std::sync::Arc;
 use synod_node::config::Config;
 use synod_node::web::{Page, ReadyView, WebServer};
 
+use crate::support::DEADLINE;
+
 /// The web server of a node with these settings, on a free port of the same address.
 async fn server(listen: &str, page: Option<bool>, hosts: &[&str]) -> WebServer {
     let mut config = Config::default();
@@ -23,6 +25,7 @@ async fn fetch(server: &WebServer, path: &str, headers: &str) -> String {
     let head = format!("GET {path} HTTP/1.1\r\nConnection: close\r\n{headers}\r\n");
     let fetching = tokio::task::spawn_blocking(move || {
         let mut stream = TcpStream::connect(address).unwrap();
+        stream.set_read_timeout(Some(DEADLINE)).unwrap();
         stream.write_all(head.as_bytes()).unwrap();
         let mut reply = String::new();
         stream.read_to_string(&mut reply).unwrap();

@@ -1,7 +1,5 @@
 //! The `trace_*` methods of a real node. `testnet/clients/indexers.sh` compares many more cases with anvil.
 
-use std::time::Duration;
-
 use alloy_primitives::hex;
 use serde_json::{Value, json};
 use synod_ledger::testing::deploying;
@@ -41,14 +39,7 @@ async fn send(tool: &Tool, mut transaction: Value) -> Value {
 /// Sends a transaction to [`CALLER`], and waits for its receipt.
 async fn mine_call(tool: &Tool) -> Value {
     let hash = send(tool, json!({ "to": CALLER, "value": "0x5" })).await;
-    for _ in 0..6_000 {
-        let receipt = tool.ask("eth_getTransactionReceipt", json!([hash])).await;
-        if !receipt.is_null() {
-            return receipt;
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    panic!("{hash} was not mined");
+    tool.receipt(&hash).await
 }
 
 fn column(list: &Value, field: &str) -> Value {

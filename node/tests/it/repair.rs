@@ -3,12 +3,11 @@
 //! blocks.
 
 use std::path::Path;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use synod_types::Address;
 
-use crate::support::{RunningNode, dialling, folder_with, follower, genesis, miner};
+use crate::support::{RunningNode, dialling, folder_with, follower, genesis, miner, until};
 
 const SEGMENT: &str = "blocks/0000000000.seg";
 /// The first frame's place in a segment.
@@ -47,9 +46,7 @@ async fn a_flipped_byte_in_the_block_log_is_repaired_from_a_peer() {
     let first_miner = RunningNode::start(&miner_config).await;
     let before = follower.status_until(|status| status["ready"] == true && height(status) >= 14).await;
     // Many blocks may share a frame, and damage in the last frame counts as a torn tail.
-    while later_frames(folder.path()) < 2 {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    until("two frames after the damage", async || later_frames(folder.path()) >= 2).await;
     follower.stop().await;
     first_miner.stop().await;
     flip_a_byte(folder.path());
@@ -63,9 +60,7 @@ async fn a_flipped_byte_in_the_block_log_is_repaired_from_a_peer() {
 
     let second_miner = RunningNode::start(&miner_config).await;
     let after = follower.status_until(|status| height(status) >= height(&before)).await;
-    while template().await.is_err() {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    until("a template", async || template().await.is_ok()).await;
     let grown = height(&after) + 1;
     follower.status_until(|status| height(status) > grown).await;
     for height in 1..=grown {

@@ -2,20 +2,19 @@
 //! restart. It also survives hostile contract calls, and sends events to subscribers.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use jsonrpsee_core::client::ClientT;
 use serde_json::{Value, json};
-use synod_api::client::{self, RequestTimeout, Url, WebSocket};
+use synod_api::client::{self, Url, WebSocket};
 use synod_types::address::{address_of, format_address};
 use synod_types::{Address, B256, Bytes, Gas, NativeTransaction, U256};
 use tokio::task::spawn_blocking;
 
-use crate::support::{RunningNode, folder_with, follower, genesis, key, miner, signed, transfer};
+use crate::support::{
+    RunningNode, folder_with, follower, genesis, key, miner, request_timeout, signed, transfer,
+};
 
-/// The longest wait for a message.
-const TIMEOUT: Duration = Duration::from_secs(300);
-/// About 4,000 hashes for a block. Beside other tests, a miner at idle priority gets little time.
+/// About 4,000 hashes for a block.
 const BITS: u32 = 0x1f0f_ffff;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -35,8 +34,7 @@ async fn a_transfer_is_mined_and_survives_a_restart() {
     assert_eq!(included["receipt"]["succeeded"], true);
     // A new block's work is recorded a moment after readers see the block.
     let is_deeper = |view: &Value| view["depth"].as_u64() > Some(1) && view["work_on_top"].is_string();
-    let deeper = node.until("synod_transaction", vec![id.clone()], is_deeper);
-    let deeper = tokio::time::timeout(TIMEOUT, deeper).await.expect("work on top of the block");
+    let deeper = node.until("synod_transaction", vec![id.clone()], is_deeper).await;
     assert!(deeper["work_on_top"].as_str().is_some_and(|work| work.len() > 2 && work != "0x0"), "{deeper}");
     let again = node.call("synod_submit", vec![raw]).await;
     assert_eq!((&again["outcome"], &again["id"]), (&json!("included"), &id));
@@ -54,10 +52,9 @@ async fn a_transfer_is_mined_and_survives_a_restart() {
     node.stop().await;
 }
 
-/// The result of a query, or its error's text. It must come within a minute, even on a slow machine.
+/// The result of a query, or its error's text.
 async fn asked(node: &RunningNode, method: &str, question: Value) -> Result<Value, String> {
-    let answer = node.rpc.request::<Value, _>(method, vec![question]);
-    let answer = tokio::time::timeout(Duration::from_secs(60), answer).await.expect("an answer in time");
+    let answer = node.rpc.request::<Value, _>(method, vec![question]).await;
     answer.map_err(|error| error.to_string())
 }
 
@@ -182,9 +179,9 @@ async fn subscribed(address: SocketAddr, contract: &str) -> WebSocket {
     let call =
         client::request(1, "synod_subscribe", json!(["logs", { "filter": { "addresses": [contract] } }]));
     let subscribe = move || {
-        let mut socket = WebSocket::open(&Url::at(address, "/"), RequestTimeout::of(TIMEOUT)).unwrap();
+        let mut socket = WebSocket::open(&Url::at(address, "/"), request_timeout()).unwrap();
         socket.send(&call).unwrap();
-        client::answer::<Value>(&socket.message(RequestTimeout::of(TIMEOUT)).unwrap()).unwrap().unwrap();
+        client::answer::<Value>(&socket.message(request_timeout()).unwrap()).unwrap().unwrap();
         socket
     };
     spawn_blocking(subscribe).await.unwrap()
@@ -192,6 +189,6 @@ async fn subscribed(address: SocketAddr, contract: &str) -> WebSocket {
 
 /// The next text message.
 async fn message(mut socket: WebSocket) -> Value {
-    let text = spawn_blocking(move || socket.message(RequestTimeout::of(TIMEOUT))).await.unwrap();
+    let text = spawn_blocking(move || socket.message(request_timeout())).await.unwrap();
     serde_json::from_slice(&text.unwrap()).unwrap()
 }

@@ -7,7 +7,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use jsonrpsee_core::client::ClientT;
 use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
 use serde_json::Value;
-use synod_node::config::{Config, MiningConfig, threads_from_environment};
+use synod_api::client::RequestTimeout;
+use synod_node::config::{Config, MiningConfig, MiningPriority, threads_from_environment};
 use synod_node::driver::{Node, Reason};
 use synod_node::identity::write_plain;
 use synod_node::network::{NetworkKey, PeerAddress};
@@ -16,6 +17,37 @@ use synod_types::amount::{GWEI, SYN};
 use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
 use synod_types::{Address, B256, Bytes, Gas, NativeTransaction, SecretKey, Transaction, U256, UnixMillis};
 use tempfile::TempDir;
+
+/// The longest wait for one event. A busy or stalled machine must not reach it.
+pub(crate) const DEADLINE: Duration = Duration::from_secs(300);
+
+/// Returns the timeout for an HTTP request or a WebSocket message.
+pub(crate) fn request_timeout() -> RequestTimeout<'static> {
+    RequestTimeout::of(DEADLINE)
+}
+
+/// Waits for a future. `what` names the awaited event in the failure's message.
+pub(crate) async fn in_time<T>(what: &str, future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
+}
+
+/// Repeats `check` until it returns a value.
+pub(crate) async fn poll<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
+    let polling = async {
+        loop {
+            if let Some(found) = check().await {
+                return found;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    in_time(what, polling).await
+}
+
+/// Waits until a condition holds.
+pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    poll(what, async || holds().await.then_some(())).await;
+}
 
 /// The key of the only account with money.
 pub(crate) fn key() -> SecretKey {
@@ -82,7 +114,13 @@ pub(crate) fn follower(folder: &Path) -> Config {
     config.rpc.listen = free_port();
     config.web.listen = free_port();
     config.p2p.listen = vec![free_port()];
-    config.mining = MiningConfig { enabled: false, threads: 1, reward_to: Some(Address::repeat_byte(9)) };
+    // At idle priority, a miner finds no blocks beside a busy process.
+    config.mining = MiningConfig {
+        enabled: false,
+        threads: 1,
+        priority: MiningPriority::Normal,
+        reward_to: Some(Address::repeat_byte(9)),
+    };
     config
 }
 
@@ -109,9 +147,16 @@ pub(crate) struct RunningNode {
 impl RunningNode {
     pub(crate) async fn start(config: &Config) -> Self {
         let threads = config.threads.or(threads_from_environment().unwrap());
-        let node = Node::start(Config { threads, ..config.clone() }, None).await.unwrap();
+        let node =
+            in_time("the node to start", Box::pin(Node::start(Config { threads, ..config.clone() }, None)))
+                .await
+                .unwrap();
         let url = format!("http://127.0.0.1:{}", config.rpc.listen.port());
-        let rpc = HttpClientBuilder::default().max_request_size(64 << 20).build(url).unwrap();
+        let rpc = HttpClientBuilder::default()
+            .max_request_size(64 << 20)
+            .request_timeout(DEADLINE)
+            .build(url)
+            .unwrap();
         Self { rpc, stop: Box::new(node.stopper()), ended: tokio::spawn(node.run()) }
     }
 
@@ -130,13 +175,8 @@ impl RunningNode {
         parameters: Vec<Value>,
         holds: impl Fn(&Value) -> bool,
     ) -> Value {
-        loop {
-            let answer = self.call(method, parameters.clone()).await;
-            if holds(&answer) {
-                return answer;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let what = format!("the expected result of {method}");
+        poll(&what, async || Some(self.call(method, parameters.clone()).await).filter(&holds)).await
     }
 
     pub(crate) async fn status_until(&self, holds: impl Fn(&Value) -> bool) -> Value {
@@ -145,6 +185,6 @@ impl RunningNode {
 
     pub(crate) async fn stop(self) {
         (self.stop)();
-        assert_eq!(self.ended.await.unwrap(), Reason::Asked);
+        assert_eq!(in_time("the node to stop", self.ended).await.unwrap(), Reason::Asked);
     }
 }

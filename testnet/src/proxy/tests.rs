@@ -13,7 +13,14 @@ use tokio::time::Instant;
 use super::forward::Rng;
 use super::table::{NodeState, Table};
 use super::*;
+use crate::DEADLINE;
 use crate::plan::Link;
+
+async fn in_time<T>(future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(DEADLINE, future)
+        .await
+        .expect("the proxy forwards the data or closes the connection")
+}
 
 async fn echo_server() -> SocketAddr {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
@@ -56,7 +63,7 @@ const BOTH: [(usize, usize); 2] = [(0, 1), (1, 0)];
 async fn round_trip(stream: &mut TcpStream, text: &[u8]) -> std::io::Result<Vec<u8>> {
     stream.write_all(text).await?;
     let mut answer = vec![0; text.len()];
-    stream.read_exact(&mut answer).await?;
+    in_time(stream.read_exact(&mut answer)).await?;
     Ok(answer)
 }
 
@@ -94,7 +101,7 @@ async fn a_held_direction_moves_nothing_and_loses_nothing() {
     give(control, Order::Begin(ending)).await;
     give(control, Order::Heal { names: vec!["cut".to_owned()] }).await;
     assert_eq!(round_trip(&mut stream, b"two").await.unwrap(), b"two", "the fault ended by itself");
-    assert_eq!(late.read(&mut [0]).await.unwrap_or(0), 0, "it has to dial again");
+    assert_eq!(in_time(late.read(&mut [0])).await.unwrap_or(0), 0, "it has to dial again");
     assert_eq!(give(control, Order::Show).await.faults, []);
 }
 
@@ -116,7 +123,8 @@ async fn a_narrow_link_takes_its_time() {
     let sent = vec![7; 50_000];
     let (mut reader, mut writer) = stream.split();
     let mut answer = vec![0; sent.len()];
-    let (written, read) = tokio::join!(writer.write_all(&sent), reader.read_exact(&mut answer));
+    let (written, read) =
+        tokio::join!(in_time(writer.write_all(&sent)), in_time(reader.read_exact(&mut answer)));
     written.and(read.map(drop)).unwrap();
     assert_eq!(answer, sent);
     // 100,000 bytes a second: half a second, less the last pieces that need not be waited for.
@@ -129,7 +137,7 @@ async fn nonsense_on_the_control_port_is_ignored() {
     let mut stream = TcpStream::connect(control).await.unwrap();
     stream.write_all(b"{]\n").await.unwrap();
     let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await.unwrap();
+    in_time(stream.read_to_end(&mut answer)).await.unwrap();
     assert_eq!(answer, b"");
     assert_eq!(give(control, Order::Ping).await.rules, []);
 }

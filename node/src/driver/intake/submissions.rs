@@ -343,7 +343,7 @@ mod tests {
     async fn a_submission_that_stays_in_the_queue_is_refused_when_the_thread_ends() {
         let (_queued, answer) = oneshot::channel();
         let (_, running) = watch::channel(());
-        let answer = tokio::time::timeout(Duration::from_secs(30), answered(answer, running)).await;
+        let answer = tokio::time::timeout(crate::testing::DEADLINE, answered(answer, running)).await;
         assert!(matches!(answer, Ok(Err(Refused::Stopping))));
     }
 

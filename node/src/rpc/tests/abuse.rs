@@ -10,6 +10,7 @@ use super::mock::Mock;
 use super::{serve, serve_limited, serve_with};
 use crate::rpc::limits::Rate;
 use crate::rpc::types::ErrorCode;
+use crate::testing::{in_time, until};
 
 fn scale() -> usize {
     std::env::var("SYNOD_ABUSE_SCALE").ok().and_then(|text| text.parse().ok()).unwrap_or(1)
@@ -64,7 +65,7 @@ async fn rpc_1_reading_refused_bodies_ends_by_bytes_time_and_places() {
     let (_server, _, address) = serve_limited(|limits| limits.drain_timeout = Duration::MAX).await;
     let mut http = Http::connect(address).await;
     http.send(head.as_bytes()).await.unwrap();
-    while http.send(&chunk).await.is_ok() {}
+    until("the server to close the connection", async || http.send(&chunk).await.is_err()).await;
     // The limit of time: a refused client that sends nothing more is disconnected, too.
     let (server, _, address) = serve_limited(|limits| {
         limits.body_bytes = 1000;
@@ -75,9 +76,7 @@ async fn rpc_1_reading_refused_bodies_ends_by_bytes_time_and_places() {
     silent.send(&[head.as_bytes(), &chunk].concat()).await.unwrap();
     assert_eq!(silent.reply().await.unwrap().status, 413);
     silent.rest().await;
-    while server.connections() > 0 {
-        tokio::task::yield_now().await;
-    }
+    until("the server to close its connections", async || server.connections() == 0).await;
     // The limit of slots: if none is free, the server reads no further and closes the connection at once.
     let (server, _, address) = serve_limited(|limits| {
         limits.body_bytes = 1000;
@@ -91,9 +90,7 @@ async fn rpc_1_reading_refused_bodies_ends_by_bytes_time_and_places() {
     let mut second = Http::connect(address).await;
     second.send(&[head.as_bytes(), &chunk].concat()).await.unwrap();
     second.rest().await;
-    while server.connections() > 1 {
-        tokio::task::yield_now().await;
-    }
+    until("the server to close the second connection", async || server.connections() <= 1).await;
 }
 
 #[tokio::test]
@@ -204,9 +201,7 @@ async fn rpc_1_a_websocket_and_a_call_under_way_keep_their_places() {
     );
     calling.send(head.as_bytes()).await.unwrap();
     // Until the server has read the call, its connection counts as idle and may be closed.
-    while server.connections() < 3 || server.idle() > 0 {
-        tokio::task::yield_now().await;
-    }
+    until("the server to read the call", async || server.connections() >= 3 && server.idle() == 0).await;
     for _ in 0..10 {
         assert!(Http::connect(address).await.post(b"{}").await.is_none());
     }
@@ -221,10 +216,8 @@ async fn a_call_that_never_ends_does_not_keep_the_server_from_stopping() {
     let (server, _, address) = serve_with(Mock::holding(hold), |_| {}).await;
     let call = request("synod_call", json!([{}])).to_string();
     let calling = tokio::spawn(async move { Http::connect(address).await.post(call.as_bytes()).await });
-    while server.connections() == 0 || server.idle() > 0 {
-        tokio::task::yield_now().await;
-    }
-    tokio::time::timeout(Duration::from_secs(60), server.stop()).await.unwrap();
+    until("the server to read the call", async || server.connections() > 0 && server.idle() == 0).await;
+    in_time("the server to stop", server.stop()).await;
     assert!(calling.await.unwrap().is_none());
 }
 
@@ -235,7 +228,7 @@ async fn rpc_1_websockets_are_capped_and_places_are_given_back() {
     let _second = Socket::connect(address).await;
     assert!(Socket::try_connect(address).await.is_none());
     drop(first);
-    while Socket::try_connect(address).await.is_none() {}
+    until("a free slot", async || Socket::try_connect(address).await.is_some()).await;
 }
 
 #[tokio::test]
@@ -353,9 +346,7 @@ async fn rpc_2_a_client_that_reads_nothing_is_closed() {
     for _ in 0..20 {
         http.send(head.as_bytes()).await.unwrap();
     }
-    while server.connections() > 0 {
-        tokio::task::yield_now().await;
-    }
+    until("the server to close its connections", async || server.connections() == 0).await;
 }
 
 /// Requests that two HTTP parsers could split differently are refused, and nothing after them on the connection is

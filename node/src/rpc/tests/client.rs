@@ -1,4 +1,4 @@
-//! Raw HTTP and WebSocket test clients, which can also send malformed data.
+//! Raw HTTP and WebSocket test clients, which can also send malformed data. Every read and write has a deadline.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -7,6 +7,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
 
 use crate::rpc::types::Refusal;
+use crate::testing::in_time;
 
 /// An HTTP connection.
 pub(super) struct Http {
@@ -56,11 +57,15 @@ impl Http {
     }
 
     pub(super) async fn send(&mut self, bytes: &[u8]) -> std::io::Result<()> {
-        self.stream.get_mut().write_all(bytes).await
+        in_time("the server to read", self.stream.get_mut().write_all(bytes)).await
     }
 
     /// Reads a response; `None` when the server closed the connection instead.
     pub(super) async fn reply(&mut self) -> Option<Reply> {
+        in_time("a response or the end of the connection", self.read_reply()).await
+    }
+
+    async fn read_reply(&mut self) -> Option<Reply> {
         let mut head = String::new();
         loop {
             let before = head.len();
@@ -83,7 +88,7 @@ impl Http {
     pub(super) async fn rest(&mut self) -> Vec<u8> {
         let mut rest = Vec::new();
         // A reset ends it as well.
-        let _ = self.stream.read_to_end(&mut rest).await;
+        let _ = in_time("the end of the connection", self.stream.read_to_end(&mut rest)).await;
         rest
     }
 
@@ -175,6 +180,10 @@ impl Socket {
 
     /// The next message; `None` when the connection is closed. Pings are answered.
     pub(super) async fn receive(&mut self) -> Option<Value> {
+        in_time("a message or the end of the connection", self.read_message()).await
+    }
+
+    async fn read_message(&mut self) -> Option<Value> {
         loop {
             let (opcode, payload) = self.frame().await?;
             match opcode {

@@ -8,6 +8,7 @@ use super::client::{Http, Socket, refusal};
 use super::mock::{Mock, outcome};
 use super::{serve, serve_limited, serve_with};
 use crate::rpc::types::{ErrorCode, Event, EventKind};
+use crate::testing::until;
 
 async fn subscribe(socket: &mut Socket, params: Value) -> Value {
     let response = socket.call("synod_subscribe", params).await;
@@ -142,7 +143,10 @@ async fn rpc_1_a_connection_has_so_many_subscriptions_and_gets_them_back() {
     assert_eq!(refusal(&response).code, ErrorCode::LimitExceeded);
     assert_eq!(socket.call("synod_unsubscribe", json!([ids[0]])).await["result"], true);
     // The place is free when the ended subscription has noticed.
-    while socket.call("synod_subscribe", json!(["blocks"])).await.get("error").is_some() {}
+    until("a free subscription", async || {
+        socket.call("synod_subscribe", json!(["blocks"])).await.get("error").is_none()
+    })
+    .await;
     mock.extend(0, 1, 1, &[]);
     for _ in 0..3 {
         event(&mut socket).await;

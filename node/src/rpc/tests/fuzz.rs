@@ -17,13 +17,14 @@ use super::client::{Http, Socket, request};
 use super::serve_limited;
 use crate::mempool::fixture::{Terms, signed};
 use crate::rpc::limits::Rate;
+use crate::testing::DEADLINE;
 use synod_hostile::apart::{self, Apart};
 
 const ATTACKERS: u64 = 4;
 /// Calls that are written before the first answer is read.
 const PIPELINED: usize = 16;
-/// Less than the server's timeout for heads, which would end the connection anyway.
-const STEP: Duration = Duration::from_secs(25);
+/// Less than the client's own deadline, so that a failure shows the input.
+const STEP: Duration = Duration::from_secs(DEADLINE.as_secs() - 10);
 
 /// The server's own process.
 #[test]

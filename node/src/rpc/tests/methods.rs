@@ -10,6 +10,7 @@ use super::{serve, serve_limited, serve_with};
 use crate::mempool::fixture::{Terms, signed};
 use crate::rpc::types::*;
 use crate::rpc::{Parameter, methods};
+use crate::testing::until;
 
 const WHO: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
 
@@ -195,7 +196,10 @@ async fn a_miner_waits_for_another_template_without_holding_others_up() {
         read::<TemplateView>(template)
     });
     // The only place is taken when another miner is refused.
-    while other.call("synod_template", json!([WHO, "outdated"])).await.get("error").is_none() {}
+    until("the first miner to wait", async || {
+        other.call("synod_template", json!([WHO, "outdated"])).await.get("error").is_some()
+    })
+    .await;
     mock.extend(0, 1, 0, &[]);
     assert_eq!(waiting.await.unwrap().height.0, 1);
 }
@@ -210,7 +214,10 @@ async fn a_stopping_server_ends_long_polls_and_subscriptions() {
     let template: TemplateView = read(miner.result("synod_template", json!([WHO])).await);
     let waiting =
         tokio::spawn(async move { miner.call("synod_template", json!([WHO, template.template_id])).await });
-    while other.call("synod_template", json!([WHO, "outdated"])).await.get("error").is_none() {}
+    until("the first miner to wait", async || {
+        other.call("synod_template", json!([WHO, "outdated"])).await.get("error").is_some()
+    })
+    .await;
     server.stop().await;
     assert_eq!(refusal(&waiting.await.unwrap()).code, ErrorCode::Unavailable);
     assert!(socket.receive().await.is_none());

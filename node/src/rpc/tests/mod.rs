@@ -19,11 +19,16 @@ use std::sync::Arc;
 
 use super::limits::{RpcConfig, RpcLimits};
 use super::server::RpcServer;
+use crate::testing::DEADLINE;
 use mock::Mock;
 
-/// A server over a mock backend.
+/// A server over a mock backend. Its timeouts for slow clients never expire in a test, unless `change` shortens them.
 async fn serve_with(mock: Mock, change: impl FnOnce(&mut RpcConfig)) -> (RpcServer, Arc<Mock>, SocketAddr) {
     let mut config = RpcConfig::new("127.0.0.1:0".parse().unwrap());
+    config.limits.batch_time = 2 * DEADLINE;
+    config.limits.head_timeout = 2 * DEADLINE;
+    config.limits.body_timeout = 2 * DEADLINE;
+    config.limits.stall_timeout = 2 * DEADLINE;
     change(&mut config);
     let mock = Arc::new(mock);
     let server = RpcServer::start(config, Arc::clone(&mock)).await.unwrap();

@@ -8,6 +8,7 @@ use super::client::{Http, Socket, refusal, request};
 use super::mock::Mock;
 use super::{serve_limited, serve_with};
 use crate::rpc::types::ErrorCode;
+use crate::testing::until;
 
 #[tokio::test]
 async fn small_responses_need_no_shared_capacity() {
@@ -27,7 +28,6 @@ async fn unread_responses_use_up_only_their_callers_share() {
     let (_server, _, address) = serve_with(Mock::padded(500_000), |config| {
         config.limits.output_bytes = 8_000_000;
         config.limits.output_of_one = usize::MAX;
-        config.limits.stall_timeout = std::time::Duration::from_secs(600);
     })
     .await;
     let mut frozen = Socket::connect(address).await;
@@ -35,7 +35,10 @@ async fn unread_responses_use_up_only_their_callers_share() {
         frozen.send(request("synod_block", json!(["latest"])).to_string().as_bytes()).await.unwrap();
     }
     let mut same_caller = Http::connect(address).await;
-    while same_caller.call("synod_block", json!(["latest"])).await.get("error").is_none() {}
+    until("the caller's share to be used up", async || {
+        same_caller.call("synod_block", json!(["latest"])).await.get("error").is_some()
+    })
+    .await;
     let mut other_caller = Http::connect_from([127, 0, 0, 2].into(), address).await;
     other_caller.result("synod_block", json!(["latest"])).await;
 }

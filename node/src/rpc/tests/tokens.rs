@@ -96,7 +96,7 @@ async fn a_withdrawn_token_ends_its_websockets_and_no_others() {
     node.file.withdraw("alice");
     node.save();
     assert!(!calling.is_answered().await);
-    assert_eq!(tokio::time::timeout(std::time::Duration::from_secs(60), idle.receive()).await, Ok(None));
+    assert_eq!(idle.receive().await, None);
     assert!(other.is_answered().await && node.socket(&alice).await.is_none());
 }
 

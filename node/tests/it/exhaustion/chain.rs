@@ -12,7 +12,7 @@ use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::genesis::Contract;
 use synod_types::{Address, Gas, Genesis, U256};
 
-use super::time_limit;
+use crate::support::{DEADLINE, request_timeout};
 
 /// The node signs for it.
 pub(super) const UNLOCKED: Address = address!("f39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
@@ -101,8 +101,10 @@ impl FullChain {
     }
 
     fn try_to(&self, method: &str, params: Value) -> Result<Value, Refusal> {
-        client::answer(&http::post(&self.url, &client::request(1, method, params), time_limit()).unwrap())
-            .unwrap()
+        client::answer(
+            &http::post(&self.url, &client::request(1, method, params), request_timeout()).unwrap(),
+        )
+        .unwrap()
     }
 
     /// Asks until the answer fits.
@@ -111,7 +113,7 @@ impl FullChain {
         loop {
             match self.try_to(method, params.clone()) {
                 Ok(answer) if fits(&answer) => return answer,
-                other => assert!(begun.elapsed().as_secs() < 120, "{method}: {other:?}"),
+                other => assert!(begun.elapsed() < DEADLINE, "{method}: {other:?}"),
             }
             std::thread::sleep(Duration::from_millis(10));
         }

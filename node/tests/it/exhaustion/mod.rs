@@ -6,22 +6,16 @@ mod allocator;
 mod chain;
 mod requests;
 
-use std::time::Duration;
-
 use serde_json::Value;
-use synod_api::client::{RequestTimeout, Url, WebSocket, http};
+use synod_api::client::{Url, WebSocket, http};
 use synod_node::rpc::{ethereum, limits, methods};
 
 use self::allocator::{Allocated, measure};
 use self::chain::FullChain;
-use crate::support::{RunningNode, folder_with, follower};
+use crate::support::{RunningNode, folder_with, follower, request_timeout};
 
 /// A buffer that doubles may be twice as large as its content, and the node's other threads allocate, too.
 const NOISE: usize = 2 << 20;
-
-fn time_limit() -> RequestTimeout<'static> {
-    RequestTimeout::of(Duration::from_secs(300))
-}
 
 #[test]
 fn no_request_takes_memory_out_of_proportion() {
@@ -83,7 +77,7 @@ fn each_request(percent: usize, mut visit: impl FnMut(&str, &dyn Fn() -> Allocat
     for route in synod_node::web::routes() {
         let url = Url::at(config.web.listen, &route.replace("{what}", &"1".repeat(70 * percent)));
         visit(route, &|| {
-            measure(|| assert!(http::get(&url, time_limit()).unwrap().starts_with("HTTP/1.1"))).1
+            measure(|| assert!(http::get(&url, request_timeout()).unwrap().starts_with("HTTP/1.1"))).1
         });
     }
     runtime.block_on(node.stop());
@@ -92,13 +86,13 @@ fn each_request(percent: usize, mut visit: impl FnMut(&str, &dyn Fn() -> Allocat
 /// The answer. A subscription from a cursor is followed through the blocks with events.
 fn send(url: &Url, method: &str, body: &str) -> Vec<u8> {
     if !method.ends_with("subscribe") {
-        return http::post(url, body.as_bytes(), time_limit()).unwrap();
+        return http::post(url, body.as_bytes(), request_timeout()).unwrap();
     }
-    let mut socket = WebSocket::open(url, time_limit()).unwrap();
+    let mut socket = WebSocket::open(url, request_timeout()).unwrap();
     socket.send(body.as_bytes()).unwrap();
-    let answer = socket.message(time_limit()).unwrap();
+    let answer = socket.message(request_timeout()).unwrap();
     if body.contains("cursor") && String::from_utf8_lossy(&answer).contains("\"result\"") {
-        (0..3).for_each(|_| drop(socket.message(time_limit()).unwrap()));
+        (0..3).for_each(|_| drop(socket.message(request_timeout()).unwrap()));
     }
     answer
 }

@@ -4,13 +4,14 @@
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::{Rng, SeedableRng};
 
 use super::twin::{Connection, GBT_REQUEST, GETWORK_REQUEST, Kind, Work};
 use super::{Running, blocking};
+use crate::support::DEADLINE;
 
 /// More than there are places.
 const IDLERS: usize = 400;
@@ -25,7 +26,9 @@ const AUTHORIZATION: &str = "Authorization: Basic bWluZXI6c2VjcmV0\r\n";
 /// A miner is served, after a moment if its address has just misbehaved.
 fn is_served(address: SocketAddr) {
     let mut connection = Connection::new(address, Kind::Minerd, "miner", "secret");
+    let begun = Instant::now();
     let reply = loop {
+        assert!(begun.elapsed() < DEADLINE, "the miner is still rate-limited");
         match connection.post("/", GETWORK_REQUEST).unwrap() {
             reply if reply.status == 429 => std::thread::sleep(Duration::from_millis(20)),
             reply => break reply,
@@ -36,7 +39,7 @@ fn is_served(address: SocketAddr) {
 
 fn connect(address: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    stream.set_read_timeout(Some(DEADLINE)).unwrap();
     stream
 }
 

@@ -14,7 +14,7 @@ use synod_types::address::format_address;
 use synod_types::{Address, Genesis, U256};
 use twin::{Connection, Failed, GBT_REQUEST, GETWORK_REQUEST, Kind, Miner, Work};
 
-use crate::support::{RunningNode, folder_with, follower, free_port, genesis, signed, transfer};
+use crate::support::{RunningNode, folder_with, follower, free_port, genesis, signed, transfer, until};
 
 /// About 16,000 hashes for a block: some work, but quick even with a simple hash function.
 const BITS: u32 = 0x1f03_fffc;
@@ -74,9 +74,7 @@ impl Running {
 
     /// Polls until the tip is that high, so that the speed of the miners does not matter.
     async fn until_height(&self, height: u64) {
-        while self.height().await < height {
-            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-        }
+        until("the height", async || self.height().await >= height).await;
     }
 
     async fn stop(self) {

@@ -14,6 +14,8 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
+use crate::support::DEADLINE;
+
 /// The first request of both miners.
 pub const GBT_REQUEST: &str = "{\"method\": \"getblocktemplate\", \"params\": [{\"capabilities\": [\"coinbasetxn\", \"coinbasevalue\", \"longpoll\", \"workid\"], \"rules\": [\"segwit\"]}], \"id\":0}\r\n";
 /// The second request of both miners.
@@ -95,7 +97,7 @@ impl Connection {
         if self.stream.is_none() {
             let stream = TcpStream::connect(self.address)?;
             stream.set_nodelay(true)?;
-            stream.set_read_timeout(Some(Duration::from_secs(270)))?;
+            stream.set_read_timeout(Some(DEADLINE))?;
             self.stream = Some(BufReader::new(stream));
         }
         let stream = self.stream.as_mut().unwrap();
@@ -289,12 +291,14 @@ impl Miner {
         let path = first.long_poll.expect("every answer names the path of long polls");
         std::thread::scope(|scope| {
             scope.spawn(|| self.follow(&path));
-            while !done(self.state.accepted.load(Ordering::Relaxed)) {
+            let begun = Instant::now();
+            while !done(self.state.accepted.load(Ordering::Relaxed)) && begun.elapsed() < DEADLINE {
                 self.scan(&mut connection);
             }
             self.state.stop.store(true, Ordering::Relaxed);
         });
         let state = &self.state;
+        assert!(done(state.accepted.load(Ordering::Relaxed)), "timed out waiting for accepted blocks");
         Mined {
             accepted: state.accepted.load(Ordering::Relaxed),
             rejected: state.rejected.lock().unwrap().clone(),

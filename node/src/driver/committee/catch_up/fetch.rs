@@ -426,7 +426,7 @@ mod tests {
         arrival.ready();
         stop.ask();
         drop(queue);
-        assert!(matches!(ended.recv_timeout(Duration::from_secs(30)), Ok(Err(Ended::Stopping))));
+        assert!(matches!(ended.recv_timeout(crate::testing::DEADLINE), Ok(Err(Ended::Stopping))));
     }
 
     #[test]
