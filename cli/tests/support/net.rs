@@ -5,6 +5,7 @@ use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::{Value, json};
+use synod_api::client::{self, Url, http};
 
 use super::deadline::{RunInTime, poll, request_timeout};
 use super::{Ran, node_environment, once_ready, port_flags, ran};
@@ -76,7 +77,6 @@ impl Net {
 
     /// The value of a series in a node's `/metrics`.
     pub fn metric(&self, node: usize, series: &str) -> Option<u64> {
-        use synod_api::client::{Url, http};
         let text = std::fs::read_to_string(self.0.path().join("testnet/endpoints.json")).unwrap();
         let endpoints: Value = serde_json::from_str(&text).unwrap();
         let url =
@@ -85,9 +85,20 @@ impl Net {
         page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
     }
 
+    /// Waits for a node's status. Tests poll it often, so this calls the RPC instead of starting the CLI.
+    #[track_caller]
+    fn status(&self, node: usize) -> Value {
+        let url = Url::parse(&self.rpc(node)).unwrap();
+        let request = client::request(1, "synod_status", json!([]));
+        let status = poll(|| {
+            let response = http::post(&url, &request, request_timeout()).ok()?;
+            client::answer::<Value>(&response).unwrap().ok()
+        });
+        status.unwrap_or_else(|| panic!("node{node} does not respond{}", logs(self.0.path())))
+    }
+
     pub fn head(&self, node: usize) -> (u64, String) {
-        let status = self.json(&["chain", "status", "--rpc", &self.rpc(node)]);
-        let head = if status["head"].is_object() { &status["head"] } else { &status["status"]["head"] };
+        let head = &self.status(node)["head"];
         (head["height"].as_u64().unwrap(), head["hash"].as_str().unwrap().to_owned())
     }
 
@@ -110,8 +121,7 @@ impl Net {
 
     /// One of the facts that a node reports about its ordering.
     pub fn fact(&self, node: usize, name: &str) -> String {
-        let status = self.json(&["chain", "status", "--rpc", &self.rpc(node)]);
-        status["facts"][name].as_str().unwrap_or_default().to_owned()
+        self.status(node)["facts"][name].as_str().unwrap_or_default().to_owned()
     }
 
     /// A fact that is a number.
