@@ -66,6 +66,7 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn two_liars_break_the_chain_and_their_signatures_name_them() {
     let (net, _) = Net::up(&[]);
     net.pay(1);

@@ -49,6 +49,7 @@ fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn transfers_of_a_token_are_counted_again_in_the_chain() {
     let line = ["bench", "transfers", "--token", "--rate", "40", "--for", "1", "--senders", "5", "--json"];
     let result = Home::new().run(&line).json();
@@ -116,7 +117,7 @@ fn a_lone_transfer_is_timed_with_syncs_and_without() {
     assert!(result["disk"]["in_place"]["p50"].as_u64() > Some(0), "{result}");
 }
 
-/// Tests for four orderings, whose networks can run side by side.
+/// Defines a test for four orderings. PBFT represents them outside the long tier.
 macro_rules! under_each_ordering {
     ($test:ident) => {
         mod $test {
@@ -126,14 +127,9 @@ macro_rules! under_each_ordering {
             }
 
             #[test]
-            fn paxos() {
-                super::$test("paxos");
-            }
-
-            #[test]
             #[ignore = "long: .ci/long runs it"]
-            fn zab_and_fast_paxos() {
-                ["zab", "fast-paxos"].into_iter().for_each(super::$test);
+            fn paxos_zab_and_fast_paxos() {
+                ["paxos", "zab", "fast-paxos"].into_iter().for_each(super::$test);
             }
         }
     };
@@ -159,6 +155,7 @@ fn opaque_payloads_are_counted_again_in_the_logs_of_a_quorum(protocol: &str) {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn every_ordering_of_a_committee_stands_in_one_table_and_one_picture() {
     let home = Home::new();
     let load = ["bench", "ordering", "--all", "--in-flight", "1,8", "--for", "1", "--no-sync", "--json"];
@@ -325,6 +322,7 @@ fn a_mined_network_is_refused_with_the_reason() {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_single_member_with_many_accounts_reports_its_rules_and_processor_time() {
     let home = Home::new();
     let line = "bench transfers --nodes 1 --accounts 2000 --rate 500 --for 1 --senders 40 --no-sync --json";

@@ -193,6 +193,12 @@ fn account_at(rpc: &str, address: Address) -> Value {
 }
 
 #[test]
+fn a_list_survives_kills() {
+    pay_with_kills(100, 4);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_list_longer_than_a_pool_holds_survives_kills() {
     pay_with_kills(1_100, 4);
 }

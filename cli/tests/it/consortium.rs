@@ -135,6 +135,7 @@ fn an_unlisted_sender_gets_nothing_and_a_listed_one_needs_no_money() {
 
 /// Node 3 follows. It is off while the rules change, and afterwards the members that it knows are down.
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_follower_that_was_off_catches_up_from_unknown_peers_by_blocks_and_by_snapshot() {
     let (net, _) = Net::up(&["--ordering", "zab", "--closed", "--fork", "cancun"]);
     for _ in 3..5 {

@@ -272,7 +272,7 @@ fn limits() -> String {
     table(["what", "limit", "setting"], rows)
 }
 
-/// The predictions of theory. A test of the package `synod-consensus` runs every cell.
+/// The predictions of theory. In `.ci/long`, a test of the package `synod-sim` runs every cell.
 fn models() -> String {
     let all = cells();
     let rows = all.chunks(Timing::ALL.len()).map(|load| {

@@ -70,6 +70,7 @@ fn members_under_fast_paxos_survive_a_soak() {
 
 /// Of three, all must answer for a decision without the leader: with one away, the leader settles every slot.
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_member_that_was_away_comes_through_an_epoch_that_is_over() {
     majority::comes_through_an_epoch_that_is_over("fast-paxos");
 }

@@ -80,24 +80,33 @@ fn a_key_is_replaced_while_its_member_runs_and_while_it_is_down() {
 
 #[test]
 fn gen_3_a_member_that_was_restored_from_a_copy_does_not_vote_until_it_rejoins() {
-    for (ordering, other) in [("zab", "2"), ("pbft", "3")] {
-        let (net, _) = Net::up(&["--ordering", ordering]);
-        net.pay(0);
-        net.json(&["testnet", "stop", "1"]);
-        let night = copy(&net, 1);
-        net.json(&["testnet", "start", "1"]);
-        // The restored member has signed each of these blocks.
-        net.json(&["testnet", "stop", other]);
-        (0..3).for_each(|_| drop(net.pay(0)));
-        net.json(&["testnet", "start", other]);
-        net.json(&["testnet", "stop", "1"]);
-        restore(&net, 1, night);
-        net.synod(&["testnet", "start", "1"]);
-        net.until("the advice to rejoin", || doctor(&net).contains("synod validator rejoin node1"));
-        assert!(net.folder(1).join("votes.outdated").is_dir());
-        net.json(&["validator", "rejoin", "1"]);
-        net.until_fact(1, "votes", "true");
-    }
+    restored_member_rejoins("pbft", "3");
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn gen_3_a_member_that_was_restored_from_a_copy_rejoins_under_zab() {
+    restored_member_rejoins("zab", "2");
+}
+
+/// Restores node1 from a copy. The member `other` is down while node1 signs the blocks that its copy lacks.
+fn restored_member_rejoins(ordering: &str, other: &str) {
+    let (net, _) = Net::up(&["--ordering", ordering]);
+    net.pay(0);
+    net.json(&["testnet", "stop", "1"]);
+    let night = copy(&net, 1);
+    net.json(&["testnet", "start", "1"]);
+    // The restored member has signed each of these blocks.
+    net.json(&["testnet", "stop", other]);
+    (0..3).for_each(|_| drop(net.pay(0)));
+    net.json(&["testnet", "start", other]);
+    net.json(&["testnet", "stop", "1"]);
+    restore(&net, 1, night);
+    net.synod(&["testnet", "start", "1"]);
+    net.until("the advice to rejoin", || doctor(&net).contains("synod validator rejoin node1"));
+    assert!(net.folder(1).join("votes.outdated").is_dir());
+    net.json(&["validator", "rejoin", "1"]);
+    net.until_fact(1, "votes", "true");
 }
 
 #[test]
@@ -126,6 +135,7 @@ fn gen_3_a_restored_next_key_gives_no_vote_and_a_former_member_returns_with_its_
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_member_that_was_away_keeps_its_blocks_also_when_it_must_jump_to_a_snapshot() {
     let (net, _) = Net::up(&["--ordering", "paxos"]);
     let all =

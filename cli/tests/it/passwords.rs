@@ -36,6 +36,7 @@ fn starts(folder: &Path, password: &str) -> Option<[synod_types::PublicKey; 2]> 
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_node_starts_after_a_crash_in_the_change_and_the_same_command_finishes_it() {
     let home = home();
     home.run(&["validator", "key", "paris", "--json"]).json();

@@ -5,11 +5,13 @@ use crate::support::majority;
 use crate::support::net::Net;
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn two_of_three_go_on_without_their_leader_and_say_what_they_assume() {
     majority::goes_on_without_its_leader("paxos");
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn members_under_paxos_survive_a_soak() {
     Net::up(&["--ordering", "paxos"]).0.survives_a_soak();
 }

@@ -110,6 +110,7 @@ fn a_member_without_its_blocks_joins_by_snapshot_and_says_what_it_does_not_have(
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn members_that_only_crash_begin_at_a_snapshot_too() {
     for ordering in ["paxos", "zab"] {
         let (net, _) = Net::up(&["--ordering", ordering]);

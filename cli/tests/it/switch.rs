@@ -110,6 +110,7 @@ fn payments_go_on_under_every_ordering_and_none_is_lost_or_doubled() {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_member_and_a_follower_that_were_away_come_through_one_switch_and_through_two() {
     let (net, _) = Net::up(&["--nodes", "4"]);
     net.json(&["testnet", "join"]);

@@ -166,6 +166,7 @@ fn run(net: &Net, folder: &Path, peer: &[&str]) -> (Running, String, String) {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_damaged_old_segment_is_found_and_fetched_again_and_nothing_is_cut() {
     let net = Net::new();
     let [good, bad] = ["good", "bad"].map(|name| net.0.path().join(name));

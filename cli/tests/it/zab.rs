@@ -45,6 +45,7 @@ fn members_under_zab_survive_a_soak() {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_member_that_was_away_comes_through_an_epoch_that_is_over() {
     majority::comes_through_an_epoch_that_is_over("zab");
 }

@@ -244,6 +244,7 @@ fn a_decision_under_zab_costs_three_messages_to_each_follower_and_attestations()
 /// Every deliberate bug in Zab is caught.
 #[cfg(feature = "mutants")]
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn the_mutants_of_zab_die() {
     hunt_all(crate::committee::zab_mutants::MUTANTS, &Options::of(Subject::Zab, 0), &run, seeds(120));
 }

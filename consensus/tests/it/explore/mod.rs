@@ -139,6 +139,7 @@ fn multi_paxos_fills_gaps_in_two_slots() {
 
 /// If a mutant survives, the exploration does not cover what it claims.
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn the_wrong_lines_of_multi_paxos_are_found() {
     for (mutant, rule, power_cuts) in [
         ("gen-1-send-before-persist", AGREEMENT, 1),

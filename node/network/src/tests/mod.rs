@@ -430,7 +430,7 @@ async fn talk(nodes: &mut [Node; 2], words: usize) -> [usize; 2] {
 /// both sides have the other, or one of them waits in vain for what was said, and then gives the peer up.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn of_two_that_dial_each_other_neither_waits_in_vain_for_gossip() {
-    let rounds = std::env::var("SYNOD_DIALS").map_or(8, |rounds| rounds.parse().unwrap());
+    let rounds = std::env::var("SYNOD_DIALS").map_or(2, |rounds| rounds.parse().unwrap());
     for round in 0..rounds {
         let sockets = [unused().unwrap(), unused().unwrap()];
         let mut nodes = Vec::new();

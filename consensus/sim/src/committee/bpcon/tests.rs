@@ -84,6 +84,7 @@ fn a_decision_under_bpcon_costs_linearly_many_messages() {
 /// Every deliberate bug in BPCon is caught.
 #[cfg(feature = "mutants")]
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn the_mutants_of_bpcon_die() {
     let mutants = super::mutants::MUTANTS;
     super::super::tests::hunt_all(mutants, &Options::of(Subject::Bpcon, 0), &run, seeds(40));

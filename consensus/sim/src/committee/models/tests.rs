@@ -1,10 +1,14 @@
 //! Theory and simulator agree about every cell.
 //!
-//! The ordinary test runs every cell with few seeds. SYNOD_SIM_SEEDS=4 runs as many as `synod sim table`.
+//! By default, the test runs a sample of the cells with few seeds. With SYNOD_SIM_SEEDS=4, as in `.ci/long`, it runs
+//! every cell with as many seeds as `synod sim table`.
 #![allow(clippy::unwrap_used)]
 
 use super::{Cell, ENTRIES, SEARCH, Verdict, cells, flp};
 use crate::report::Timing;
+
+/// The distance between two sampled cells. A row has four timings, so an odd distance samples each timing.
+const SAMPLE_STRIDE: usize = 9;
 
 /// For each unsafe row, a seed that breaks it in a synchronous network, and one for the other timings. They
 /// only save time: if one no longer breaks its row, the search continues with all seeds.
@@ -39,7 +43,8 @@ fn every_cell_of_the_table_is_as_theory_says() {
     let mut wrong = Vec::new();
     let mut runs = 0;
     let mut longest = 0;
-    for cell in cells() {
+    let stride = if asked.is_some() { 1 } else { SAMPLE_STRIDE };
+    for cell in cells().into_iter().step_by(stride) {
         let found = match asked {
             Some(seeds) => cell.run(seeds.max(2)),
             None => cell.run_all(seeds(&cell).into_iter()),
@@ -54,7 +59,10 @@ fn every_cell_of_the_table_is_as_theory_says() {
         }
     }
     // A search that reaches the bound has found nothing, so its cell is wrong.
-    println!("{runs} runs of {} cells, at most {longest} of one; bound {SEARCH}", cells().len());
+    println!(
+        "{runs} runs of {} cells, at most {longest} of one; bound {SEARCH}",
+        cells().len().div_ceil(stride)
+    );
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 

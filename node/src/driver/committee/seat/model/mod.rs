@@ -394,6 +394,7 @@ fn gen_3_no_operator_makes_a_member_vote_without_its_memory() {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn gen_3_the_model_kills_each_mutant() {
     for mutant in [
         "gen-3-key-creates-memory",
