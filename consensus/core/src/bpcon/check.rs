@@ -168,13 +168,14 @@ fn check_new_ballot(config: &Config, new_ballot: &NewBallot) -> Result<(), Fault
             "its promises are not from distinct members, or are for another ballot",
         ));
     }
+    if !committee.verify(primary, CarriedOver::NEW_VIEW_TAG, &new_ballot.signed_content(), signature) {
+        return Err(Fault::BadSignature(primary));
+    }
+    // Only valid promises bound the size of the plan.
+    promises.iter().try_for_each(|promise| check_promise(config, promise))?;
     let is_planned = plan(promises).choices(*ballot).eq(pre_prepares.iter().map(|vote| vote.choice));
     if !is_planned && !mutant!("bpx-4-not-forced") {
         return Err(Fault::wrong("NEW-BALLOT", "its proposals do not follow from its promises"));
     }
-    if !committee.verify(primary, CarriedOver::NEW_VIEW_TAG, &new_ballot.signed_content(), signature) {
-        return Err(Fault::BadSignature(primary));
-    }
-    pre_prepares.iter().try_for_each(|vote| check_pre_prepare(config, vote))?;
-    promises.iter().try_for_each(|promise| check_promise(config, promise))
+    pre_prepares.iter().try_for_each(|vote| check_pre_prepare(config, vote))
 }

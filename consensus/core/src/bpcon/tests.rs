@@ -313,6 +313,17 @@ fn bpx_5_a_promise_out_of_bounds_or_with_a_wrong_proof_is_refused() {
     assert!(echoed(stage.vote(3, Phase::PrePrepare, one)), "only primaries propose");
 }
 
+/// Planning from unchecked promises would allocate an entry for every slot up to the distant one.
+#[test]
+fn bpx_4_a_new_ballot_with_a_distant_slot_is_rejected_before_it_is_planned() {
+    let stage = Stage::new(0);
+    let mut promises: Vec<Promise> = (0..2).map(|member| stage.promise(member, 1, Vec::new())).collect();
+    promises.push(stage.promise(2, 1, vec![stage.proof(null(0, 1_000_000))]));
+    let new_ballot = NewBallot::new(&stage.committee, &stage.signers[1], Ballot(1), promises, Vec::new());
+    let fault = stage.refuse(1, Message::NewBallot(new_ballot)).to_string();
+    assert!(fault.ends_with("is out of place"), "{fault}");
+}
+
 #[test]
 fn bpx_4_the_highest_certificate_of_all_counts() {
     let stage = Stage::new(0);

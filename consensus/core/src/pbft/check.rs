@@ -158,13 +158,15 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
             "its view changes are not from distinct members, or are for another view",
         ));
     }
+    if !committee.verify(primary, NEW_VIEW_TAG, &new_view.signed_content(), &new_view.signature) {
+        return Err(Fault::BadSignature(primary));
+    }
+    // Only valid view changes bound the size of the plan.
+    changes.iter().try_for_each(|change| check_view_change(config, change))?;
     let planned = plan(changes);
     let is_planned = planned.choices(view).eq(new_view.pre_prepares.iter().map(|vote| vote.choice));
     if !is_planned && !mutant!("pbft-8-verify-o-off") {
         return Err(Fault::wrong("new view", "its proposals do not follow from its view changes"));
-    }
-    if !committee.verify(primary, NEW_VIEW_TAG, &new_view.signed_content(), &new_view.signature) {
-        return Err(Fault::BadSignature(primary));
     }
     for vote in &new_view.pre_prepares {
         if vote.phase != Phase::PrePrepare || vote.member != primary || vote.choice.slot == Slot(0) {
@@ -174,5 +176,5 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
             return Err(Fault::BadSignature(primary));
         }
     }
-    changes.iter().try_for_each(|change| check_view_change(config, change))
+    Ok(())
 }

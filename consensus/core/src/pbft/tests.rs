@@ -181,6 +181,17 @@ fn pbft_8_a_new_primary_carries_over_what_was_prepared() {
     assert!(backup.has_said(|said| matches!(said, Message::AskBody { .. })));
 }
 
+/// Planning from unchecked view changes would allocate an entry for every slot up to the distant one.
+#[test]
+fn pbft_8_a_new_view_with_a_distant_slot_is_rejected_before_it_is_planned() {
+    let stage = Stage::new(0);
+    let mut changes: Vec<ViewChange> = (0..2).map(|member| stage.change(member, 1, Vec::new())).collect();
+    changes.push(stage.change(2, 1, vec![stage.prepared(null(0, 1_000_000))]));
+    let new_view = NewView::new(&stage.committee, &stage.signers[1], View(1), changes, Vec::new());
+    let fault = stage.refuse(1, Message::NewView(new_view)).to_string();
+    assert!(fault.ends_with("a certificate's slot or view is out of place"), "{fault}");
+}
+
 #[test]
 fn pbft_8_min_s_is_the_highest_checkpoint_of_all() {
     let stage = Stage::new(0);

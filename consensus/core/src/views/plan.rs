@@ -39,6 +39,9 @@ impl Plan {
 }
 
 /// Computes the proposals for a NEW-VIEW from a quorum of VIEW-CHANGEs.
+///
+/// The messages must have been validated. The plan has an entry for every slot up to the highest proof, and only
+/// the validation keeps that slot within the window.
 pub(crate) fn plan<C: Carried>(changes: &[ViewChange<C>]) -> Plan {
     let stable = if mutant!("pbft-8-min-s-own") {
         changes.first().and_then(|change| change.content.stable())
@@ -56,7 +59,7 @@ pub(crate) fn plan<C: Carried>(changes: &[ViewChange<C>]) -> Plan {
         }
     }
     let max = best.last_key_value().map_or(min, |(slot, _)| *slot);
-    let slots = (min.0 + 1..=max.0).map(Slot);
+    let slots = (min.0..max.0).map(|previous| Slot(previous + 1));
     let digests = slots
         .filter(|slot| !mutant!("pbft-9-no-null") || best.contains_key(slot))
         .map(|slot| (slot, best.get(&slot).and_then(|choice| choice.digest)))
