@@ -52,16 +52,17 @@ impl Url {
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
         // To a proxy, `/paris/` is another path than `/paris`.
         let path = path.trim_start_matches('/');
+        // Both parts are copied into the head of a request, where a space or a line break would change its meaning.
+        let plain = |part: &str| part.bytes().all(|byte| byte.is_ascii_graphic());
+        if authority.is_empty() || !plain(authority) || !plain(path) {
+            return Err("expected http://HOST:PORT".to_owned());
+        }
         let alone = authority.strip_prefix(':').unwrap_or(authority);
         if !alone.is_empty() && alone.bytes().all(|byte| byte.is_ascii_digit()) {
             let port = alone.parse::<u16>().ok().filter(|port| *port > 0).ok_or(BAD_PORT)?;
             return Ok(Self::new(is_secure, format!("127.0.0.1:{port}"), format!("/{path}")));
         }
-        let plain = |part: &str| part.bytes().all(|byte| byte.is_ascii_graphic());
         let port = authority.rsplit_once(':').map(|(_, port)| port).filter(|port| !port.ends_with(']'));
-        if authority.is_empty() || !plain(authority) || !plain(path) {
-            return Err("expected http://HOST:PORT".to_owned());
-        }
         if port.is_some_and(|port| port.parse::<u16>().is_err()) {
             return Err(BAD_PORT.to_owned());
         }
@@ -210,6 +211,13 @@ impl Eq for Url {}
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_path_cannot_add_lines_to_a_request() {
+        for text in ["8545/a b", "8545/a\r\nHost: other", "node:8545/a\r\nHost: other"] {
+            assert!(Url::parse(text).is_err(), "{text:?}");
+        }
+    }
 
     #[test]
     fn urls_are_read_strictly() {
