@@ -235,6 +235,10 @@ impl Walk {
         self.begin_a_pause();
         self.net.until("the deletion", || std::fs::remove_dir_all(&self.home).is_ok());
         self.until_all_have_ended();
+        // An exiting process leaves the list before its sockets are closed, and `up` would avoid their ports.
+        let rpc_ports = self.rpc_port..self.rpc_port + self.nodes as u16;
+        let is_free = |port| TcpStream::connect(("127.0.0.1", port)).is_err();
+        self.net.until("free ports", || rpc_ports.clone().all(is_free));
         self.make();
     }
 
