@@ -20,15 +20,15 @@ use synod_types::hash::sha256;
 use synod_types::signature::{Claim, KnownKeys, library_accepts};
 use synod_types::transaction::{SignedNative, verify_transactions};
 use synod_types::{
-    Address, B256, Gas, Genesis, NativeTransaction, PublicKey, Signature, Transaction, U256, UnixMillis,
-    VerifiedTransaction,
+    Address, B256, Gas, Genesis, NativeTransaction, PublicKey, SecretKey, Signature, Transaction, U256,
+    UnixMillis, VerifiedTransaction,
 };
 
 use crate::disk::{Disk, DiskError, DiskFile, RealDisk};
 use crate::execution::{Proposal, Rules};
 use crate::log::blocks::{BlockLog, BlockLogError, OpenedBlocks};
 use crate::log::{LogOptions, Salt};
-use crate::testing::{genesis, key, transfer, unsigned};
+use crate::testing::{genesis, key, unsigned};
 use crate::trie::{Change, Leaf, Trie};
 use crate::verify::AlreadyVerified;
 use crate::{Ledger, LoggedHistory, Options};
@@ -55,12 +55,7 @@ pub struct VerifyFigures {
 /// format checks and id computation.
 pub fn verify(batch: u32, batches: u32, senders: u32) -> VerifyFigures {
     let rules = Rules::from(&genesis());
-    let keys: Vec<_> = (0..senders.max(1)).map(|number| key(number.into())).collect();
-    let offered: Vec<Transaction> = (0..batch)
-        .map(|number| &keys[(number % senders.max(1)) as usize])
-        .zip(0..)
-        .map(|(from, nonce)| transfer(&rules, from, nonce, from.public(), 1).into_transaction())
-        .collect();
+    let offered = signed_transfers(&rules, batch, senders);
     let mut randomness = ChaCha20Rng::from_seed([9; 32]);
     let natives = offered.iter().filter_map(|one| match one {
         Transaction::Native(signed) => Some((signed, signed.transaction.signed_bytes(rules.chain().genesis))),
@@ -96,6 +91,32 @@ pub fn verify(batch: u32, batches: u32, senders: u32) -> VerifyFigures {
     let [per_second, known_per_second, library_per_second] =
         spent.map(|time| f64::from(transactions) / time.as_secs_f64());
     VerifyFigures { transactions, batch, senders, per_second, known_per_second, library_per_second }
+}
+
+/// Measures only [`VerifyFigures::per_second`], for batches in which every transfer has its own sender.
+pub fn verifications_per_second(batch: u32, batches: u32) -> f64 {
+    let rules = Rules::from(&genesis());
+    let offered = signed_transfers(&rules, batch, batch);
+    let offered: Vec<_> = offered.iter().collect();
+    let mut randomness = ChaCha20Rng::from_seed([9; 32]);
+    let no_keys = KnownKeys::default();
+    let begun = Instant::now();
+    for _ in 0..batches {
+        let verdicts = verify_transactions(&offered, &rules.chain(), &no_keys, &mut randomness);
+        assert!(verdicts.iter().all(Result::is_ok), "they were just signed");
+    }
+    f64::from(batch * batches) / begun.elapsed().as_secs_f64()
+}
+
+/// Signs `count` transfers, which `senders` senders send in turn.
+fn signed_transfers(rules: &Rules, count: u32, senders: u32) -> Vec<Transaction> {
+    let keys: Vec<_> = (0..senders.max(1)).map(|number| key(number.into())).collect();
+    let turns = keys.iter().cycle().zip(0..u64::from(count));
+    let sign = |(from, nonce): (&SecretKey, u64)| {
+        let transaction = unsigned(rules, from.public(), nonce, address_of(&from.public()), 1);
+        Transaction::Native(transaction.sign(rules.genesis, from))
+    };
+    turns.map(sign).collect()
 }
 
 /// The results of the benchmark that recomputes the state root after batches of updates.

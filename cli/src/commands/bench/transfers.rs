@@ -271,7 +271,7 @@ fn checks_per_second(token: bool, terms: &Terms) -> f64 {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let measure = || match token {
         true => holders::recoveries_per_second(terms),
-        false => synod_ledger::bench::verify(1_024, 8, 1_024).per_second,
+        false => synod_ledger::bench::verifications_per_second(1_024, 8),
     };
     std::thread::scope(|scope| {
         let threads: Vec<_> = (0..cores).map(|_| scope.spawn(measure)).collect();
