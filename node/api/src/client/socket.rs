@@ -1,5 +1,6 @@
 //! A TCP socket, with or without TLS, whose reads end at a deadline or when the caller cancels them.
 
+use std::cell::Cell;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,6 +14,12 @@ use super::{TlsError, Url};
 const SLICE: Duration = Duration::from_millis(100);
 /// A read that should block for one `SLICE` and takes this long shows that the process was suspended.
 const SUSPENSION: Duration = Duration::from_secs(1);
+
+thread_local! {
+    /// The total time for which this thread was suspended during reads. A request may need several reads, and
+    /// each of them has its own copy of the [`RequestTimeout`].
+    static SUSPENDED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
 
 /// The reason why an HTTP request failed.
 #[derive(Debug, thiserror::Error)]
@@ -53,6 +60,8 @@ pub enum HttpError {
 #[derive(Debug, Clone, Copy)]
 pub struct RequestTimeout<'a> {
     begun: Instant,
+    /// The value of [`SUSPENDED`] when the request began.
+    suspended_before: Duration,
     timeout: Duration,
     interrupted: Option<&'a AtomicBool>,
 }
@@ -60,7 +69,7 @@ pub struct RequestTimeout<'a> {
 impl<'a> RequestTimeout<'a> {
     /// Creates a deadline that expires `timeout` from now.
     pub fn of(timeout: Duration) -> Self {
-        Self { begun: Instant::now(), timeout, interrupted: None }
+        Self { begun: Instant::now(), suspended_before: SUSPENDED.get(), timeout, interrupted: None }
     }
 
     /// Adds a flag that cancels the request when set.
@@ -75,7 +84,6 @@ impl<'a> RequestTimeout<'a> {
     /// The time for which this process is suspended, for example by Ctrl-Z, does not count. Otherwise the request
     /// would time out as soon as the process continues, even if the response has arrived.
     fn wait_for<T>(self, mut step: impl FnMut() -> io::Result<T>) -> Result<T, HttpError> {
-        let mut suspended = Duration::ZERO;
         loop {
             if self.interrupted.is_some_and(|flag| flag.load(Ordering::Relaxed)) {
                 return Err(HttpError::Interrupted);
@@ -88,8 +96,9 @@ impl<'a> RequestTimeout<'a> {
             }
             let step_time = step_begun.elapsed();
             if step_time >= SUSPENSION {
-                suspended += step_time - SLICE;
+                SUSPENDED.set(SUSPENDED.get() + step_time - SLICE);
             }
+            let suspended = SUSPENDED.get().saturating_sub(self.suspended_before);
             if self.begun.elapsed().saturating_sub(suspended) >= self.timeout {
                 return Err(HttpError::Timeout(self.timeout));
             }
@@ -179,18 +188,34 @@ pub type Patience<'a> = RequestTimeout<'a>;
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_suspension_of_the_process_does_not_use_up_the_timeout() {
-        let mut was_suspended = false;
-        let read = || {
-            if was_suspended {
-                return Ok("the response");
+    /// Returns a read that blocks once, for `pause`, and then succeeds.
+    fn read_after(pause: Duration) -> impl FnMut() -> io::Result<()> {
+        let mut has_blocked = false;
+        move || {
+            if has_blocked {
+                return Ok(());
             }
-            was_suspended = true;
-            std::thread::sleep(SUSPENSION);
+            has_blocked = true;
+            std::thread::sleep(pause);
             Err(ErrorKind::Interrupted.into())
-        };
-        let result = RequestTimeout::of(SUSPENSION).wait_for(read);
-        assert!(matches!(result, Ok("the response")), "{result:?}");
+        }
+    }
+
+    #[test]
+    fn a_suspension_of_the_process_does_not_use_up_the_timeout_of_any_read() {
+        let time_limit = RequestTimeout::of(SUSPENSION);
+        let first = time_limit.wait_for(read_after(SUSPENSION));
+        assert!(first.is_ok(), "{first:?}");
+        let second = time_limit.wait_for(read_after(Duration::ZERO));
+        assert!(second.is_ok(), "{second:?}");
+    }
+
+    #[test]
+    fn a_suspension_does_not_extend_a_later_request() {
+        SUSPENDED.set(Duration::from_secs(3_600));
+        let time_limit = RequestTimeout::of(SLICE / 2);
+        std::thread::sleep(SLICE);
+        let result = time_limit.wait_for(read_after(Duration::ZERO));
+        assert!(matches!(result, Err(HttpError::Timeout(_))), "{result:?}");
     }
 }
