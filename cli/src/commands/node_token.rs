@@ -90,7 +90,9 @@ impl Token {
         let _alone = File::open(self.config.with_file_name("."))
             .and_then(|folder| folder.lock().map(|()| folder))
             .map_err(|error| misconfigured(format!("{}: {error}", self.config.display())))?;
-        let config = Config::read(&self.config).map_err(|error| misconfigured(error.to_string()))?;
+        // No environment variable affects the tokens, so an invalid one must not stop this command.
+        let config =
+            Config::read_with(&self.config, |_| None).map_err(|error| misconfigured(error.to_string()))?;
         let is_set = config.rpc.tokens_file.is_some();
         if !is_set && (self.list || self.withdraw) {
             let message =

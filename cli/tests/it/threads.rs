@@ -40,6 +40,7 @@ fn nodes_divide_the_cores_unless_their_threads_are_set() {
 #[test]
 fn an_invalid_variable_is_blamed_instead_of_the_files() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
+    net.pay(0);
     net.json(&["testnet", "down"]);
     let run = |arguments: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
@@ -48,8 +49,14 @@ fn an_invalid_variable_is_blamed_instead_of_the_files() {
         command.output().unwrap()
     };
 
-    let checked = run(&["chain", "check", "."]);
-    assert!(checked.status.success(), "{checked:?}");
+    for unaffected in [
+        &["chain", "check", "."][..],
+        &["validator", "balances", ".", "--out", "balances.txt"],
+        &["node", "token", "--config", "node.toml", "shop"],
+    ] {
+        let output = run(unaffected);
+        assert!(output.status.success(), "{unaffected:?}: {output:?}");
+    }
 
     let started = run(&["node", "--config", "node.toml"]);
     let message = String::from_utf8_lossy(&started.stderr);

@@ -122,7 +122,8 @@ pub(super) fn read_decided<T>(
     if !genesis.ordering.has_committee() {
         return Err(BalancesError::NotCertified);
     }
-    let config = Config::read(&folder.join("node.toml")).map_err(NodeError::from)?;
+    // No environment variable affects the balances, so an invalid one must not stop a recovery.
+    let config = Config::read_with(&folder.join("node.toml"), |_| None).map_err(NodeError::from)?;
 
     // Opening would create an empty log, and hide from the next start that the blocks were lost.
     if !folder.join(BLOCKS).is_dir() {
