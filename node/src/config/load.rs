@@ -197,7 +197,9 @@ fn explain(error: &toml::de::Error, text: &str) -> String {
     let mut whole = error.to_string();
     let is_misplaced = |key: &&str| error.message().starts_with(&format!("unknown field `{key}`"));
     if let Some(key) = TOP_LEVEL_KEYS.into_iter().find(is_misplaced) {
-        whole.push_str(&format!("to set the node's `{key}`, move the line above the first [section]"));
+        whole.push_str(&format!(
+            "set the node's `{key}` above the first [section]: move this line, or change the line that is there"
+        ));
     }
     if whole.len() <= LONGEST_QUOTE {
         return visible(whole.trim_end());

@@ -377,9 +377,9 @@ fn threads_come_from_the_flag_then_the_environment_then_the_file() {
 #[test]
 fn a_top_level_key_inside_a_section_is_explained() {
     let error = load("[log]\nthreads = 4", &[]).expect_err("the section has no such key");
-    assert!(error.ends_with("move the line above the first [section]"), "{error}");
+    assert!(error.contains("above the first [section]: move this line"), "{error}");
     let error = load("[log]\ncolour = 4", &[]).expect_err("the section has no such key");
-    assert!(!error.contains("move the line"), "{error}");
+    assert!(!error.contains("above the first [section]"), "{error}");
 }
 
 #[test]
