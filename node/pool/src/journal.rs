@@ -68,6 +68,8 @@ pub struct PoolLog {
     file: File,
     genesis: B256,
     length: u64,
+    /// The size limit, which is [`LONGEST`] outside tests.
+    longest: u64,
     sync: bool,
     failed: bool,
 }
@@ -81,8 +83,15 @@ impl PoolLog {
         (&mut file).take(LONGEST).read_to_end(&mut bytes)?;
         let whole_length = file.metadata()?.len();
         let (recovered, length) = read_log(&bytes, genesis)?;
-        let mut log =
-            Self { path: path.to_owned(), file, genesis, length: length as u64, sync, failed: false };
+        let mut log = Self {
+            path: path.to_owned(),
+            file,
+            genesis,
+            length: length as u64,
+            longest: LONGEST,
+            sync,
+            failed: false,
+        };
         if length == 0 {
             log.begin()?;
         } else {
@@ -109,7 +118,7 @@ impl PoolLog {
             return Err(JournalError::Failed);
         }
         let frames = frames(transactions);
-        if self.length + frames.len() as u64 > LONGEST {
+        if self.length + frames.len() as u64 > self.longest {
             return Err(JournalError::Full);
         }
         let written = full_disk::room_to_grow().and_then(|()| self.file.write_all(&frames));
@@ -117,6 +126,29 @@ impl PoolLog {
         self.failed = written.is_err();
         written?;
         self.length += frames.len() as u64;
+        Ok(())
+    }
+
+    /// Appends transactions like [`Self::append`], and compacts the file if it is full or has grown enough.
+    /// `live` returns all pending transactions, including the new ones, and `live_bytes` is their size.
+    ///
+    /// # Errors
+    /// Returns a [`JournalError`] if writing fails.
+    pub fn record<B: AsRef<[u8]>>(
+        &mut self,
+        transactions: &[B],
+        live_bytes: usize,
+        live: impl FnOnce() -> Vec<Transaction>,
+    ) -> Result<(), JournalError> {
+        let needs_compaction = match self.append(transactions) {
+            Ok(()) => self.is_due(live_bytes),
+            // The new transactions are among the live ones, so the compaction writes and syncs them.
+            Err(JournalError::Full) => true,
+            Err(error) => return Err(error),
+        };
+        if needs_compaction {
+            self.compact(&live())?;
+        }
         Ok(())
     }
 
@@ -279,6 +311,23 @@ mod tests {
             assert_eq!(again.transactions.len(), expected + 1, "cut at {cut}");
             assert_eq!(again.torn_bytes, 0);
         }
+    }
+
+    #[test]
+    fn a_full_log_is_compacted_and_keeps_the_new_transactions() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("pool.log");
+        let submitted = samples(3);
+        let (mut log, _) = open(&path);
+        append(&mut log, &submitted[0]);
+        append(&mut log, &submitted[1]);
+        log.longest = log.length();
+
+        let new = [submitted[2].to_bytes()];
+        assert!(matches!(log.append(&new), Err(JournalError::Full)));
+        let live = &submitted[1..];
+        log.record(&new, 2 * new[0].len(), || live.to_vec()).unwrap();
+        assert_eq!(open(&path).1.transactions, live);
     }
 
     #[test]

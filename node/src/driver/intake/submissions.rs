@@ -311,18 +311,10 @@ impl Submissions {
         if transactions.is_empty() {
             return Ok(());
         }
-        let needs_compaction = match self.log.append(transactions) {
-            Ok(()) => self.log.is_due(self.intake.pool.lock().local_bytes()),
-            // The transactions are already in the mempool, so the compaction writes and syncs them.
-            Err(JournalError::Full) => true,
-            Err(error) => return Err(error),
-        };
-        if !needs_compaction {
-            return Ok(());
-        }
-        let live: Vec<Transaction> =
-            self.intake.pool.lock().local().map(|one| one.transaction().clone()).collect();
-        self.log.compact(&live)
+        let pool = &self.intake.pool;
+        let live_bytes = pool.lock().local_bytes();
+        let live = || pool.lock().local().map(|one| one.transaction().clone()).collect();
+        self.log.record(transactions, live_bytes, live)
     }
 }
 
@@ -336,22 +328,5 @@ fn refuse(submission: Submission) {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_submission_that_stays_in_the_queue_is_refused_when_the_thread_ends() {
-        let (_queued, answer) = oneshot::channel();
-        let (_, running) = watch::channel(());
-        let answer = tokio::time::timeout(crate::testing::DEADLINE, answered(answer, running)).await;
-        assert!(matches!(answer, Ok(Err(Refused::Stopping))));
-    }
-
-    #[tokio::test]
-    async fn the_last_answer_of_the_thread_counts() {
-        let (reply, answer) = oneshot::channel();
-        let (_, running) = watch::channel(());
-        assert!(reply.send(Err(Refused::Overloaded)).is_ok());
-        assert!(matches!(answered(answer, running).await, Err(Refused::Overloaded)));
-    }
-}
+#[path = "submissions_tests.rs"]
+mod tests;

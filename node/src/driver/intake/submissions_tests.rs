@@ -1,0 +1,110 @@
+//! Tests the `submissions` thread with real verification threads and a real `pool.log`.
+#![allow(clippy::unwrap_used)]
+
+use prometheus_client::registry::Registry;
+use synod_consensus_core::agreement::Agreement;
+use synod_ledger::block_log::MemoryHistory;
+use synod_ledger::execution::Rules;
+use synod_ledger::testing::{account, genesis, key, unsigned};
+use synod_ledger::{Ledger, Options};
+use synod_types::Genesis;
+
+use super::super::Parts;
+use super::*;
+use crate::driver::clock::Clock;
+use crate::driver::ordering::queues;
+use crate::mempool::PoolLimits;
+use crate::network::{self, NetworkConfig, NetworkEvents, NetworkKey};
+use crate::testing::in_time;
+
+/// Starts transaction admission with four verification threads, on a node that has no peers.
+async fn start_intake(genesis: &Genesis, log: PoolLog, stop: &Stop) -> (Intake, NetworkEvents) {
+    let config = NetworkConfig {
+        genesis: genesis.hash(),
+        key: NetworkKey::from_bytes([1; 32]),
+        listen: vec![([127, 0, 0, 1], 0).into()],
+        peers: Vec::new(),
+        reserved: Vec::new(),
+        door: Default::default(),
+        limits: Default::default(),
+        testnet: true,
+    };
+    let (network, events) = Box::pin(network::start(config, &mut Registry::default())).await.unwrap();
+    let (ledger, _) = Ledger::open(genesis.clone(), MemoryHistory::default(), Options::new([1; 32])).unwrap();
+    let parts = Parts {
+        genesis,
+        threads: 4,
+        limits: PoolLimits::default(),
+        log,
+        head: &ledger.head(),
+        network: &network,
+        encode: |_| Bytes::new(),
+        board: queues::<Agreement>().0.demand,
+        clock: Clock::start(),
+        stop,
+    };
+    let (intake, _) = Intake::start(parts).unwrap();
+    (intake, events)
+}
+
+#[tokio::test]
+async fn nonces_keep_their_order_when_later_batches_are_verified_first() {
+    const PAYMENTS: u64 = 1_000;
+    const FORGERIES: u64 = 300;
+    let genesis = genesis();
+    let rules = Rules::from(&genesis);
+    let sign = |sender: u64, signer: u64, nonce: u64| {
+        let transfer = unsigned(&rules, key(sender).public(), nonce, account(9), 1);
+        Transaction::Native(transfer.sign(genesis.hash(), &key(signer)))
+    };
+    let payments: Vec<_> = (0..PAYMENTS).map(|nonce| sign(0, 0, nonce)).collect();
+    // Invalid signatures make the early batches much slower to verify than the later ones.
+    let mut submissions = Vec::new();
+    for (nonce, payment) in (0..).zip(&payments) {
+        submissions.push(payment.clone());
+        if nonce < FORGERIES {
+            submissions.push(sign(1, 2, nonce));
+        }
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let open_log = || PoolLog::open(&folder.path().join("pool.log"), genesis.hash(), false).unwrap();
+    let stop = Stop::new();
+    let (intake, _events) = start_intake(&genesis, open_log().0, &stop).await;
+    // The submissions are queued directly, so that their order does not depend on the order of polling.
+    let mut replies = Vec::new();
+    for transaction in submissions {
+        let (reply, response) = oneshot::channel();
+        assert!(intake.submissions.try_send(Submission { transaction, reply }).is_ok());
+        replies.push(response);
+    }
+    let mut accepted = Vec::new();
+    for reply in replies {
+        if let Ok(submitted) = in_time("a response", reply).await.unwrap() {
+            accepted.push(submitted);
+        }
+    }
+
+    assert_eq!(accepted.len(), payments.len());
+    for (nonce, submitted) in accepted.iter().enumerate() {
+        assert_eq!(submitted.waiting, Some(Waiting::Turn), "nonce {nonce}");
+    }
+    assert!(open_log().1.transactions == payments, "pool.log has other transactions or another order");
+    stop.ask();
+}
+
+#[tokio::test]
+async fn a_submission_that_stays_in_the_queue_is_refused_when_the_thread_ends() {
+    let (_queued, answer) = oneshot::channel();
+    let (_, running) = watch::channel(());
+    let answer = tokio::time::timeout(crate::testing::DEADLINE, answered(answer, running)).await;
+    assert!(matches!(answer, Ok(Err(Refused::Stopping))));
+}
+
+#[tokio::test]
+async fn the_last_answer_of_the_thread_counts() {
+    let (reply, answer) = oneshot::channel();
+    let (_, running) = watch::channel(());
+    assert!(reply.send(Err(Refused::Overloaded)).is_ok());
+    assert!(matches!(answered(answer, running).await, Err(Refused::Overloaded)));
+}
