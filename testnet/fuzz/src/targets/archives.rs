@@ -33,13 +33,22 @@ pub fn decoders() -> Vec<Decoder> {
     ]
 }
 
-/// No mutation can sign a certificate, so an archive cannot prove more blocks than the seed.
+/// No mutation can sign a certificate, so the last proven block and its certificate must be those of the seed.
 fn archive(name: &'static str, network: Consortium, prepare: fn(&[u8]) -> Vec<u8>) -> Decoder {
     let directory = scratch_file::directory();
-    let sample = certified_archive(&network, &network.epoch());
+    let blocks = network.epoch();
+    let sample = certified_archive(&network, &blocks);
+    let genuine: Vec<_> = blocks.iter().map(|block| certified_entries(&network, block)).collect();
     parser(name, vec![sample], move |bytes| {
-        let Some(checked) = check(&directory, &prepare(bytes), &network.genesis) else { return false };
-        assert!(!checked.is_proven || checked.last <= Height(2), "a forged block is proven");
+        let archive = prepare(bytes);
+        let Some(checked) = check(&directory, &archive, &network.genesis) else { return false };
+        if checked.is_proven && checked.last > Height(0) {
+            let entries = genuine.get(checked.last.0 as usize - 1).expect("a forged block is proven");
+            for entry in entries {
+                let is_present = archive.windows(entry.len()).any(|window| window == entry);
+                assert!(is_present, "a forged block or certificate is accepted");
+            }
+        }
         true
     })
 }
@@ -80,10 +89,17 @@ fn check(directory: &TempDir, archive: &[u8], genesis: &Genesis) -> Option<Archi
 fn certified_archive(network: &Consortium, blocks: &[Block]) -> Vec<u8> {
     let mut archive = archive_header(network.committee.genesis());
     for block in blocks {
-        archive.extend(archive_entry(ARCHIVE_BLOCK, &block.to_bytes()));
-        archive.extend(archive_entry(ARCHIVE_CERTIFICATE, &network.certify(block).to_bytes()));
+        archive.extend(certified_entries(network, block).concat());
     }
     archive
+}
+
+/// Returns the archive entries of a block and its certificate.
+fn certified_entries(network: &Consortium, block: &Block) -> [Vec<u8>; 2] {
+    [
+        archive_entry(ARCHIVE_BLOCK, &block.to_bytes()),
+        archive_entry(ARCHIVE_CERTIFICATE, &network.certify(block).to_bytes()),
+    ]
 }
 
 /// Recomputes the checksum of every complete entry, and leaves the other bytes as they are.
