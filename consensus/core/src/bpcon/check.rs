@@ -103,7 +103,11 @@ fn check_proof(config: &Config, proof: &Proof) -> Result<(), Fault> {
 fn check_decision(committee: &Committee, decision: &Decision) -> Result<(), Fault> {
     let content = codec::encode(&decision.choice);
     let needed = if mutant!("bpx-3-few") { committee.faults() + 1 } else { committee.quorum() };
-    Ok(decision.commits.verify(committee, Phase::Accept.tag(), &content, needed)?)
+    let verify = |phase: Phase| decision.commits.verify(committee, phase.tag(), &content, needed);
+    if mutant!("bpx-3-echoes-decide") && verify(Phase::Echo).is_ok() {
+        return Ok(());
+    }
+    Ok(verify(Phase::Accept)?)
 }
 
 fn check_promise(config: &Config, promise: &Promise) -> Result<(), Fault> {

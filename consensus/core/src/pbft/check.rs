@@ -85,7 +85,11 @@ fn check_pre_prepare(
 /// Checks that a commit certificate has a quorum of COMMIT signatures for one proposal.
 fn check_decision(committee: &Committee, decision: &Decision) -> Result<(), Fault> {
     let content = codec::encode(&decision.choice);
-    Ok(decision.commits.verify(committee, Phase::Commit.tag(), &content, committee.quorum())?)
+    let verify = |phase: Phase| decision.commits.verify(committee, phase.tag(), &content, committee.quorum());
+    if mutant!("pbft-3-prepares-decide") && verify(Phase::Prepare).is_ok() {
+        return Ok(());
+    }
+    Ok(verify(Phase::Commit)?)
 }
 
 /// Checks a prepared certificate: the primary's pre-prepare, and enough prepares from backups to complete a
