@@ -6,14 +6,6 @@ use std::process::Command;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    // Tests with real nodes mostly wait, so run more of them at once than there are cores. Cargo passes this
-    // variable to the package's test programs. `-- --test-threads N` overrides it.
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    println!("cargo::rustc-env=RUST_TEST_THREADS={}", (4 * cores).min(24));
-    tell_commit();
-}
-
-fn tell_commit() {
     // If the sources are vendored into another repository, that repository's commit must not be reported.
     if git(&["rev-parse", "--show-prefix"]).as_deref() != Some("cli/") || !Path::new("../Cargo.lock").exists()
     {

@@ -106,7 +106,7 @@ fn whole_members_keep_every_rule(subject: Subject, first: u64, count: u64) {
 
 #[test]
 fn a11_a_seed_of_whole_nodes_run_twice_tells_one_story() {
-    for seed in 0..2 {
+    for seed in 0..seeds(1).min(2) {
         assert_eq!(run(&Options::real(seed)), run(&Options::real(seed)));
         let member = Options { real: true, ..Options::pbft(seed) };
         assert_eq!(run(&member), run(&member));

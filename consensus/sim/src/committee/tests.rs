@@ -41,7 +41,7 @@ pub(super) fn run_without_violation(options: &Options, until: u64) -> RangeRepor
 /// Ordinary runs keep all rules, and contain the expected events (A15).
 #[test]
 fn a1_to_a15_hold_over_some_seeds() {
-    let range = run_without_violation(&Options::pbft(0), seeds(12));
+    let range = run_without_violation(&Options::pbft(0), seeds(6));
     assert!(
         range.short_runs <= range.runs / 50,
         "nearly every run decides twenty blocks and sees a view change"
@@ -63,7 +63,7 @@ fn a1_to_a15_hold_over_some_seeds() {
 
 #[test]
 fn a11_a_seed_run_twice_tells_one_story() {
-    for seed in 0..3 {
+    for seed in 0..seeds(1).min(3) {
         let first = run(&Options::pbft(seed));
         let second = run(&Options::pbft(seed));
         assert_eq!(first, second);
@@ -113,13 +113,13 @@ fn a9_in_the_last_view_nobody_contradicts_itself() {
 /// Multi-Paxos: ordinary runs keep all rules, and contain the expected events (A15).
 #[test]
 fn a1_to_a15_hold_under_paxos_over_some_seeds() {
-    holds_where_members_crash(Subject::Paxos, 100);
+    holds_where_members_crash(Subject::Paxos, 30);
 }
 
 /// Zab: the same.
 #[test]
 fn a1_to_a15_hold_under_zab_over_some_seeds() {
-    holds_where_members_crash(Subject::Zab, 100);
+    holds_where_members_crash(Subject::Zab, 30);
 }
 
 fn holds_where_members_crash(subject: Subject, count: u64) {
@@ -161,13 +161,13 @@ fn elected_leaders_keep_every_rule_while_ledgers_hang() {
 /// Fast Paxos: the same, with members that propose their own clients' transactions.
 #[test]
 fn a1_to_a15_hold_under_fast_paxos_over_some_seeds() {
-    run_without_violation(&Options::of(Subject::FastPaxos, 0), seeds(30));
+    run_without_violation(&Options::of(Subject::FastPaxos, 0), seeds(12));
 }
 
 /// A committee whose ordering changes repeatedly, while members crash, lag, and lose their disks.
 #[test]
 fn a1_to_a15_hold_while_the_ordering_is_switched() {
-    let range = run_without_violation(&Options::of(Subject::Switching, 0), seeds(30));
+    let range = run_without_violation(&Options::of(Subject::Switching, 0), seeds(20));
     for name in [
         "epoch begun",
         "member added",

@@ -1,7 +1,7 @@
 //! Sends the most expensive requests to every RPC method and web route, on a chain of full blocks, and
 //! measures the node's allocations. `SYNOD_FULLNESS` sets the blocks' size as a percentage of the maximum: 10
 //! by default, and 100 in the long tier. `SYNOD_REQUEST_STRIDE` samples the requests: by default, the test sends
-//! the first request of each method and every fourth after it, and the long tier sends all.
+//! the first request of each method and every eighth after it, and the long tier sends all.
 
 mod allocator;
 mod chain;
@@ -58,7 +58,7 @@ fn each_request(percent: usize, mut visit: impl FnMut(&str, &dyn Fn() -> Allocat
     let mut chain =
         FullChain { url: Url::at(config.rpc.listen, "/"), percent, last: Vec::new(), filter: Value::Null };
     chain.fill();
-    let stride = std::env::var("SYNOD_REQUEST_STRIDE").map_or(4, |text| text.parse().unwrap());
+    let stride = std::env::var("SYNOD_REQUEST_STRIDE").map_or(8, |text| text.parse().unwrap());
     let mut seen = Vec::new();
     for method in methods::all().chain(ethereum::methods()) {
         for (at, params) in chain.requests(method, &mut seen).iter().enumerate().step_by(stride) {

@@ -254,25 +254,30 @@ const TWO_HOMES: [(usize, u8, Form); 2] = [(0, 1, Form::Send), (1, 1, Form::Refe
 const LIST: [(usize, u8, Form); 2] = [(0, 1, Form::Row), (0, 2, Form::Row)];
 const TWO_MONTHS: [(usize, u8, Form); 2] = [(0, 1, Form::Send), (0, 1, Form::Send)];
 
-fn check_small_scenarios(faults: u8) {
-    for has_committee in [false, true] {
-        assert_eq!(Scenario::new(has_committee, faults + 1, &ONE).expiring().violation(), None);
-        assert_eq!(Scenario::new(has_committee, faults + 1, &ONE_WITH_REFERENCE).violation(), None);
-        for payments in [LIST, TWO_MONTHS, TWO_HOMES] {
-            assert_eq!(Scenario::new(has_committee, faults, &payments).violation(), None);
-        }
+fn check_small_scenarios(has_committee: bool, faults: u8) {
+    assert_eq!(Scenario::new(has_committee, faults + 1, &ONE).expiring().violation(), None);
+    assert_eq!(Scenario::new(has_committee, faults + 1, &ONE_WITH_REFERENCE).violation(), None);
+    for payments in [LIST, TWO_MONTHS, TWO_HOMES] {
+        assert_eq!(Scenario::new(has_committee, faults, &payments).violation(), None);
     }
 }
 
 #[test]
 fn the_invariants_hold_for_two_payments() {
-    check_small_scenarios(1);
+    check_small_scenarios(true, 1);
+}
+
+#[test]
+fn the_invariants_hold_for_two_payments_under_proof_of_work() {
+    check_small_scenarios(false, 1);
 }
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn the_invariants_hold_for_more_faults() {
-    check_small_scenarios(2);
+    for has_committee in [false, true] {
+        check_small_scenarios(has_committee, 2);
+    }
 }
 
 #[test]

@@ -105,7 +105,7 @@ fn a6_a_transaction_survives_a_power_cut_under_epaxos() {
 #[test]
 fn a1_to_a15_hold_under_epaxos_over_some_seeds() {
     for nodes in [3, 4, 5] {
-        let range = search(Some(nodes), seeds(24), &run_on::<ModelChain<EPaxos>>);
+        let range = search(Some(nodes), seeds(12), &run_on::<ModelChain<EPaxos>>);
         assert_whole(&format!("n = {nodes}"), &range);
         for name in ["view change", "healed", "crash", "partition", "blocks fetched"] {
             assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);

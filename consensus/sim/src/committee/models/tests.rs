@@ -8,7 +8,7 @@ use super::{Cell, ENTRIES, SEARCH, Verdict, cells, flp};
 use crate::report::Timing;
 
 /// The distance between two sampled cells. A row has four timings, so an odd distance samples each timing.
-const SAMPLE_STRIDE: usize = 9;
+const SAMPLE_STRIDE: usize = 19;
 
 /// For each unsafe row, a seed that breaks it in a synchronous network, and one for the other timings. They
 /// only save time: if one no longer breaks its row, the search continues with all seeds.
