@@ -11,20 +11,7 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
     let (net, _) = Net::up(&[]);
     net.pay(1);
 
-    // The leader lies under load: what it does wrong is proven, or it is replaced.
-    let kinds = "equivocate,withhold,censor,stuffing";
-    let shown = net.json(&["testnet", "attack", "--all", "--only", kinds, "--for", "1s"]);
-    let drills = shown["drills"].as_array().unwrap();
-    assert_eq!(drills.len(), 4, "{shown}");
-    for drill in drills {
-        assert_eq!(drill["lost"], 0, "{drill}");
-        assert!(drill["payments"].as_u64() > Some(0), "{drill}");
-    }
-    let liar = format!("{} ", drills[0]["liar"].as_str().unwrap());
-    let proven = drills[0]["evidence"].as_array().unwrap();
-    assert!(!proven.is_empty() && proven.iter().all(|one| one.as_str().unwrap().starts_with(&liar)));
-    let is_replaced = |drill: &Value| drill["leader_changes"].as_u64() > Some(0);
-    assert!(drills[1..].iter().all(is_replaced), "{shown}");
+    leader_is_proven_faulty_or_replaced(&net, "censor");
 
     // Without --for it lies until it is stopped. More liars than the committee tolerates are refused.
     let lied = net.json(&["testnet", "attack", "3", "equivocate"]);
@@ -63,6 +50,32 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
     assert_eq!(refusal(&["testnet", "attack", "3", "silent"]), "no_attack");
     let config = net.0.path().join("testnet/node3/node.toml").display().to_string();
     assert_eq!(refusal(&["node", "--attack", "silent", "--config", &config]), "no_attack");
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn a_leader_that_withholds_or_stuffs_its_proposals_is_replaced() {
+    let (net, _) = Net::up(&[]);
+    net.pay(1);
+    leader_is_proven_faulty_or_replaced(&net, "withhold,stuffing");
+}
+
+/// Lets the leader equivocate under load, which must leave evidence. The attacks in the list `kinds` follow, and
+/// each must cost the leader its role.
+fn leader_is_proven_faulty_or_replaced(net: &Net, kinds: &str) {
+    let kinds = format!("equivocate,{kinds}");
+    let shown = net.json(&["testnet", "attack", "--all", "--only", &kinds, "--for", "1s"]);
+    let drills = shown["drills"].as_array().unwrap();
+    assert_eq!(drills.len(), kinds.split(',').count(), "{shown}");
+    for drill in drills {
+        assert_eq!(drill["lost"], 0, "{drill}");
+        assert!(drill["payments"].as_u64() > Some(0), "{drill}");
+    }
+    let liar = format!("{} ", drills[0]["liar"].as_str().unwrap());
+    let proven = drills[0]["evidence"].as_array().unwrap();
+    assert!(!proven.is_empty() && proven.iter().all(|one| one.as_str().unwrap().starts_with(&liar)));
+    let is_replaced = |drill: &Value| drill["leader_changes"].as_u64() > Some(0);
+    assert!(drills[1..].iter().all(is_replaced), "{shown}");
 }
 
 #[test]

@@ -70,11 +70,13 @@ fn a1_to_a15_whole_members_under_paxos_keep_every_rule_over_some_seeds() {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a1_to_a15_whole_members_under_zab_keep_every_rule_over_some_seeds() {
     whole_members_keep_every_rule(Subject::Zab, 17, 6);
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a1_to_a15_whole_members_under_fast_paxos_keep_every_rule_over_some_seeds() {
     whole_members_keep_every_rule(Subject::FastPaxos, 3, 4);
 }

@@ -14,17 +14,17 @@ const SAMPLE_STRIDE: usize = 19;
 /// only save time: if one no longer breaks its row, the search continues with all seeds.
 const BREAKING: [(&str, [u64; 2]); 12] = [
     ("pbft-3-of-7-lie", [3, 0]),
-    ("pbft-2-of-6-lie", [4, 20]),
+    ("pbft-2-of-6-lie", [4, 11]),
     ("paxos-2-of-5-lie", [3, 0]),
     ("paxos-3-of-5-lie", [1, 0]),
     ("fast-paxos-2-of-5-lie", [5, 2]),
     ("fast-paxos-3-of-5-lie", [1, 5]),
     ("zab-2-of-5-lie", [2, 0]),
     ("zab-3-of-5-lie", [0, 0]),
-    ("bpcon-3-of-7-lie", [2, 4]),
+    ("bpcon-3-of-7-lie", [2, 7]),
     ("bpcon-2-of-6-lie", [6, 7]),
     ("epaxos-2-of-5-lie", [0, 3]),
-    ("epaxos-3-of-5-lie", [0, 0]),
+    ("epaxos-3-of-5-lie", [0, 2]),
 ];
 
 fn seeds(cell: &Cell) -> Vec<u64> {
