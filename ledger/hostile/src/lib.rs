@@ -19,6 +19,8 @@ use synod_types::hostile::Mutator;
 pub const GROWTH: u64 = 64 * 1024 * 1024;
 /// The time limit for decoding one input of a few kilobytes.
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// The environment variable that names the only test of this process.
+const ALONE: &str = "SYNOD_HOSTILE_ALONE";
 
 /// The number of hostile inputs in a test: `SYNOD_HOSTILE_INPUTS`, or `default`.
 pub fn inputs(default: u64) -> u64 {
@@ -30,6 +32,12 @@ pub fn seed() -> u64 {
     std::env::var("SYNOD_HOSTILE_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1)
 }
 
+/// Returns `count` seeds for a random search, starting at `SYNOD_SIM_FIRST` or 0.
+pub fn seed_range(count: u64) -> std::ops::Range<u64> {
+    let first = std::env::var("SYNOD_SIM_FIRST").ok().and_then(|text| text.parse().ok()).unwrap_or(0);
+    first..first + count
+}
+
 /// Runs the body of a test in a separate process, so that its memory use can be measured.
 ///
 /// The test binary is restarted to run only this test. `path` is the `module_path!()` of the test's module.
@@ -37,16 +45,32 @@ pub fn seed() -> u64 {
 /// # Panics
 /// Panics if the body panics.
 pub fn alone(path: &str, test: &str, body: impl FnOnce()) {
-    const MARK: &str = "SYNOD_HOSTILE_ALONE";
     let within = path.split_once("::").map_or("", |(_, module)| module);
     let name = if within.is_empty() { test.to_owned() } else { format!("{within}::{test}") };
-    if std::env::var(MARK).is_ok_and(|alone| alone == name) {
-        return body();
+    if enter_own_process(&name) {
+        body();
+    }
+}
+
+/// Like [`alone`], for a test whose body is asynchronous. Returns true in the test's own process, where the
+/// test must continue. Otherwise runs the test in such a process, and returns false.
+///
+/// # Panics
+/// Panics if the test fails in its own process.
+#[must_use]
+pub fn is_alone() -> bool {
+    let thread = std::thread::current();
+    enter_own_process(thread.name().expect("the test harness names each thread after its test"))
+}
+
+fn enter_own_process(name: &str) -> bool {
+    if std::env::var(ALONE).is_ok_and(|alone| alone == name) {
+        return true;
     }
     let binary = std::env::current_exe().expect("a test knows its own binary");
     let output = std::process::Command::new(binary)
-        .args(["--exact", &name, "--nocapture", "--include-ignored"])
-        .env(MARK, &name)
+        .args(["--exact", name, "--nocapture", "--include-ignored"])
+        .env(ALONE, name)
         .output()
         .expect("a test can start its own binary again");
     let said = String::from_utf8_lossy(&output.stdout);
@@ -54,6 +78,7 @@ pub fn alone(path: &str, test: &str, body: impl FnOnce()) {
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{name} failed in a process of its own: {errors}");
     assert!(said.contains("1 passed"), "no test is called {name}");
+    false
 }
 
 /// Measures the memory growth of this process since the measurement was started.

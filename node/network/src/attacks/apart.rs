@@ -7,7 +7,6 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 use synod_consensus_core::pow::{self, Message, ProofOfWork};
 use synod_consensus_core::{Peer, Protocol};
-use synod_hostile::Memory;
 use synod_types::transaction::{self, Chain};
 use synod_types::{Transaction, codec};
 use tokio::sync::mpsc;

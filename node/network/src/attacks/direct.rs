@@ -56,7 +56,7 @@ async fn r14_a_peer_that_says_nothing_is_dropped_in_time() {
 
 #[tokio::test]
 async fn s_n4_an_oversized_frame_drops_the_peer_and_keeps_it_out_for_a_while() {
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::new().await;
     let (mut attacker, mut stream) = Attacker::joined(&mut victim, OTHER).await;
     let length = u32::try_from(MESSAGE_LIMIT + 1).unwrap().to_be_bytes();
@@ -91,7 +91,7 @@ async fn a_second_direct_stream_is_reset_and_the_first_lives_on() {
 #[tokio::test]
 async fn p2p_8_a_flood_that_nobody_reads_stops_at_the_sender() {
     const FRAME: usize = 512 * 1024;
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::new().await;
     let (mut attacker, mut stream) = Attacker::joined(&mut victim, OTHER).await;
     let mut body = vec![0; FRAME];
@@ -126,7 +126,7 @@ async fn p2p_8_a_flood_that_nobody_reads_stops_at_the_sender() {
 /// waits for it.
 #[tokio::test]
 async fn s_n4_hostile_bytes_after_a_good_hello_do_no_harm() {
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::new().await;
     let mut rng = Rng(0x5eed);
     for _ in 0..40 {

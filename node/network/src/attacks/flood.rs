@@ -309,8 +309,6 @@ async fn written(attacker: &mut Attacker, stream: &mut (impl AsyncWrite + Unpin)
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a7_a8_and_s_n4_hostile_inputs_over_the_network() {
-    // The attacker's buffers are in this process, whose memory other tests measure.
-    let _turn = take_turn().await;
     let mut victim = Apart::start().await;
     let total = inputs(3_000);
     let begun = Instant::now();
@@ -340,8 +338,6 @@ async fn a7_a8_and_s_n4_hostile_inputs_over_the_network() {
 /// subscribers, long frames that stall, streams full of unread data. Each is sent as fast as possible.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a7_and_p2p_7_nothing_that_a_peer_says_piles_up() {
-    // The attacker's buffers are in this process, whose memory other tests measure.
-    let _turn = take_turn().await;
     let mut victim = Apart::start().await;
     let to = victim.addresses[0].clone();
     let rounds = inputs(2_000).min(200_000);

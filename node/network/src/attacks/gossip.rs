@@ -106,7 +106,7 @@ async fn p2p_1_prune_with_an_endless_backoff_does_not_crash() {
 
 #[tokio::test]
 async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
     let mut raw = Raw::joined(&mut victim).await;
     let mut next = 0;
@@ -125,7 +125,7 @@ async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
 
 #[tokio::test]
 async fn p2p_1_a_control_message_with_everything_at_once_is_refused() {
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
     let mut raw = Raw::joined(&mut victim).await;
     let grafts: Vec<u8> = (0..100_000).flat_map(|number| graft(&format!("/topic/{number}"))).collect();
@@ -137,7 +137,7 @@ async fn p2p_1_a_control_message_with_everything_at_once_is_refused() {
 
 #[tokio::test]
 async fn p2p_1_a_flood_of_subscriptions_is_filtered() {
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
     let mut raw = Raw::joined(&mut victim).await;
     let ours = topic(Topic::Blocks);
@@ -157,7 +157,7 @@ async fn p2p_1_a_flood_of_subscriptions_is_filtered() {
 
 #[tokio::test]
 async fn p2p_1_floods_of_ihave_and_iwant_are_bounded() {
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
     let mut raw = Raw::joined(&mut victim).await;
     let blocks = topic(Topic::Blocks);
@@ -219,7 +219,7 @@ async fn p2p_2_a_message_beyond_its_topics_cap_never_reaches_the_node() {
 /// The victim keeps working, whatever bytes arrive as gossip.
 #[tokio::test]
 async fn s_n4_hostile_bytes_as_gossip_do_no_harm() {
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::with_short_clocks().await;
     let mut rng = Rng(0xace);
     let mut raw = Raw::joined(&mut victim).await;

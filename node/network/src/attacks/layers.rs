@@ -90,7 +90,7 @@ pub(super) fn header(kind: u8, flags: u16, stream: u32, length: u32) -> Vec<u8> 
 
 #[tokio::test]
 async fn p2p_1_a_yamux_syn_with_more_data_than_the_window_is_refused() {
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::new().await;
     const SYN: u16 = 1;
     for length in [256 * 1024 + 1, 1 << 30, u32::MAX] {
@@ -103,7 +103,7 @@ async fn p2p_1_a_yamux_syn_with_more_data_than_the_window_is_refused() {
 
 #[tokio::test]
 async fn s_n4_hostile_bytes_at_every_layer_do_no_harm() {
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let mut victim = Victim::new().await;
     let mut rng = Rng(0xbad);
     let socket = victim.address().endpoint.socket().unwrap();

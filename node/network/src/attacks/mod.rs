@@ -30,7 +30,8 @@ use libp2p::{PeerId, Stream, StreamProtocol, Swarm, SwarmBuilder, noise, tcp, ya
 use prometheus_client::registry::Registry;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::sync::{Mutex, MutexGuard, oneshot};
+use synod_hostile::Memory;
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 /// A node under attack, and an honest peer that tests whether it still works.
@@ -284,30 +285,16 @@ impl Attacker {
     }
 }
 
-/// How many bytes of memory this process uses. `None` where the system does not tell.
-fn resident() -> Option<usize> {
-    let pages = std::fs::read_to_string("/proc/self/statm").ok()?;
-    Some(pages.split_whitespace().nth(1)?.parse::<usize>().ok()? * 4096)
-}
-
-/// The memory before an attack. All tests share one process, so the attacks that are measured take turns.
-struct Before {
-    resident: Option<usize>,
-    _turn: MutexGuard<'static, ()>,
-}
-
-async fn take_turn() -> Before {
-    static TURN: Mutex<()> = Mutex::const_new(());
-    let _turn = TURN.lock().await;
-    Before { resident: resident(), _turn }
+/// Starts to measure memory, in a process that runs no other test. In the shared test process, runs the
+/// calling test in such a process and returns `None`.
+fn measure_in_own_process() -> Option<Memory> {
+    synod_hostile::is_alone().then(Memory::start)
 }
 
 /// Checks that an attack left no more than `limit` bytes behind.
-fn grew_at_most(before: Before, limit: usize) {
-    if let (Some(before), Some(after)) = (before.resident, resident()) {
-        let grown = after.saturating_sub(before);
-        assert!(grown <= limit, "memory grew by {grown} bytes, at most {limit} are allowed");
-    }
+fn grew_at_most(before: Memory, limit: usize) {
+    let grown = before.grown();
+    assert!(grown <= limit as u64, "memory grew by {grown} bytes, at most {limit} are allowed");
 }
 
 /// A small random generator, so that a failure can be repeated.

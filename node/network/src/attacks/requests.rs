@@ -24,7 +24,7 @@ async fn ask(attacker: &mut Attacker, query: &[u8]) -> Option<u8> {
 
 #[tokio::test]
 async fn p2p_5_a_flood_of_requests_is_limited_and_then_ends_the_connection() {
-    let before = take_turn().await;
+    let Some(before) = measure_in_own_process() else { return };
     let begun = std::time::Instant::now();
     let limits = NetworkLimits { request_burst: 20, requests_per_second: 1, ..NetworkLimits::default() };
     let mut victim = Victim::with(limits).await;
