@@ -2,8 +2,9 @@
 
 use super::config::LearntPeer;
 use super::driver::{Driver, Ended, Lease, ROUND};
-use super::error::dial_problem;
+use super::error::{dial_problem, root_cause};
 use super::frame::{FrameError, Hello, HelloError};
+use super::health::{is_damage, is_silence};
 use super::kind::{Demerit, OUT};
 use super::link::Link;
 use super::lookup;
@@ -14,7 +15,7 @@ use super::session::{Ending, Session};
 use super::session_end::End;
 use libp2p::core::ConnectedPoint;
 use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
-use libp2p::swarm::{ConnectionId, DialError};
+use libp2p::swarm::{ConnectionError, ConnectionId, DialError};
 use libp2p::{PeerId, Stream};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -43,11 +44,56 @@ impl Driver {
         }
         let connection = Connection { id, outbound, address, since: Instant::now() };
         for closing in self.peers.connected(self.local, peer, connection) {
-            tracing::debug!(%peer, "a peer reconnected before its old connection was known to be dead");
+            self.log_end(peer, "the peer connected again, so it must have lost this connection");
             self.swarm.close_connection(closing);
             if let Some(known) = self.peers.find(&peer).filter(|_| closing == id) {
                 known.link.health.replaced(connection.since);
             }
+        }
+    }
+
+    pub(super) fn on_closed(&mut self, peer: PeerName, id: ConnectionId, cause: Option<&ConnectionError>) {
+        tracing::debug!(%peer, ?cause, "connection closed");
+        if let (Some(cause), Some(known)) = (cause, self.peers.find(&peer)) {
+            if is_damage(cause) {
+                known.link.health.damaged(Instant::now());
+            }
+            if known.is_active(id) {
+                if is_silence(cause) {
+                    known.link.health.fell_silent();
+                }
+                self.log_end(peer, &root_cause(cause));
+            }
+        }
+        for closing in self.peers.disconnected(&peer, id) {
+            self.swarm.close_connection(closing);
+        }
+    }
+
+    /// Handles a connection whose direct stream could not be opened. Only a peer of another chain is banned.
+    pub(super) fn on_unopened_stream(&mut self, peer: PeerName, has_refused: bool) {
+        if !has_refused {
+            return self.log_end(peer, "the link failed during the handshake");
+        }
+        if let Some(known) = self.peers.find(&peer) {
+            known.link.health.found_foreign();
+        }
+        let reason = format!("it does not speak the protocols of genesis {}", self.genesis);
+        // A connection that closes during the negotiation looks like a refusal, and a ban would cost a vote.
+        if self.peers.is_member(&peer) {
+            self.log_end(peer, &format!("it closed the connection, or {reason}"));
+        } else {
+            self.expel(peer, "foreign", &reason);
+        }
+    }
+
+    /// Logs why a connection ended. At the default level, only members and configured peers appear.
+    fn log_end(&mut self, peer: PeerName, reason: &str) {
+        let is_trusted = self.links.find(&peer).is_some_and(|link| link.is_trusted());
+        if is_trusted && self.logged.admit(&format!("{peer} {reason}"), Instant::now()) {
+            tracing::info!(%peer, "a connection ended: {reason}");
+        } else {
+            tracing::debug!(%peer, "a connection ended: {reason}");
         }
     }
 
@@ -58,9 +104,12 @@ impl Driver {
             link.dial_problem.send_replace(dial_problem(error));
         }
         match error {
-            DialError::WrongPeerId { obtained, address } if wanted.is_some() => tracing::warn!(
-                "{address} answered as {obtained}, not as {peer}; correct the /p2p/ part of its address, or the address"
-            ),
+            DialError::WrongPeerId { obtained, address } if wanted.is_some() => {
+                let problem = format!("{address} answered as {obtained}, not as {peer}");
+                if self.logged.admit(&format!("{peer} {address}"), Instant::now()) {
+                    tracing::warn!("{problem}; correct the /p2p/ part of its address, or the address");
+                }
+            }
             error => tracing::debug!(%peer, cause = dial_problem(error), "dial failed"),
         }
         let wrong_socket = match error {
@@ -101,7 +150,10 @@ impl Driver {
     }
 
     pub(super) fn on_session_end(&mut self, (name, id, end): Ended) {
-        tracing::debug!(peer = %name, %end, "session ended");
+        let is_active = self.peers.find(&name).is_some_and(|peer| peer.is_active(id));
+        if is_active && !matches!(end, End::Shutdown | End::Cancelled) {
+            self.log_end(name, &end.to_string());
+        }
         let peer = self.peers.find(&name);
         let is_leaving = peer.is_some_and(|peer| {
             peer.running.take_if(|running| running.connection == id);
@@ -275,6 +327,7 @@ impl Driver {
     pub(super) fn round(&mut self, now: Instant) {
         self.charge_eager_gossip();
         self.close_unleased();
+        self.replace_connections_without_gossip(now);
         self.enforce_policy(now);
         let mut out = Vec::new();
         let mut silent = Vec::new();
@@ -314,6 +367,22 @@ impl Driver {
         for (peer, connection) in silent {
             tracing::info!(%peer, "dropping a peer that sent no hello in time");
             self.metrics.refused("silent");
+            self.swarm.close_connection(connection);
+        }
+    }
+
+    /// Closes connections whose gossip subscriptions never arrived. A peer cannot be asked for them, but sends
+    /// them on its next connection.
+    fn replace_connections_without_gossip(&mut self, now: Instant) {
+        let mut overdue = Vec::new();
+        for (name, peer) in self.peers.all() {
+            let Some(connection) = peer.connection else { continue };
+            if now > connection.since + self.clocks.without_gossip && peer.link.lacks_gossip() {
+                overdue.push((*name, connection.id));
+            }
+        }
+        for (peer, connection) in overdue {
+            self.log_end(peer, "the peer did not subscribe to this chain's gossip");
             self.swarm.close_connection(connection);
         }
     }

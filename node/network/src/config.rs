@@ -88,7 +88,8 @@ pub struct NetworkLimits {
     pub request_burst: u32,
     /// The sustained number of requests per second that a peer may send.
     pub requests_per_second: u32,
-    /// How long a request may take from end to end.
+    /// How long a request may make no progress. It also limits the whole duration of a request, except for
+    /// downloads while request slots are free.
     pub request_timeout: Duration,
     /// Untrusted peers are rejected when the process uses more than this share of the memory of its machine or
     /// container.
@@ -133,11 +134,15 @@ pub(super) struct Timeouts {
     pub(super) hello: Duration,
     /// The idle time after which a keep-alive frame is sent.
     pub(super) alive: Duration,
-    /// The time without incoming data after which a connection counts as dead. It is also the timeout for a
-    /// stalled write.
+    /// The time without any incoming data after which a connection counts as dead. It must be well above the
+    /// keep-alive interval of release 0.5.0, which is 5 s outside test networks.
     pub(super) dead: Duration,
-    /// How long one frame may take to arrive, once it has begun.
-    pub(super) frame: Duration,
+    /// How long the direct stream of a live connection may make no progress in either direction.
+    pub(super) stalled: Duration,
+    /// How long a new session waits for the peer's gossip subscriptions before it continues without them.
+    pub(super) subscriptions: Duration,
+    /// How long a connection may lack gossip subscriptions before it is replaced.
+    pub(super) without_gossip: Duration,
     /// The initial back-off before redialling a peer. It doubles after each failure.
     pub(super) redial_first: Duration,
     /// The maximum back-off before redialling a peer.
@@ -148,9 +153,14 @@ pub(super) struct Timeouts {
     pub(super) simultaneous: Duration,
 }
 
+/// The maximum back-off before redialling a peer in [`NetworkConfig::reserved`].
+pub(super) const REDIAL_RESERVED: Duration = Duration::from_millis(200);
 /// The maximum back-off before redialling a committee member. It is short because a quorum may depend on that
 /// member.
-pub(super) const REDIAL_RESERVED: Duration = Duration::from_millis(200);
+pub(super) const REDIAL_MEMBER: Duration = Duration::from_secs(2);
+/// The timeout for the TCP handshake of a dial. The kernel tries at least three times in this period, and then
+/// pauses for so long that a new dial is faster.
+pub(super) const TCP_CONNECT: Duration = Duration::from_secs(4);
 /// The time that the node has to validate a gossiped message.
 pub(super) const VERDICT_TIME: Duration = Duration::from_secs(10);
 
@@ -165,9 +175,11 @@ impl Timeouts {
         prune: Duration::from_secs(60),
         connect: Duration::from_secs(10),
         hello: Duration::from_secs(10),
-        alive: Duration::from_secs(5),
-        dead: Duration::from_secs(20),
-        frame: Duration::from_secs(30),
+        alive: Duration::from_secs(2),
+        dead: Duration::from_secs(10),
+        stalled: Duration::from_secs(30),
+        subscriptions: Duration::from_secs(1),
+        without_gossip: Duration::from_secs(60),
         redial_first: Duration::from_millis(250),
         redial_cap: Duration::from_secs(30),
         ban: Duration::from_secs(60),
@@ -182,7 +194,9 @@ impl Timeouts {
         hello: Duration::from_secs(3),
         alive: Duration::from_secs(1),
         dead: Duration::from_secs(5),
-        frame: Duration::from_secs(10),
+        stalled: Duration::from_secs(10),
+        subscriptions: Duration::from_secs(1),
+        without_gossip: Duration::from_secs(10),
         redial_first: Duration::from_millis(20),
         redial_cap: Duration::from_millis(200),
         ban: Duration::from_secs(2),

@@ -7,7 +7,6 @@
 use super::config::{LearntPeer, NetworkLimits, Timeouts};
 use super::error::dial_problem;
 use super::event::{Budget, EventSender};
-use super::health::is_damage;
 use super::kind::{Demerit, GossipId, Subject, Topic, Verdict};
 use super::link::{Link, Links};
 use super::lookup::Lookup;
@@ -15,6 +14,7 @@ use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::peers::Peers;
 use super::policy::AdmissionPolicy;
+use super::repeats::RecentMessages;
 use super::request::{self, Services, Serving};
 use super::scope::Scope;
 use super::session_end::End;
@@ -94,6 +94,7 @@ pub(super) struct Driver {
     /// The byte budgets for unprocessed direct messages, from trusted peers and from untrusted peers
     /// respectively.
     pub(super) budgets: (Budget, Budget),
+    pub(super) logged: RecentMessages,
     pub(super) next_round: Instant,
     /// A watch sender that is dropped together with the driver, which signals that all connections and
     /// listeners are closed. It must stay the last field, so that it is dropped last.
@@ -173,6 +174,12 @@ impl Driver {
         match command {
             Command::Publish(topic, data) => self.publish(topic, data),
             Command::Judge(id, verdict) => self.judge(id, verdict),
+            // An outage makes many requests time out. Their penalties would ban the peer beyond its end.
+            Command::Demote(peer, Demerit::Slow)
+                if self.links.find(&peer).is_some_and(|link| link.is_trusted()) =>
+            {
+                self.metrics.demerit(Demerit::Slow.label());
+            }
             Command::Demote(peer, demerit) => self.charge(peer, demerit.points(), demerit.label()),
             Command::Open(peer, opening) => self.open(peer, opening),
             Command::Learn(members) => self.learn(members),
@@ -231,15 +238,7 @@ impl Driver {
             SwarmEvent::ConnectionClosed { peer_id, connection_id, cause, .. } => {
                 self.leases.remove(&connection_id);
                 if let Some(peer) = PeerName::of(&peer_id) {
-                    tracing::debug!(%peer, ?cause, "connection closed");
-                    if let Some(link) =
-                        self.links.find(&peer).filter(|_| cause.as_ref().is_some_and(is_damage))
-                    {
-                        link.health.damaged(Instant::now());
-                    }
-                    for closing in self.peers.disconnected(&peer, connection_id) {
-                        self.swarm.close_connection(closing);
-                    }
+                    self.on_closed(peer, connection_id, cause.as_ref());
                 }
             }
             SwarmEvent::OutgoingConnectionError { peer_id: Some(peer_id), connection_id, error } => {
@@ -313,15 +312,7 @@ impl Driver {
             StreamEvent::Foreign { peer, connection, has_refused } => {
                 self.swarm.close_connection(connection);
                 if let Some(peer) = PeerName::of(&peer) {
-                    if let Some(known) = self.peers.find(&peer).filter(|_| has_refused) {
-                        known.link.health.found_foreign();
-                    }
-                    let genesis = self.genesis;
-                    self.expel(
-                        peer,
-                        "foreign",
-                        &format_args!("it does not speak the protocols of genesis {genesis}"),
-                    );
+                    self.on_unopened_stream(peer, has_refused);
                 }
             }
             StreamEvent::Request { peer, subject, stream } => {
@@ -345,7 +336,7 @@ impl Driver {
             let to_node = self.to_node.clone();
             let metrics = self.metrics.clone();
             let services = Arc::clone(&self.services);
-            let serving = Serving { subject, link, to_node, services, metrics, time_limit, _places: places };
+            let serving = Serving { subject, link, to_node, services, metrics, time_limit, places };
             self.serving.spawn(async move {
                 let served = serving.run(stream).await;
                 (name, served.is_err_and(|error| error.is_misbehaviour()))

@@ -110,6 +110,6 @@ pub(super) fn dial_problem(error: &DialError) -> String {
 }
 
 /// Returns the message of the innermost error, because libp2p's wrapper errors do not print their cause.
-fn root_cause(error: &dyn std::error::Error) -> String {
+pub(super) fn root_cause(error: &dyn std::error::Error) -> String {
     std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error).to_string()
 }

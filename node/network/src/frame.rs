@@ -20,7 +20,7 @@ pub(super) const WIRE_VERSION: u16 = 1;
 /// The maximum size of a hello message, in bytes.
 const HELLO_LIMIT: usize = 128;
 const MAGIC: [u8; 4] = *b"SYND";
-/// The chunk size for frame I/O, in bytes. The write timeout applies to each chunk separately, and a reader
+/// The chunk size for frame I/O, in bytes. A timeout applies to each chunk separately, and a reader
 /// allocates at most one chunk before a frame's data arrives.
 const CHUNK: usize = PIECE;
 
@@ -29,7 +29,7 @@ const CHUNK: usize = PIECE;
 pub(super) enum FrameError {
     #[error("a frame announces {length} bytes, and at most {limit} are allowed")]
     TooLong { length: usize, limit: usize },
-    #[error("no data was transferred for {0:?}")]
+    #[error("a transfer made too little progress for {0:?}")]
     Stalled(Duration),
     #[error(transparent)]
     Stream(#[from] io::Error),
@@ -54,15 +54,19 @@ pub(super) async fn read_length(
     if length > limit { Err(FrameError::TooLong { length, limit }) } else { Ok(length) }
 }
 
-/// Reads a frame's body, which must arrive completely before the timeout.
+/// Reads a frame's body. The timeout applies to each chunk, so it measures lack of progress.
 pub(super) async fn read_body(
     stream: &mut (impl AsyncRead + Unpin),
     length: usize,
     time_limit: Duration,
 ) -> Result<Vec<u8>, FrameError> {
     let mut body = Vec::with_capacity(length.min(CHUNK));
-    within(time_limit, stream.take(length as u64).read_to_end(&mut body)).await?;
-    if body.len() == length { Ok(body) } else { Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()) }
+    while body.len() < length {
+        let start = body.len();
+        body.resize(length.min(start + CHUNK), 0);
+        within(time_limit, stream.read_exact(&mut body[start..])).await?;
+    }
+    Ok(body)
 }
 
 /// Appends a frame to a buffer.

@@ -14,6 +14,7 @@ use super::policy::{AdmissionPolicy, Allowlist};
 use super::request::{self, Services};
 use super::scope::Scope;
 use super::streams::Opening;
+use super::transfer::unless_contended;
 use alloy_primitives::{B256, Bytes};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -163,7 +164,13 @@ impl Network {
             Subject::Members | Subject::Readiness | Subject::Membership | Subject::Seats => None,
             _ => Some(self.0.asking.acquire().await.map_err(|_| RequestError::Stopped)?),
         };
-        let answer = timeout(self.0.time_limit, self.ask(peer, subject, &query)).await;
+        let asking = Box::pin(self.ask(peer, subject, &query));
+        let answer = match subject {
+            Subject::Sync | Subject::Pool | Subject::Genesis => {
+                unless_contended(&self.0.asking, self.0.time_limit, asking).await
+            }
+            _ => timeout(self.0.time_limit, asking).await.ok(),
+        };
         let answer = answer.unwrap_or(Err(RequestError::TimedOut));
         match &answer {
             Ok(answer) => self.0.metrics.received(Carrier::Response, answer.len()),
@@ -185,8 +192,8 @@ impl Network {
             .send(Command::Open(peer, Opening { subject, waiter }))
             .await
             .map_err(|_| RequestError::Stopped)?;
-        let stream =
-            stream.await.map_err(|_| RequestError::NotConnected)?.ok_or(RequestError::Unsupported)?;
+        let opened = timeout(self.0.time_limit, stream).await.map_err(|_| RequestError::TimedOut)?;
+        let stream = opened.map_err(|_| RequestError::NotConnected)?.ok_or(RequestError::Unsupported)?;
         self.0.metrics.sent(Carrier::Request, query.len());
         let begun = Instant::now();
         let answer = request::ask(stream, query, self.0.time_limit).await?;

@@ -78,11 +78,18 @@ struct Record {
 /// Returns true if a connection ended because data failed its integrity check, which means that it was
 /// altered in transit.
 pub(super) fn is_damage(cause: &ConnectionError) -> bool {
-    // The encryption layer reports the failure, and each layer above wraps that error in its own.
+    has_kind(cause, ErrorKind::InvalidData)
+}
+
+/// Returns true if a connection ended because nothing arrived on its socket.
+pub(super) fn is_silence(cause: &ConnectionError) -> bool {
+    has_kind(cause, ErrorKind::TimedOut)
+}
+
+fn has_kind(cause: &ConnectionError, kind: ErrorKind) -> bool {
+    // A low layer reports the failure, and each layer above wraps that error in its own.
     let causes = std::iter::successors(cause.source(), |&error| error.source());
-    causes
-        .filter_map(|error| error.downcast_ref::<io::Error>())
-        .any(|error| error.kind() == ErrorKind::InvalidData)
+    causes.filter_map(|error| error.downcast_ref::<io::Error>()).any(|error| error.kind() == kind)
 }
 
 impl Health {

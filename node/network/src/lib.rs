@@ -22,6 +22,9 @@
 //! (`lookup`). Peers with another genesis are recognised by their protocol names or by the hello, and are
 //! dropped with a log message.
 //!
+//! **Deadlines.** Every wait on a peer ends (P2P-13). A silent socket is dropped (`socket`), and so is a socket
+//! that cannot be closed in time (`multiplexer`). Transfers must make progress (`frame`, `transfer`).
+//!
 //! **Limits.** Every resource that a peer can consume is bounded: connections and handshakes (`swarm`,
 //! `gate`), streams and their buffers (`multiplexer`), frames, unprocessed events (`event`), gossip
 //! (`throttle`), outgoing messages (`outbox`) and requests (`bucket`). A peer is disconnected and temporarily
@@ -75,16 +78,19 @@ mod peers;
 mod policy;
 pub mod ports;
 mod probe;
+mod repeats;
 mod request;
 mod scope;
 mod session;
 mod session_end;
+mod socket;
 mod start;
 mod streams;
 mod swarm;
 #[cfg(test)]
 mod tests;
 mod throttle;
+mod transfer;
 
 pub use config::{LearntPeer, MESSAGE_LIMIT, NetworkConfig, NetworkLimits, REQUEST_LIMIT, RESPONSE_LIMIT};
 pub use discovery::AddressBook;

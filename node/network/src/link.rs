@@ -201,10 +201,14 @@ impl Link {
         self.topics.send_replace(0);
     }
 
+    /// Returns true if the peer is connected and admitted, but gossip does not reach it.
+    pub(super) fn lacks_gossip(&self) -> bool {
+        self.is_up() && !self.is_sync_only() && *self.topics.borrow() != all_topics()
+    }
+
     /// Resolves once the peer is subscribed to every topic, so that gossip reaches it.
     pub(super) async fn reachable_by_gossip(&self) {
-        let all = Topic::ALL.iter().fold(0, |bits, topic| bits | 1 << *topic as u8);
-        let reached = self.topics.subscribe().wait_for(|topics| *topics == all).await.is_ok();
+        let reached = self.topics.subscribe().wait_for(|topics| *topics == all_topics()).await.is_ok();
         assert!(reached, "the sender lives as long as the link");
     }
 
@@ -250,6 +254,10 @@ impl Link {
             keys: live.outcome.keys.clone(),
         })
     }
+}
+
+fn all_topics() -> u8 {
+    Topic::ALL.iter().fold(0, |bits, topic| bits | 1 << *topic as u8)
 }
 
 /// The shared state of all peers, keyed by peer id.

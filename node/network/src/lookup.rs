@@ -6,13 +6,15 @@
 //! name may come from an invitation.
 
 use super::endpoint::Endpoint;
+use super::link::lock;
+use super::repeats::RecentMessages;
 use super::scope::Scope;
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 /// The maximum number of socket addresses dialled for one peer.
@@ -69,7 +71,10 @@ fn may_be_peer(ip: IpAddr) -> bool {
 
 /// A DNS resolver, which tests can replace.
 #[derive(Clone)]
-pub(super) struct Lookup(Arc<dyn Fn(String, u16) -> Answer + Send + Sync>);
+pub(super) struct Lookup {
+    resolve: Arc<dyn Fn(String, u16) -> Answer + Send + Sync>,
+    logged: Arc<Mutex<RecentMessages>>,
+}
 
 impl Lookup {
     /// Returns the operating system's resolver.
@@ -82,7 +87,7 @@ impl Lookup {
     where
         F: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
     {
-        Self(Arc::new(move |name, port| Box::pin(ask(name, port))))
+        Self { resolve: Arc::new(move |name, port| Box::pin(ask(name, port))), logged: Arc::default() }
     }
 
     /// Resolves endpoints to the socket addresses that may be dialled. The result is empty if none can be
@@ -100,10 +105,11 @@ impl Lookup {
                 continue;
             };
             let fits = |ip| place.takes(ip) && (may_be_peer(ip) || place.scope() != Some(Scope::Public));
-            match timeout(time_limit, (self.0)(name.to_owned(), place.port())).await {
+            match timeout(time_limit, (self.resolve)(name.to_owned(), place.port())).await {
                 Ok(Ok(found)) => sockets.extend(found.into_iter().filter(|socket| fits(socket.ip()))),
                 // Stay silent, so that an untrusted peer cannot fill the log.
                 _ if matches!(source, Source::Peer(_)) => {}
+                _ if !lock(&self.logged).admit(name, Instant::now()) => {}
                 Ok(Err(error)) => tracing::warn!(name, %error, "a peer's host name cannot be resolved now"),
                 Err(_) => tracing::warn!(name, "the resolver did not answer in time for a peer's host name"),
             }

@@ -1,7 +1,7 @@
 //! Stream multiplexing with yamux and a bounded receive window.
 //!
 //! libp2p's own yamux wrapper does not expose the window size, so a fast peer could make one connection
-//! buffer up to 1 GiB. This wrapper speaks the same protocol, and exists only to set the window.
+//! buffer up to 1 GiB. This wrapper speaks the same protocol, sets the window, and gives closing a deadline.
 
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
 use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade, UpgradeInfo};
@@ -9,7 +9,9 @@ use libp2p::futures::{AsyncRead, AsyncWrite};
 use std::collections::VecDeque;
 use std::future::{Ready, ready};
 use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 use std::{io, iter, pin::Pin};
+use tokio::time::{Sleep, sleep};
 use yamux::{Connection, ConnectionError, DEFAULT_CREDIT, Mode, Stream};
 
 use super::config::{KIB, MIB};
@@ -27,6 +29,9 @@ pub(super) const WINDOW: usize = STREAMS * DEFAULT_CREDIT as usize + GROWTH;
 /// The maximum size of an outgoing yamux frame. Such a frame fits in one Noise message, and needs a quarter
 /// of the system calls of the default size.
 pub(super) const PIECE: usize = 60 * KIB;
+
+/// How long a connection may take to close gracefully before its socket is dropped.
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The libp2p upgrade that adds yamux multiplexing to an encrypted connection.
 #[derive(Clone, Debug)]
@@ -80,11 +85,17 @@ pub(super) struct Muxer<C> {
     opened: VecDeque<Stream>,
     /// The waker of the task that is waiting for an inbound stream.
     waiting: Option<Waker>,
+    close_deadline: Option<Pin<Box<Sleep>>>,
 }
 
 impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
     fn new(socket: C, config: yamux::Config, mode: Mode) -> Self {
-        Self { connection: Connection::new(socket, config, mode), opened: VecDeque::new(), waiting: None }
+        Self {
+            connection: Connection::new(socket, config, mode),
+            opened: VecDeque::new(),
+            waiting: None,
+            close_deadline: None,
+        }
     }
 
     fn next(&mut self, context: &mut Context<'_>) -> Poll<Result<Stream, ConnectionError>> {
@@ -119,7 +130,13 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
     }
 
     fn poll_close(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
-        self.connection.poll_close(context)
+        if let Poll::Ready(closed) = self.connection.poll_close(context) {
+            return Poll::Ready(closed);
+        }
+        // A graceful close waits for space in the send buffer, which a dead peer never frees. Meanwhile libp2p
+        // would count the peer as connected, and would not dial it (P2P-13).
+        let deadline = self.close_deadline.get_or_insert_with(|| Box::pin(sleep(CLOSE_TIMEOUT)));
+        deadline.as_mut().poll(context).map(Ok)
     }
 
     fn poll(
@@ -144,13 +161,12 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::tests::DEADLINE;
+    use crate::tests::{DEADLINE, socket_pair};
     use libp2p::futures::AsyncReadExt;
     use libp2p::tcp::tokio::TcpStream as Socket;
     use std::future::poll_fn;
-    use std::time::Duration;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt};
-    use tokio::net::{TcpListener, TcpStream};
+    use tokio::net::TcpStream;
 
     const DATA: u8 = 0;
     const WINDOW_UPDATE: u8 = 1;
@@ -169,9 +185,7 @@ mod tests {
 
     /// Starts a yamux server that reads everything from its first stream, and returns the client's socket.
     async fn eager_reader() -> TcpStream {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (socket, _) = listener.accept().await.unwrap();
+        let (socket, peer) = socket_pair().await;
         let mut muxer = Multiplexer::new().upgrade_inbound(Socket(socket), "/yamux/1.0.0").await.unwrap();
         tokio::spawn(async move {
             let mut stream = poll_fn(|context| Pin::new(&mut muxer).poll_inbound(context)).await.unwrap();
@@ -217,6 +231,16 @@ mod tests {
             }
             assert!(credit as usize <= DEFAULT_CREDIT as usize + GROWTH, "a window of {credit} bytes");
         }
+    }
+
+    #[tokio::test]
+    async fn p2p_13_a_close_ends_although_the_peer_never_reads() {
+        let (mut socket, _dead) = socket_pair().await;
+        let filling = vec![0; MIB];
+        while tokio::time::timeout(CLOSE_TIMEOUT, socket.write_all(&filling)).await.is_ok() {}
+        let mut muxer = Multiplexer::new().upgrade_inbound(Socket(socket), "/yamux/1.0.0").await.unwrap();
+        let closing = poll_fn(|context| Pin::new(&mut muxer).poll_close(context));
+        tokio::time::timeout(DEADLINE, closing).await.expect("the close ends").unwrap();
     }
 
     #[test]

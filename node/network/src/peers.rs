@@ -8,11 +8,10 @@
 //!
 //! If there are two connections to one peer, [`survivor`] picks the connection to keep, and both sides make
 //! the same choice. The redundant connection stays open until the other side is certain to have the surviving
-//! connection. This is necessary because gossipsub sends its subscriptions only once, over the first
-//! connection. A side that lost its first connection before it had the second would forget the subscriptions,
-//! and they would not be sent again.
+//! connection. This is necessary because older releases send their gossip subscriptions only once, over the
+//! first connection. A side that lost its first connection before it had the second would forget them.
 
-use super::config::{LearntPeer, NetworkLimits, REDIAL_RESERVED, Timeouts};
+use super::config::{LearntPeer, NetworkLimits, REDIAL_MEMBER, REDIAL_RESERVED, Timeouts};
 use super::endpoint::Endpoint;
 use super::link::{Link, Links};
 use super::lookup::Source;
@@ -78,6 +77,8 @@ pub(super) struct Dialling {
     /// When to dial. `None` while a dial is in flight or a connection is open.
     due: Option<Instant>,
     cap: Duration,
+    /// True if the peer is a committee member, whose back-off stays short.
+    is_member: bool,
     /// An extra dial delay for the node with the larger peer id, so that two nodes rarely dial each other
     /// simultaneously.
     stagger: Duration,
@@ -156,6 +157,7 @@ impl Peers {
             refused_pause: Duration::ZERO,
             due,
             cap,
+            is_member: false,
             stagger,
         }
     }
@@ -165,7 +167,10 @@ impl Peers {
     pub(super) fn learn(&mut self, members: Vec<LearntPeer>) -> Vec<(PeerName, bool)> {
         let is_named = |name: &PeerName| members.iter().any(|member| member.name == *name);
         let former = self.rows.iter_mut().filter(|(name, _)| !is_named(name));
-        former.filter_map(|(_, peer)| peer.dialling.as_mut()).for_each(|dialling| dialling.announced = None);
+        for dialling in former.filter_map(|(_, peer)| peer.dialling.as_mut()) {
+            dialling.announced = None;
+            dialling.is_member = false;
+        }
         let learnt = self.rows.iter().filter(|(_, peer)| peer.is_learnt());
         let gone: Vec<PeerName> = learnt.map(|(name, _)| *name).filter(|name| !is_named(name)).collect();
         let mut changed = Vec::new();
@@ -190,6 +195,7 @@ impl Peers {
         let soon = fresh.due;
         let due = soon.filter(|_| peer.connection.is_none());
         let dialling = peer.dialling.get_or_insert(Dialling { due, ..fresh });
+        dialling.is_member = true;
         if dialling.source == Source::Configuration {
             dialling.announced = Some((endpoints, source)).filter(|(endpoints, _)| !endpoints.is_empty());
             return None;
@@ -228,10 +234,7 @@ impl Peers {
     /// at addresses that they have signed.
     pub(super) fn is_member(&self, name: &PeerName) -> bool {
         let dialling = self.rows.get(name).and_then(|peer| peer.dialling.as_ref());
-        self.reserved.contains(name)
-            || dialling.is_some_and(|dialling| {
-                dialling.source != Source::Configuration || dialling.announced.is_some()
-            })
+        self.reserved.contains(name) || dialling.is_some_and(|dialling| dialling.is_member)
     }
 
     /// Iterates over all peers in the table.
@@ -398,6 +401,11 @@ impl Peer {
         self.dialling.as_ref().is_some_and(|dialling| dialling.source != Source::Configuration)
     }
 
+    /// Returns true if the connection is the one that the peer's session uses.
+    pub(super) fn is_active(&self, id: ConnectionId) -> bool {
+        self.connection.is_some_and(|connection| connection.id == id)
+    }
+
     /// Returns true if the connection is redundant and will be closed shortly.
     pub(super) fn is_leaving(&self, id: ConnectionId) -> bool {
         self.leaving.iter().any(|(leaving, _)| *leaving == id)
@@ -421,7 +429,8 @@ impl Dialling {
     }
 
     fn schedule(&mut self, now: Instant, first: Duration, unit: f64) {
-        let doubled = first.saturating_mul(1 << self.failures.min(16)).min(self.cap);
+        let cap = if self.is_member { self.cap.min(REDIAL_MEMBER) } else { self.cap };
+        let doubled = first.saturating_mul(1 << self.failures.min(16)).min(cap);
         self.failures = self.failures.saturating_add(1);
         // Between half and the whole wait, so that two nodes that lost each other do not keep dialling at the
         // same moments.
@@ -557,6 +566,23 @@ mod tests {
         assert!(waits[1] <= Timeouts::of(true).redial_first);
         assert!(waits.iter().all(|wait| *wait <= cap));
         assert!(last_wait >= cap / 4, "{last_wait:?}");
+    }
+
+    #[test]
+    fn a_member_is_redialled_soon_however_long_it_has_been_unreachable() {
+        let address = PeerAddress::new(LARGE, SocketAddr::from(([127, 0, 0, 1], 9)));
+        let member = LearntPeer { name: LARGE, endpoints: vec![address.endpoint.clone()], is_near: true };
+        for configured in [vec![address], Vec::new()] {
+            let limits = NetworkLimits::default();
+            let mut peers = Peers::new(SMALL, &configured, &[], Arc::default(), &limits, Timeouts::of(false));
+            peers.learn(vec![member.clone()]);
+            for _ in 0..20 {
+                let due = peers.next_due().unwrap();
+                assert!(due <= Instant::now() + REDIAL_MEMBER);
+                peers.take_due(due);
+                peers.dial_failed(&LARGE);
+            }
+        }
     }
 
     #[test]

@@ -13,6 +13,7 @@ use super::kind::Subject;
 use super::link::{BYTES_PER_TOKEN, Link, lock};
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
+use super::transfer::unless_contended;
 use alloy_primitives::Bytes;
 use libp2p::futures::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use std::collections::BTreeMap;
@@ -21,8 +22,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
-/// Sends a request over a new stream and reads the response. The timeout applies to each step; the caller
-/// must limit the total time.
+/// Sends a request over a new stream and reads the response. The timeout measures lack of progress.
 pub(super) async fn ask(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
     query: &[u8],
@@ -84,14 +84,14 @@ pub(super) struct Serving {
     pub(super) metrics: Metrics,
     pub(super) time_limit: Duration,
     /// The request's permits from the per-peer and the global concurrency limit.
-    pub(super) _places: (OwnedSemaphorePermit, OwnedSemaphorePermit),
+    pub(super) places: (OwnedSemaphorePermit, OwnedSemaphorePermit),
 }
 
 impl Serving {
-    /// Reads a peer's request, obtains the node's response, and writes it. One timeout covers all steps, so a
-    /// slow peer cannot tie up the node's limited capacity for concurrent requests.
+    /// Reads a peer's request, obtains the node's response, and writes it. A slow peer cannot tie up the
+    /// node's limited capacity for concurrent requests.
     pub(super) async fn run(self, stream: impl AsyncRead + AsyncWrite + Unpin) -> Result<(), FrameError> {
-        let served = timeout(self.time_limit, self.serve(stream)).await;
+        let served = unless_contended(self.places.1.semaphore(), self.time_limit, self.serve(stream)).await;
         served.unwrap_or(Err(FrameError::Stalled(self.time_limit)))
     }
 
@@ -99,7 +99,8 @@ impl Serving {
         let length = frame::read_length(&mut stream, REQUEST_LIMIT, self.time_limit).await?;
         let query = frame::read_body(&mut stream, length, self.time_limit).await?;
         self.metrics.received(Carrier::Request, length);
-        let body = match self.consult(query.into()).await {
+        let answer = timeout(self.time_limit, self.consult(query.into())).await;
+        let body = match answer.map_err(|_| FrameError::Stalled(self.time_limit))? {
             Some(answer) => frame::answer(Status::Here, &answer),
             None => frame::answer(Status::Refused, &Bytes::new()),
         };
@@ -110,7 +111,7 @@ impl Serving {
     }
 
     /// Passes a request to its handler and returns the response. Returns `None` if the handler rejects the
-    /// request, times out, or returns too much data.
+    /// request or returns too much data.
     async fn consult(&self, data: Bytes) -> Option<Bytes> {
         if self.subject == Subject::Probe {
             return Some(Bytes::new());
@@ -122,11 +123,8 @@ impl Serving {
             return answer.await.ok();
         }
         let event = NetworkEvent::Request { from: self.link.name, subject: self.subject, data, reply };
-        let asked = async {
-            self.to_node.deliver(event, None).await.ok()?;
-            answer.await.ok()
-        };
-        let answer = timeout(self.time_limit, asked).await.ok()??;
+        self.to_node.deliver(event, None).await.ok()?;
+        let answer = answer.await.ok()?;
         if answer.len() > RESPONSE_LIMIT {
             tracing::error!(
                 bytes = answer.len(),

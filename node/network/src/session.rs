@@ -5,12 +5,12 @@
 //! in a well-defined order:
 //!
 //! - Both hellos were valid, and the [`handshake`] admitted the peer.
-//! - The peer has subscribed to the gossip topics.
+//! - The peer has subscribed to the gossip topics, or has failed to do so for a moment.
 //! - The peer's previous session, if any, has reported `Disconnected`.
 //!
 //! While the node's event queue is full, the session stops reading. The peer's send queue then fills up and
-//! drops messages by class. A session also ends after an idle timeout, because a stalled proxy or a frozen
-//! machine gives no other sign of failure.
+//! drops messages by class. A session also ends if its stream stalls while the rest of the connection
+//! still works.
 
 use super::config::{KIB, MESSAGE_LIMIT, Timeouts};
 use super::disorder::{Disorder, Message};
@@ -23,6 +23,7 @@ use super::name::PeerName;
 use super::outbox::Outgoing;
 use super::policy::{AdmissionPolicy, Outcome};
 use super::session_end::End;
+use super::transfer::unless_contended;
 use libp2p::Stream;
 use libp2p::futures::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use std::net::SocketAddr;
@@ -96,7 +97,7 @@ impl Session {
         }
     }
 
-    /// Performs the handshake, and waits until the peer has subscribed to the gossip topics. Gossip therefore
+    /// Performs the handshake, and waits briefly for the peer's gossip subscriptions. Gossip therefore normally
     /// reaches the peer as soon as it is reported as connected. The wait is skipped for a peer that is kept
     /// only to sync from, because it gets no gossip.
     async fn greet(&self, stream: &mut Stream) -> Result<(Hello, Outcome), End> {
@@ -109,10 +110,10 @@ impl Session {
             return Ok((theirs, outcome));
         }
         self.admitted.send(self.link.name).await.map_err(|_| End::Shutdown)?;
-        match timeout(self.clocks.hello, self.link.reachable_by_gossip()).await {
-            Ok(()) => Ok((theirs, outcome)),
-            Err(_) => Err(End::NoGossip),
-        }
+        // Votes must not depend on gossip. Release 0.5.0 sends no subscriptions while it holds a dead connection
+        // to this node.
+        let _ = timeout(self.clocks.subscriptions, self.link.reachable_by_gossip()).await;
+        Ok((theirs, outcome))
     }
 
     /// Reports `Connected`, exchanges messages until the session ends, and then reports `Disconnected`.
@@ -167,13 +168,16 @@ impl Session {
         disorder: &mut Disorder,
     ) -> Result<bool, FrameError> {
         self.pace().await;
-        let length = frame::read_length(stream, MESSAGE_LIMIT, self.clocks.dead).await?;
+        let length = frame::read_length(stream, MESSAGE_LIMIT, self.clocks.stalled).await?;
         if length == 0 {
             let Some(late) = disorder.rest() else { return Ok(true) };
             return Ok(self.deliver(late).await);
         }
         let share = self.budget.take(length).await;
-        let data = frame::read_body(stream, length, self.clocks.frame).await?;
+        let time_limit = self.clocks.stalled;
+        let reading = frame::read_body(stream, length, time_limit);
+        let read = unless_contended(share.semaphore(), time_limit, reading).await;
+        let data = read.ok_or(FrameError::Stalled(time_limit))??;
         self.metrics.received(Carrier::Direct, length);
         if disorder.is_off() {
             return Ok(self.deliver((data.into(), share)).await);
@@ -209,7 +213,7 @@ impl Session {
             let (leaving, gathered) = self.gather(&mut buffer, &mut shutdown).await;
             let long = gathered.last().filter(|last| is_long(last)).map(|last| &last.data[..]);
             for bytes in [&buffer[..]].into_iter().chain(long) {
-                if let Err(error) = frame::write(&mut stream, bytes, self.clocks.dead).await {
+                if let Err(error) = frame::write(&mut stream, bytes, self.clocks.stalled).await {
                     return error.into();
                 }
             }

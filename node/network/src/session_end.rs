@@ -9,8 +9,6 @@ pub(super) enum End {
     Cancelled,
     #[error("this node is shutting down")]
     Shutdown,
-    #[error("it did not subscribe to this chain's gossip in time")]
-    NoGossip,
     #[error("the network is closed, and the peer is neither a member nor listed")]
     NotAdmitted,
     #[error("the peer does not admit this node")]

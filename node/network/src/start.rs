@@ -10,6 +10,7 @@ use super::lookup::Lookup;
 use super::metrics::Metrics;
 use super::name;
 use super::peers::Peers;
+use super::repeats::RecentMessages;
 use super::swarm::{self, Stack, StackEvent};
 use crate::listen::{bind_alone, family_name, of_present_families};
 use libp2p::Swarm;
@@ -104,6 +105,7 @@ pub(super) async fn start_with(
         lookup,
         places: Arc::new(Semaphore::new(limits.serving.1)),
         budgets: (budget(), budget()),
+        logged: RecentMessages::default(),
         next_round: Instant::now(),
         limits: limits.clone(),
         _running: running,

@@ -6,15 +6,18 @@
 //! - Ping is omitted, because the direct stream sends its own keep-alives, which test the path that consensus
 //!   uses.
 
-use super::config::{NetworkConfig, Timeouts};
+use super::config::{NetworkConfig, TCP_CONNECT, Timeouts};
 use super::gate::Gate;
 use super::gossip;
 use super::multiplexer::Multiplexer;
+use super::socket::WatchedSocket;
 use super::streams::{Names, Streams};
 use super::throttle::Throttle;
 use libp2p::connection_limits::{self, ConnectionLimits};
-use libp2p::swarm::NetworkBehaviour;
-use libp2p::{Swarm, SwarmBuilder, noise, tcp};
+use libp2p::core::transport::timeout::TransportTimeout;
+use libp2p::core::upgrade::Version;
+use libp2p::swarm::{Config, NetworkBehaviour};
+use libp2p::{Swarm, Transport, noise, tcp};
 use prometheus_client::registry::Registry;
 use std::collections::HashSet;
 
@@ -38,16 +41,16 @@ pub(super) fn build(
     registry: &mut Registry,
 ) -> Result<Swarm<Stack>, String> {
     let stack = stack(config, registry)?;
-    let swarm = SwarmBuilder::with_existing_identity(config.key.keypair())
-        .with_tokio()
-        .with_tcp(tcp::Config::new(), noise::Config::new, Multiplexer::new)
-        .map_err(|error| error.to_string())?
-        .with_behaviour(|_| stack)
-        .map_err(|error| error.to_string())?
-        .with_swarm_config(|swarm| swarm.with_max_negotiating_inbound_streams(NEGOTIATING))
-        .with_connection_timeout(clocks.connect)
-        .build();
-    Ok(swarm)
+    let encryption = noise::Config::new(&config.key.keypair()).map_err(|error| error.to_string())?;
+    let transport = TransportTimeout::with_outgoing_timeout(tcp::tokio::Transport::default(), TCP_CONNECT)
+        .map(move |socket, _| WatchedSocket::new(socket, clocks.dead))
+        .upgrade(Version::V1Lazy)
+        .authenticate(encryption)
+        .multiplex(Multiplexer::new())
+        .timeout(clocks.connect)
+        .boxed();
+    let settings = Config::with_tokio_executor().with_max_negotiating_inbound_streams(NEGOTIATING);
+    Ok(Swarm::new(transport, stack, config.key.name().peer_id(), settings))
 }
 
 fn stack(config: &NetworkConfig, registry: &mut Registry) -> Result<Stack, String> {

@@ -19,7 +19,7 @@ use super::kind::Topic;
 use alloy_primitives::B256;
 use libp2p::PeerId;
 use libp2p::core::transport::PortUse;
-use libp2p::core::{Endpoint, Multiaddr};
+use libp2p::core::{ConnectedPoint, Endpoint, Multiaddr};
 use libp2p::gossipsub::{
     self, Behaviour, DataTransform, MaxCountSubscriptionFilter, Message, RawMessage, TopicHash,
     WhitelistSubscriptionFilter,
@@ -174,6 +174,26 @@ impl Throttle {
         (std::mem::take(&mut self.eager), std::mem::take(&mut self.dropped))
     }
 
+    /// Sends this node's subscriptions again, when one of several connections to a peer opens or closes.
+    ///
+    /// Gossipsub sends them only for a peer's first connection, which may be dead. It has no method to repeat
+    /// them, so this connection is reported to it as a first one. The peer keeps its score.
+    fn repeat_subscriptions(
+        &mut self,
+        peer_id: PeerId,
+        connection_id: ConnectionId,
+        endpoint: &ConnectedPoint,
+    ) {
+        let first = ConnectionEstablished {
+            peer_id,
+            connection_id,
+            endpoint,
+            failed_addresses: &[],
+            other_established: 0,
+        };
+        self.gossip.on_swarm_event(FromSwarm::ConnectionEstablished(first));
+    }
+
     /// Charges a gossip event to the rate limiters. Returns false if the event must be dropped.
     fn admit(&mut self, peer: PeerId, cost: Cost, now: Instant) -> bool {
         let trusted = self.trusted.contains(&peer);
@@ -267,6 +287,16 @@ impl NetworkBehaviour for Throttle {
             FromSwarm::ConnectionClosed(ConnectionClosed { peer_id, remaining_established: 0, .. }) => {
                 self.shares.remove(&peer_id);
                 self.held.remove(&peer_id);
+            }
+            FromSwarm::ConnectionEstablished(ConnectionEstablished {
+                peer_id,
+                connection_id,
+                endpoint,
+                other_established: 1..,
+                ..
+            })
+            | FromSwarm::ConnectionClosed(ConnectionClosed { peer_id, connection_id, endpoint, .. }) => {
+                self.repeat_subscriptions(peer_id, connection_id, endpoint);
             }
             _ => {}
         }

@@ -6,6 +6,7 @@
 
 mod closed;
 mod discovery;
+mod outages;
 
 use crate::config::Timeouts;
 use crate::lookup::Lookup;
@@ -57,8 +58,26 @@ pub(crate) async fn start_for_test(
     config: NetworkConfig,
     registry: &mut Registry,
 ) -> (Network, NetworkEvents) {
-    let clocks = Timeouts { dead: 2 * DEADLINE, ..Timeouts::of(config.testnet) };
+    let clocks = without_deadlines(config.testnet);
     Box::pin(start_with(config, registry, Lookup::system(), clocks)).await.unwrap()
+}
+
+fn without_deadlines(testnet: bool) -> Timeouts {
+    let never = 2 * DEADLINE;
+    Timeouts {
+        dead: never,
+        stalled: never,
+        subscriptions: never,
+        without_gossip: never,
+        ..Timeouts::of(testnet)
+    }
+}
+
+/// Returns the two ends of a TCP connection.
+pub(crate) async fn socket_pair() -> (TcpStream, TcpStream) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let dialled = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    (listener.accept().await.unwrap().0, dialled)
 }
 
 async fn launch(config: NetworkConfig) -> Node {

@@ -21,7 +21,7 @@ fn p2p_11_random_networks_reconnect_within_a_minute() {
     let number = |variable| std::env::var(variable).ok().map(|text| text.parse::<u64>().unwrap());
     let seeds = match number("SYNOD_PEER_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 0..number("SYNOD_PEER_SEEDS").unwrap_or(7),
+        None => synod_hostile::seed_range(number("SYNOD_PEER_SEEDS").unwrap_or(7)),
     };
     for seed in seeds {
         if let Err(problem) = random_network(seed) {
