@@ -473,7 +473,7 @@ impl SignedChange {
 
     fn judge(&self, current: &EpochRecord, genesis: B256, base: Height) -> Result<EpochRecord, ChangeError> {
         let next = self.change.follow(current, base)?;
-        let needed = current.check()?.quorum;
+        let needed = if mutant!("gen-7-one-approval") { 1 } else { current.check()?.quorum };
         let approvals = self.approvals.len();
         if approvals < needed {
             return Err(ChangeError::TooFew { approvals, needed });

@@ -19,6 +19,10 @@ use synod_types::{
 /// The number of nonces that are tried for a block. Every second hash meets the seeds' target.
 const MINING_ATTEMPTS: u32 = 32;
 
+/// The quorum of the seeds' committee. Mutations rarely remove exactly one signature, so the seeds include
+/// every smaller number of signatures.
+pub(crate) const QUORUM: usize = 3;
+
 /// A network with four committee members, whose keys are known.
 #[derive(Clone)]
 pub(crate) struct Consortium {
@@ -40,13 +44,18 @@ impl Consortium {
 
     /// Returns a certificate for `block` that three members have signed.
     pub(crate) fn certify(&self, block: &Block) -> Certificate {
+        self.attest(block, QUORUM)
+    }
+
+    /// Returns a certificate for `block` with `signer_count` genuine signatures, which may be too few.
+    pub(crate) fn attest(&self, block: &Block, signer_count: usize) -> Certificate {
         let statement = Attested {
             position: block.commitment.position,
             height: block.height(),
             block_hash: block.hash(),
         };
         let mut signatures = BTreeMap::new();
-        for signer in &self.signers[..3] {
+        for signer in &self.signers[..signer_count] {
             signatures.insert(signer.index(), Attestation::new(&self.committee, signer, statement).signature);
         }
         Certificate { statement, signatures: Signatures::new(&signatures) }

@@ -134,6 +134,7 @@ impl Signatures {
         if committee.len() < 64 && self.signers >> committee.len() != 0 {
             return Err(CertificateError::NotAMember);
         }
+        let needed = if mutant!("gen-7-one-signature") { 1 } else { needed };
         if self.signatures.len() < needed {
             return Err(CertificateError::TooFew { signatures: self.count(), needed });
         }

@@ -7,6 +7,7 @@ use alloy_primitives::{Address, B256, Bytes, U256};
 use alloy_rlp::Header;
 
 use super::{Authorization, EthereumError, EthereumKind, EthereumRequest, EthereumSignature};
+use crate::mutant;
 use crate::number::Gas;
 use crate::transaction::AccessListItem;
 
@@ -27,7 +28,7 @@ pub(super) fn decode(raw: &Bytes) -> Result<(EthereumRequest, EthereumSignature)
     outer.end()?;
     let (request, signature) = fields(kind, &mut items, raw)?;
     items.end()?;
-    if request.encode_signed(&signature) != raw[..] {
+    if request.encode_signed(&signature) != raw[..] && !mutant!("cry-4-leading-zeros") {
         return Err(malformed("the transaction", "is not in its canonical form"));
     }
     Ok((request, signature))
@@ -157,7 +158,7 @@ impl<'a> Items<'a> {
     /// Reads an RLP integer, and returns it as `N` big-endian bytes.
     fn number<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], EthereumError> {
         let digits = self.string(field)?;
-        if digits.first() == Some(&0) {
+        if digits.first() == Some(&0) && !mutant!("cry-4-leading-zeros") {
             return Err(malformed(field, "has leading zeros"));
         }
         let zeros = N.checked_sub(digits.len()).ok_or(malformed(field, "is too large"))?;

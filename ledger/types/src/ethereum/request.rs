@@ -104,7 +104,8 @@ impl EthereumRequest {
     }
 
     /// Returns the raw encoding of the transaction with `signature`.
-    pub(super) fn encode_signed(&self, signature: &EthereumSignature) -> Vec<u8> {
+    #[doc(hidden)]
+    pub fn encode_signed(&self, signature: &EthereumSignature) -> Vec<u8> {
         let mut fields = self.encode_fields();
         let parity = u64::from(signature.is_odd);
         let v = match (self.kind, self.chain_id) {

@@ -90,7 +90,7 @@ pub enum AccountProofError {
 impl AccountProof {
     /// Verifies the proof, and returns the hash of the block for which it holds.
     pub fn verify(&self) -> Result<BlockHash, AccountProofError> {
-        if self.commitment.digest() != self.header.commitment {
+        if self.commitment.digest() != self.header.commitment && !crate::mutant!("proof-foreign-state") {
             return Err(AccountProofError::Commitment);
         }
         let key = account_key(&self.address);

@@ -14,7 +14,7 @@ use synod_types::proof::account::{Account, AccountProof, account_key, account_va
 use synod_types::proof::list;
 use synod_types::{Address, B256, Bytes, Gas, Header, Log, Receipt, U256, codec};
 
-use crate::chain::{self, Consortium};
+use crate::chain::{self, Consortium, QUORUM};
 use crate::oracles::{decode, encode_each, parser, text_parser, to_json};
 
 /// The number of accounts in the seeds' state.
@@ -35,12 +35,15 @@ pub fn decoders() -> Vec<Decoder> {
 }
 
 fn account_proof() -> Decoder {
-    let samples = account_proofs();
-    let state_root = samples[0].commitment.state_root;
+    let mut samples = account_proofs(account_at).to_vec();
+    let genuine = samples[0].clone();
+    // These proofs are consistent with another state, which the genuine header does not commit to.
+    let richer = |address| Account { balance: U256::MAX, ..account_at(address) };
+    samples.extend(account_proofs(richer).map(|proof| AccountProof { header: genuine.header, ..proof }));
     Decoder::bytes("account proof", encode_each(&samples), move |bytes| {
         let proof = decode::<AccountProof>(bytes)?;
         if proof.verify().is_ok() {
-            check_account(&proof, state_root);
+            check_account(&proof, &genuine);
         }
         Some(codec::encode(&proof))
     })
@@ -60,16 +63,18 @@ fn account_view() -> Decoder {
         certificate: None,
         epochs: Vec::new(),
     };
-    let samples = account_proofs();
-    let state_root = samples[0].commitment.state_root;
+    let samples = account_proofs(account_at);
+    let genuine = samples[0].clone();
     text_parser("account proof in JSON", &samples.map(|proof| to_json(&view(&proof))), move |json| {
         let Ok(view) = serde_json::from_str::<ProofView>(json) else { return false };
-        proofs::account(&view).inspect(|proof| check_account(proof, state_root)).is_ok()
+        proofs::account(&view).inspect(|proof| check_account(proof, &genuine)).is_ok()
     })
 }
 
-fn check_account(verified: &AccountProof, state_root: B256) {
-    if verified.commitment.state_root == state_root {
+/// A client trusts only the header, so a proof may name a foreign state only under that state's own header.
+fn check_account(verified: &AccountProof, genuine: &AccountProof) {
+    assert_eq!(verified.commitment.digest(), verified.header.commitment, "a foreign state is proven");
+    if verified.commitment.state_root == genuine.commitment.state_root {
         assert_eq!(verified.account, account_at(verified.address), "a false account is proven");
     }
 }
@@ -85,7 +90,7 @@ fn account_at(address: Address) -> Account {
 }
 
 /// Returns the proofs of a plain account, a contract and an absent account.
-fn account_proofs() -> [AccountProof; 3] {
+fn account_proofs(account_at: fn(Address) -> Account) -> [AccountProof; 3] {
     let change = |address| Change { key: account_key(&address), value: account_value(&account_at(address)) };
     let mut changes: Vec<_> = (0..ACCOUNTS).map(Address::with_last_byte).map(change).collect();
     changes.sort_by_key(|change| change.key);
@@ -162,22 +167,26 @@ fn inclusion_view() -> Decoder {
 }
 
 fn certificate(network: Consortium) -> Decoder {
-    let genuine = network.certify(&network.epoch()[0]);
-    Decoder::bytes("certificate", vec![genuine.to_bytes()], move |bytes| {
+    let block = network.epoch().remove(0);
+    let genuine = network.certify(&block);
+    let samples = (0..=QUORUM).map(|count| network.attest(&block, count).to_bytes()).collect();
+    Decoder::bytes("certificate", samples, move |bytes| {
         let certificate = Certificate::from_bytes(bytes).ok()?;
         if certificate.verify(&network.committee).is_ok() {
-            assert_eq!(certificate.statement, genuine.statement, "a forged certificate verifies");
+            assert_eq!(certificate, genuine, "a forged certificate verifies");
         }
         Some(certificate.to_bytes())
     })
 }
 
 fn succession(network: Consortium) -> Decoder {
-    let genuine = end_of_epoch(&network);
-    Decoder::bytes("proof of a committee change", vec![genuine.to_bytes()], move |bytes| {
+    let genuine = end_of_epoch(&network, QUORUM);
+    let samples = (0..=QUORUM).map(|count| end_of_epoch(&network, count).to_bytes()).collect();
+    Decoder::bytes("proof of a committee change", samples, move |bytes| {
         let succession = Succession::from_bytes(bytes).ok()?;
         if let Ok(next) = succession.follow(&network.committee) {
             assert_eq!(next.record(), &genuine.next, "a false committee is proven");
+            assert_eq!(succession.certificate, genuine.certificate, "a forged certificate ends the epoch");
         }
         Some(succession.to_bytes())
     })
@@ -186,24 +195,26 @@ fn succession(network: Consortium) -> Decoder {
 /// The seeds prove the first block through the second block's certificate.
 fn snapshot_finality(network: Consortium) -> Decoder {
     let blocks = network.epoch();
-    let proof =
-        |ends: Vec<Succession>| codec::encode(&(ends, network.certify(&blocks[1]), vec![blocks[1].header]));
-    let valid = proof(Vec::new());
+    let proof = |ends: Vec<Succession>, signer_count| {
+        codec::encode(&(ends, network.attest(&blocks[1], signer_count), vec![blocks[1].header]))
+    };
+    let valid = proof(Vec::new(), QUORUM);
+    let mut samples: Vec<_> = (0..=QUORUM).map(|count| proof(Vec::new(), count)).collect();
     // After the change, the first committee's certificate no longer counts.
-    let outdated = proof(vec![end_of_epoch(&network)]);
+    samples.push(proof(vec![end_of_epoch(&network, QUORUM)], QUORUM));
     let snapshot_header: Header = blocks[0].header;
     let height = blocks[0].height();
-    Decoder::bytes("finality proof of a snapshot", vec![valid.clone(), outdated], move |bytes| {
+    Decoder::bytes("finality proof of a snapshot", samples, move |bytes| {
         let (encoded, is_proven) = finality_proof(bytes, &network.genesis, height, snapshot_header.hash())?;
         assert_eq!(is_proven, bytes == valid, "only the genuine proof shows that the block is final");
         Some(encoded)
     })
 }
 
-fn end_of_epoch(network: &Consortium) -> Succession {
+fn end_of_epoch(network: &Consortium, signer_count: usize) -> Succession {
     let block = network.epoch().remove(1);
     Succession {
-        certificate: network.certify(&block),
+        certificate: network.attest(&block, signer_count),
         next: chain::next_committee(&block).expect("the block ends the epoch"),
         header: block.header,
         commitment: block.commitment,

@@ -13,7 +13,7 @@ use synod_types::rules::Terms;
 use synod_types::transaction::Chain;
 use synod_types::{Address, Block, Genesis, Height, Payload, Transaction, codec};
 
-use crate::chain::{self, Consortium};
+use crate::chain::{self, Consortium, QUORUM};
 use crate::oracles::{decode, encode_each, parser};
 
 /// Builds the target.
@@ -50,23 +50,18 @@ fn transaction(genesis: &Genesis) -> Decoder {
     })
 }
 
-/// A decoded transaction keeps its input, so the round trip goes through signing its content again.
+/// A decoded transaction keeps its input, so the round trip encodes its content and signature again.
 fn ethereum_transaction(genesis: &Genesis) -> Decoder {
     let samples =
         chain::ethereum_transactions(genesis.chain_id).iter().map(|one| one.raw().to_vec()).collect();
-    let key = chain::ethereum_key();
-    parser("Ethereum transaction", samples, move |bytes| {
-        let Ok(transaction) = EthereumTransaction::from_raw(bytes.to_vec().into()) else { return false };
+    Decoder::bytes("Ethereum transaction", samples, move |bytes| {
+        let transaction = EthereumTransaction::from_raw(bytes.to_vec().into()).ok()?;
         black_box(transaction.recover());
         let request = transaction.request();
         for authorization in &request.authorizations {
             black_box(authorization.authority());
         }
-        let signed = request.clone().sign(&key);
-        let read =
-            EthereumTransaction::from_raw(signed.raw().clone()).expect("the content was accepted before");
-        assert_eq!(read.request(), request);
-        true
+        Some(request.encode_signed(transaction.signature()))
     })
 }
 
@@ -98,11 +93,14 @@ fn block(genesis: &Genesis) -> Decoder {
 
 fn committee_change(network: Consortium) -> Decoder {
     let genuine = network.change();
-    Decoder::bytes("committee change", vec![genuine.to_bytes()], move |bytes| {
+    let approved_by =
+        |count| SignedChange { approvals: genuine.approvals[..count].to_vec(), ..genuine.clone() };
+    let samples = (0..=QUORUM).map(|count| approved_by(count).to_bytes()).collect();
+    Decoder::bytes("committee change", samples, move |bytes| {
         let signed = SignedChange::from_bytes(bytes).ok()?;
         let committee = &network.committee;
         if signed.apply(committee.record(), committee.genesis(), Height(2)).is_ok() {
-            assert_eq!(signed.change, genuine.change, "a change applies that no quorum has approved");
+            assert_eq!(signed, genuine, "a change applies that no quorum has approved");
         }
         Some(signed.to_bytes())
     })
