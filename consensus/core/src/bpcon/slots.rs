@@ -1,6 +1,7 @@
 //! Holds the proposals, votes and proofs that a BPCon member knows for one slot.
 
 use alloy_primitives::B256;
+use synod_types::mutant;
 
 use super::messages::{Ballot, Choice, Decision, Phase, Proof, Vote};
 use crate::committee::MemberIndex;
@@ -38,7 +39,10 @@ impl SlotState {
     /// Makes a buffered proposal the slot's current proposal when its ballot begins.
     pub(super) fn promote_early(&mut self, ballot: Ballot) {
         let Some(early) = self.early else { return };
-        if early.choice.view == ballot && self.in_ballot(ballot).is_none() {
+        // A value that the NEW-BALLOT carries over may have been decided. If an early proposal could displace
+        // it, a Byzantine primary could have a second value decided for this slot.
+        let is_vacant = self.in_ballot(ballot).is_none() || mutant!("bpx-4-early-proposal-wins");
+        if early.choice.view == ballot && is_vacant {
             self.pre_prepare = self.early.take();
         } else if early.choice.view < ballot {
             self.early = None;

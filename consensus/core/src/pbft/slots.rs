@@ -35,7 +35,10 @@ impl SlotState {
     /// Makes a buffered proposal the slot's current proposal when its view begins.
     pub(super) fn promote_early(&mut self, view: View) {
         let Some(early) = self.early else { return };
-        if early.choice.view == view && self.in_view(view).is_none() {
+        // A value that the NEW-VIEW carries over may have been decided. If an early PRE-PREPARE could displace
+        // it, a Byzantine primary could have a second value decided for this slot.
+        let is_vacant = self.in_view(view).is_none() || mutant!("pbft-8-early-proposal-wins");
+        if early.choice.view == view && is_vacant {
             self.pre_prepare = self.early.take();
         } else if early.choice.view < view {
             self.early = None;

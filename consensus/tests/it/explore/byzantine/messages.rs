@@ -24,7 +24,13 @@ pub(super) fn only(id: MessageId) -> MessageSet {
 }
 
 pub(super) fn ids(set: MessageSet) -> Vec<MessageId> {
-    (0..=MessageId::MAX).filter(|id| set.bit(usize::from(*id))).collect()
+    let mut remaining = set;
+    let mut ids = Vec::new();
+    while let Ok(lowest) = MessageId::try_from(remaining.trailing_zeros()) {
+        remaining.set_bit(lowest.into(), false);
+        ids.push(lowest);
+    }
+    ids
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -26,7 +26,9 @@
 //!    view within the bounds, only one is tried as the Byzantine member.
 //! 2. **Late delivery.** A message that a member would only buffer is delivered together with the message
 //!    that makes the member act, because no other member can tell the difference. A batch holds any one or
-//!    two messages of one kind and view, or the same statement from three members.
+//!    two messages of one kind and view, or the same statement from three members. One buffered message of
+//!    any kind may precede a VIEW-CHANGE or a batch that makes the member act, such as a PREPARE before its
+//!    PRE-PREPARE, or a proposal before its NEW-VIEW.
 //! 3. **Equal summaries.** Two states of a member are merged if they agree in the meaning of everything that
 //!    it signed, its view, its block and its certificate, both now and at each restart. The states differ
 //!    only in the messages that completed past quorums, which have no further use except as evidence.
@@ -138,6 +140,11 @@ fn each_rule_catches_a_mutant() {
 }
 
 #[test]
+fn an_early_proposal_that_displaces_a_carried_value_causes_a_fork() {
+    hunt::<Pbft>("pbft-8-early-proposal-wins", ONE_CHANGE, 1, Agreement);
+}
+
+#[test]
 #[ignore = "long: .ci/long runs it"]
 fn the_safety_mutants_of_pbft_are_found() {
     for (mutant, bounds, byzantine, rule) in [
@@ -173,6 +180,7 @@ fn the_safety_mutants_of_bpcon_are_found() {
         ("bpx-3-few", ONE_CHANGE, 0, Agreement),
         ("bpx-3-forget-accepted", WITH_RESTART, 2, NoFalseAccusation),
         ("bpx-3-echoes-decide", ONE_CHANGE, 0, Agreement),
+        ("bpx-4-early-proposal-wins", ONE_CHANGE, 1, Agreement),
         ("bpx-4-not-forced", ONE_CHANGE, 1, Agreement),
         ("bpx-4-unsigned", ONE_CHANGE, 1, NoFalseAccusation),
         ("bpx-5-unchecked", ONE_CHANGE, 1, Agreement),
