@@ -13,7 +13,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded, select};
@@ -24,8 +24,10 @@ use synod_types::block::HEADER_LENGTH;
 use synod_types::codec::{self, BLOCK_LIMIT};
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::runtime::Handle;
+use tokio::time::timeout;
 
-use super::queries::{ANSWER_LIMIT, Answer, HEADERS, Query, ask};
+use super::queries::{ANSWER_LIMIT, Answer, HEADERS, Query, request};
+use super::slow_peers::SlowPeers;
 use super::snapshot_sync::{Servers, fetch_snapshot};
 use crate::config::SyncConfig;
 use crate::driver::chain::Chain;
@@ -52,6 +54,7 @@ pub(in crate::driver) struct Fetching {
     pub(in crate::driver) network: Network,
     /// The chain heights that peers have announced.
     pub(in crate::driver) heights: PeerTable,
+    pub(in crate::driver) slow_peers: SlowPeers,
     /// Sends commands to the ledger's thread.
     pub(in crate::driver) commands: Sender<Command<Task>>,
     /// The store for downloaded state snapshots.
@@ -291,11 +294,12 @@ impl Fetching {
         Err(askable.pruned.map_or(Ended::NobodyLeft, Ended::Pruned))
     }
 
-    /// Returns the peers to query. Peers that have reached `goal` are at the end of the list, which is
+    /// Returns the peers to query. Fast peers that have reached `goal` are at the end of the list, which is
     /// queried first.
     fn askable(&self, goal: Height) -> Askable {
         let mut peers: Vec<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
-        peers.sort_by_key(|peer| self.heights.height(*peer).is_some_and(|height| height >= goal));
+        let has_goal = |peer| self.heights.height(peer).is_some_and(|height| height >= goal);
+        peers.sort_by_cached_key(|peer| (has_goal(*peer), !self.is_slow(*peer)));
         Askable { peers, pruned: None }
     }
 }
@@ -308,7 +312,16 @@ impl Servers for Fetching {
     }
 
     fn ask(&self, peer: PeerName, query: Query) -> Option<Answer> {
-        ask(&self.network, &self.runtime, peer, query)
+        let begun = Instant::now();
+        let time_limit = self.slow_peers.time_limit(peer);
+        let answer =
+            self.runtime.block_on(async { timeout(time_limit, request(&self.network, peer, query)).await });
+        self.slow_peers.record(peer, query, begun.elapsed());
+        answer.ok().flatten()
+    }
+
+    fn is_slow(&self, peer: PeerName) -> bool {
+        self.slow_peers.contains(peer)
     }
 
     fn blame(&self, peer: PeerName) {

@@ -76,7 +76,12 @@ pub(in crate::driver) fn ask(
     peer: PeerName,
     query: Query,
 ) -> Option<Answer> {
-    match runtime.block_on(network.request(peer, Bytes::from(codec::encode(&query)))) {
+    runtime.block_on(request(network, peer, query))
+}
+
+/// Like [`ask`], without blocking.
+pub(super) async fn request(network: &Network, peer: PeerName, query: Query) -> Option<Answer> {
+    match network.request(peer, Bytes::from(codec::encode(&query))).await {
         Ok(answer) => {
             let answer = Answer::from_bytes(&answer);
             if answer.is_none() {

@@ -33,6 +33,10 @@ pub(super) trait Servers {
     fn peers(&self) -> Vec<PeerName>;
     /// Sends a request to a peer, and returns its response if there is one.
     fn ask(&self, peer: PeerName, query: Query) -> Option<Answer>;
+    /// Returns true if the peer should be queried only after the others have failed.
+    fn is_slow(&self, _peer: PeerName) -> bool {
+        false
+    }
     /// Penalises a peer for sending invalid data.
     fn blame(&self, peer: PeerName);
     /// Sleeps briefly before the next round of requests. Returns `false` if the node is stopping.
@@ -118,13 +122,15 @@ fn chunks<S: Servers, D: Disk>(
     let mut draft = snapshots.begin(manifest.height())?;
     let mut intake = Intake::new(manifest.clone());
     let mut without = BTreeSet::new();
+    let mut sources = sources.to_vec();
     'chunks: while let Some((index, _)) = intake.next() {
         let query = Query::Chunk { height: manifest.height(), index };
         for round in 0..ROUNDS {
             if round > 0 && !servers.pause() {
                 return Ok(Ended::Stopping);
             }
-            for peer in sources {
+            sources.sort_by_key(|peer| servers.is_slow(*peer));
+            for peer in &sources {
                 if liars.contains(peer) || without.contains(peer) {
                     continue;
                 }

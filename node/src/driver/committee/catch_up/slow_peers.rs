@@ -1,0 +1,64 @@
+//! Prefers fast peers for catching up, without giving up on slow ones (P2P-9).
+//!
+//! The network lets a download continue for as long as it makes progress, so one slow peer could hold up a node
+//! that has faster peers. A download is therefore abandoned after [`FAST_RESPONSE`], and its peer is marked as
+//! slow. Slow peers are queried last, and without that limit, because this node's own link may be the cause.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::queries::Query;
+use crate::network::PeerName;
+
+const FAST_RESPONSE: Duration = Duration::from_secs(10);
+/// The maximum number of marked peers, which is far more than a node connects to.
+const CAPACITY: usize = 1024;
+
+/// The peers whose last download was slow.
+#[derive(Default)]
+pub(in crate::driver) struct SlowPeers(RefCell<BTreeSet<PeerName>>);
+
+impl SlowPeers {
+    pub(super) fn contains(&self, peer: PeerName) -> bool {
+        self.0.borrow().contains(&peer)
+    }
+
+    /// Returns the limit for the whole duration of the next request to `peer`.
+    pub(super) fn time_limit(&self, peer: PeerName) -> Duration {
+        if self.contains(peer) { Duration::MAX } else { FAST_RESPONSE }
+    }
+
+    /// Records how long a request took until it was completed or abandoned.
+    pub(super) fn record(&self, peer: PeerName, query: Query, elapsed: Duration) {
+        let mut slow = self.0.borrow_mut();
+        if elapsed >= FAST_RESPONSE {
+            if slow.len() >= CAPACITY {
+                slow.clear();
+            }
+            slow.insert(peer);
+        } else if matches!(query, Query::Blocks { .. } | Query::Chunk { .. }) {
+            slow.remove(&peer);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_types::Height;
+
+    use super::*;
+
+    #[test]
+    fn a_slow_peer_has_no_time_limit_until_it_sends_blocks_quickly() {
+        let peers = SlowPeers::default();
+        let peer = PeerName::from_bytes([1; 32]);
+        let blocks = Query::Blocks { first: Height(1) };
+        peers.record(peer, blocks, peers.time_limit(peer));
+        // Every retry begins with a few headers, which are quick on any link.
+        peers.record(peer, Query::Headers { end: Height(1), count: 1 }, Duration::ZERO);
+        assert_eq!(peers.time_limit(peer), Duration::MAX);
+        peers.record(peer, blocks, Duration::ZERO);
+        assert_eq!(peers.time_limit(peer), FAST_RESPONSE);
+    }
+}
