@@ -34,6 +34,8 @@ pub(super) struct Chain {
     /// and the execution thread send them, and an older value must not overwrite a newer one.
     publishing: Mutex<()>,
     settling: Settling,
+    /// The height up to which the best chain is synced to disk. Readers see a block before its sync.
+    durable: AtomicU64,
     /// The recent leader changes and recently reverted blocks.
     pub(super) recent: Recent,
     /// Tracks failures of the background storage jobs.
@@ -77,6 +79,7 @@ impl Chain {
             tips: watch::channel(Tips { head: start, settled: start }).0,
             publishing: Mutex::default(),
             settling,
+            durable: AtomicU64::new(start.height.0),
             recent: Recent::default(),
             jobs: Jobs::default(),
         };
@@ -105,16 +108,30 @@ impl Chain {
 
     /// Updates the cumulative work after all blocks above `height` were reverted.
     pub(super) fn rewound(&self, height: Height) {
+        self.durable.fetch_min(height.0, Atomic::AcqRel);
         let Some(work) = &self.work else { return };
         work.write().unwrap_or_else(PoisonError::into_inner).truncate(height.0 as usize + 1);
     }
 
-    /// Notifies subscribers if the head or the last settled block has changed.
-    pub(super) fn publish(&self) {
+    /// Records that all appended blocks are durable, and notifies subscribers. Only the thread that owns the
+    /// ledger may call this.
+    pub(super) fn committed(&self) {
+        self.durable.store(self.reader.head().height().0, Atomic::Release);
+        self.publish();
+    }
+
+    /// Returns the height of the last block that would survive a power failure.
+    pub(super) fn durable_height(&self) -> Height {
+        self.reader.head().height().min(Height(self.durable.load(Atomic::Acquire)))
+    }
+
+    /// Notifies subscribers if the last durable or the last settled block has changed.
+    fn publish(&self) {
         let _alone = self.publishing.lock().unwrap_or_else(PoisonError::into_inner);
-        let head = self.reader.head();
-        let settled = self.cursor_at(self.settled_height()).unwrap_or(self.tips.borrow().settled);
-        let tips = Tips { head: Cursor { height: head.height(), hash: head.hash }, settled };
+        let previous = *self.tips.borrow();
+        let settled = self.cursor_at(self.settled_height()).unwrap_or(previous.settled);
+        let head = self.cursor_at(self.durable_height()).unwrap_or(previous.head);
+        let tips = Tips { head, settled };
         self.tips.send_if_modified(|current| {
             let moved = *current != tips;
             *current = tips;
@@ -127,9 +144,9 @@ impl Chain {
         self.tips.subscribe()
     }
 
-    /// Returns the height of the block at `depth`, where the tip has depth 1.
+    /// Returns the height of the block at `depth`, where the last durable block has depth 1.
     pub(super) fn at_depth(&self, depth: u64) -> Height {
-        let head = self.reader.head().height().0;
+        let head = self.durable_height().0;
         Height(head.saturating_sub(depth.saturating_sub(1)))
     }
 
@@ -137,9 +154,9 @@ impl Chain {
     pub(super) fn settled_height(&self) -> Height {
         match &self.settling {
             Settling::Depth(depth) => self.at_depth(*depth),
-            Settling::Certified(height) => {
-                self.reader.head().height().min(Height(height.load(Atomic::Acquire)))
-            }
+            // The other members can certify a block before this node has synced it. A power failure would then
+            // take a block from this node that it has reported as final.
+            Settling::Certified(height) => self.durable_height().min(Height(height.load(Atomic::Acquire))),
         }
     }
 
@@ -240,23 +257,51 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn a_certified_block_stays_settled_while_another_thread_publishes() {
+    type Blocks = SharedBlocks<NodeDisk>;
+
+    fn open_ledger(folder: &tempfile::TempDir) -> (Ledger<Blocks>, Blocks) {
         let member = |number| Member { name: format!("m{number}"), key: testing::key(number).public() };
         let genesis =
             Genesis { ordering: Ordering::Pbft, members: (0..4).map(member).collect(), ..testing::genesis() };
         let options =
             LogOptions { segment_bytes: 1 << 20, step_bytes: 4_096, ..LogOptions::blocks(Salt([1; 16])) };
-        let folder = tempfile::tempdir().unwrap();
         let log = BlockLog::create(NodeDisk::open(folder.path(), false).unwrap(), options).unwrap();
         let blocks = SharedBlocks::new(LoggedHistory::new(log, &genesis));
-        let mut ledger = Ledger::open(genesis, blocks.clone(), Options::new([1; 32])).unwrap().0;
+        let ledger = Ledger::open(genesis, blocks.clone(), Options::new([1; 32])).unwrap().0;
+        (ledger, blocks)
+    }
+
+    fn append_empty_block(ledger: &mut Ledger<Blocks>) {
+        let time = ledger.head().time();
+        let proposer = Address::ZERO;
+        ledger
+            .extend(Proposal { time, proposer, fee_recipient: proposer, transactions: Vec::new() })
+            .unwrap();
+    }
+
+    #[test]
+    fn a_certified_block_is_neither_final_nor_announced_before_its_sync() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut ledger, blocks) = open_ledger(&folder);
+        let chain = Chain::new(ledger.reader(), blocks, &[]);
+        let reported = || {
+            let tips = *chain.tips().borrow();
+            [chain.settled_height(), chain.safe_height(), tips.settled.height, tips.head.height]
+        };
+        append_empty_block(&mut ledger);
+        chain.certified(Height(1));
+        assert_eq!(reported(), [Height(0); 4]);
+        ledger.commit().unwrap();
+        chain.committed();
+        assert_eq!(reported(), [Height(1); 4]);
+    }
+
+    #[test]
+    fn a_certified_block_stays_settled_while_another_thread_publishes() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut ledger, blocks) = open_ledger(&folder);
         for _ in 0..200 {
-            let time = ledger.head().time();
-            let proposer = Address::ZERO;
-            ledger
-                .extend(Proposal { time, proposer, fee_recipient: proposer, transactions: Vec::new() })
-                .unwrap();
+            append_empty_block(&mut ledger);
             ledger.commit().unwrap();
         }
         for _ in 0..200 {

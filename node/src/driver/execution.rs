@@ -258,7 +258,7 @@ where
             self.intake.demand.report();
         }
         payloads.iter().for_each(|digest| self.intake.pool.offer_ended(*digest));
-        self.chain.publish();
+        self.chain.committed();
         if self.ledger.rules().ordering.has_committee() {
             // A committee's timers depend on which transactions are still pending.
             self.intake.demand.report();

@@ -1,4 +1,4 @@
-"""Cuts the power of real nodes and of the wallet at seeded moments, and checks that nothing is lost or paid twice."""
+"""Cuts the power of real nodes and of the wallet around each sync, and checks that nothing is lost or paid twice."""
 
 import argparse
 import os
@@ -33,27 +33,26 @@ class Fault:
 
 @dataclass(frozen=True)
 class Scenario:
-    play: Callable[[Network, int], None]
-    rounds: int
+    play: Callable[[Network, int | None], None]
     has_encrypted_keys: bool = False
     fault: Fault | None = None
 
 
 SCENARIOS = {
-    "payments": Scenario(payments, 16),
-    "list": Scenario(payment_list, 12),
-    "migration": Scenario(migration, 16),
-    "mempool": Scenario(mempool, 2),
-    "votes": Scenario(votes, 16),
-    "key": Scenario(key_change, 4, has_encrypted_keys=True),
-    "plain-key": Scenario(key_change, 8),
-    "rejoin": Scenario(rejoin, 8),
-    "change-file": Scenario(change_file, 9),
-    "pruning": Scenario(pruning, 1),
-    "unsynced-wallet": Scenario(payments, 1, fault=Fault("*.journal", "repeated payment")),
-    "unsynced-votes": Scenario(votes, 4, fault=Fault("*/votes/*.seg", "lost votes")),
-    "unsynced-blocks": Scenario(votes, 4, fault=Fault("*/blocks/*.seg", "lost final block")),
-    "unsynced-mempool": Scenario(mempool, 1, fault=Fault("*/pool.log", "lost transaction")),
+    "payments": Scenario(payments),
+    "list": Scenario(payment_list),
+    "migration": Scenario(migration),
+    "mempool": Scenario(mempool),
+    "votes": Scenario(votes),
+    "key": Scenario(key_change, has_encrypted_keys=True),
+    "plain-key": Scenario(key_change),
+    "rejoin": Scenario(rejoin),
+    "change-file": Scenario(change_file),
+    "pruning": Scenario(pruning),
+    "unsynced-wallet": Scenario(payments, fault=Fault("*.journal", "repeated payment")),
+    "unsynced-votes": Scenario(votes, fault=Fault("*/votes/*.seg", "lost votes")),
+    "unsynced-blocks": Scenario(votes, fault=Fault("*/blocks/*.seg", "lost final block")),
+    "unsynced-mempool": Scenario(mempool, fault=Fault("*/pool.log", "lost transaction")),
 }
 ORDERINGS = ["pbft", "bpcon", "paxos", "fast-paxos", "zab", "epaxos"]
 
@@ -87,8 +86,8 @@ def main() -> int:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="power.sh", description=__doc__)
     parser.add_argument("scenarios", nargs="*", metavar="SCENARIO", help=f"{', '.join(SCENARIOS)} (default: all)")
-    parser.add_argument("--seed", type=int, default=1, help="chooses the machines and the moments (default: 1)")
-    parser.add_argument("--rounds", type=int, help="how often each scenario repeats its operation")
+    parser.add_argument("--seed", type=int, default=1, help="chooses the machines and the order of the cuts (default: 1)")
+    parser.add_argument("--rounds", type=int, help="the most repetitions of each operation (default: until every moment is cut)")
     parser.add_argument("--ordering", choices=ORDERINGS, default="pbft", help="the consensus protocol (default: pbft)")
     parser.add_argument("--verbose", action="store_true", help="also list the cuts of scenarios that pass")
     parser.add_argument("--only-check-arguments", action="store_true", help=argparse.SUPPRESS)
@@ -121,7 +120,7 @@ def run(name: str, options: argparse.Namespace) -> None:
                 network.create_production_network(options.ordering)
             else:
                 network.create_test_network(options.ordering)
-            outcome = play(scenario, network, options.rounds or scenario.rounds)
+            outcome = play(scenario, network, options.rounds)
         except BaseException:
             print(*(node.log_tail() for node in network.nodes), *network.cuts, sep="\n")
             raise
@@ -130,7 +129,7 @@ def run(name: str, options: argparse.Namespace) -> None:
     print(f"✓ {name}: {outcome} ({time.monotonic() - began:.0f} s)")
 
 
-def play(scenario: Scenario, network: Network, rounds: int) -> str:
+def play(scenario: Scenario, network: Network, rounds: int | None) -> str:
     """Plays a scenario, and describes its success. With a planted fault, only the expected violation is a success."""
     fault = scenario.fault
     if fault:
@@ -146,8 +145,9 @@ def play(scenario: Scenario, network: Network, rounds: int) -> str:
     require(not fault, "the planted fault was not caught")
     network.check_health()
     # The first rounds only count the syncs, so a shortened scenario may hit none.
-    require(network.cuts_at_syncs or rounds < scenario.rounds, "no cut has hit a sync")
-    return f"{len(network.cuts)} cuts, {network.cuts_at_syncs} of them at a sync"
+    require(network.cuts_at_syncs or rounds, "no cut has hit a sync")
+    missed = f"; {network.missed_cuts} more were planned for syncs that did not recur" if network.missed_cuts else ""
+    return f"{len(network.cuts)} cuts, {network.cuts_at_syncs} of them at a sync{missed}"
 
 
 def report_failure(names: list[str], options: argparse.Namespace) -> None:

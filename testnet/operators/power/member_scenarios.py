@@ -2,40 +2,57 @@
 
 import json
 import shutil
+import time
 from functools import partial
 from pathlib import Path
 
 from checks import require, until
 from network import Network
 from node import Node
-from schedule import Schedule
+from schedule import Schedule, repetitions
 
 # The data directory itself is synced when keys and journals are renamed.
 KEYS_AND_VOTES = "*/data?(/votes*|/validator*)"
+# A stalled leader can keep its peers from certifying a block, so the test waits only this long for them.
+CERTIFICATION_SECONDS = 1
 
 
-def votes(network: Network, rounds: int) -> None:
+def votes(network: Network, rounds: int | None) -> None:
     """Cuts each member in turn while it orders, executes and certifies a payment."""
-    schedules = [Schedule(network, node) for node in network.nodes]
-    for number in range(rounds):
-        member = network.nodes[number % len(schedules)]
-        schedule = schedules[number % len(schedules)]
-        payee = network.new_payee()
-        words = [*network.payment_to(payee), "--reference", f"invoice-{number}"]
-        schedule.arm()
-        network.wallet.spawn(*words)
-        schedule.cut(partial(reports_as_paid, member, payee))
-        network.wallet.kill()
-        network.wallet.run(*words)
-        network.check_paid_once([payee])
+    for member in network.nodes:
+        # The syncs of different threads interleave in many ways, so each thread's moments are counted separately.
+        ordering = Schedule(network, member, "ordering:*", is_optional=True)
+        execution = Schedule(network, member, "execution:*")
+        others = Schedule(network, member, "!(ordering|execution):/*", is_optional=True)
+        for schedule in (execution, ordering, others):
+            for _ in repetitions(rounds, schedule):
+                interrupt_payment(network, member, schedule)
 
 
-def key_change(network: Network, rounds: int) -> None:
+def interrupt_payment(network: Network, member: Node, schedule: Schedule) -> None:
+    payee = network.new_payee()
+    words = [*network.payment_to(payee), "--reference", f"invoice-{network.payee_count}"]
+
+    def let_peers_certify() -> None:
+        """Gives the stalled member a certificate, and thereby the chance to report the block too early."""
+        deadline = time.monotonic() + CERTIFICATION_SECONDS
+        peers = [peer for peer in network.nodes if peer is not member]
+        until("peers certify", lambda: time.monotonic() > deadline or all(reports_as_paid(peer, payee) for peer in peers))
+
+    schedule.arm()
+    network.wallet.spawn(*words)
+    schedule.cut(partial(reports_as_paid, member, payee), let_peers_certify)
+    network.wallet.kill()
+    network.wallet.run(*words)
+    network.check_paid_once([payee])
+
+
+def key_change(network: Network, rounds: int | None) -> None:
     """Cuts a member while it generates its next key, and while it switches to that key."""
     member = network.random.choice(network.nodes)
     generating = Schedule(network, member)
     switching = Schedule(network, member, KEYS_AND_VOTES)
-    for _ in range(rounds):
+    for _ in repetitions(rounds, generating, switching):
         old_key_file = (member.folder / "validator.key").read_bytes()
         words = ["validator", "key", member.folder, "--next"]
         command = generating.interrupt(*words)
@@ -51,12 +68,12 @@ def key_change(network: Network, rounds: int) -> None:
         require(old_key_file in kept, f"lost key: the old key of {member.name}, whose account holds its tips")
 
 
-def rejoin(network: Network, rounds: int) -> None:
+def rejoin(network: Network, rounds: int | None) -> None:
     """Cuts a member while it creates a new vote journal, and while it begins to vote with that journal."""
     member = network.random.choice(network.nodes)
     preparing = Schedule(network, member)
     returning = Schedule(network, member, KEYS_AND_VOTES)
-    for number in range(rounds):
+    for number in repetitions(rounds, preparing, returning):
         member.kill()
         shutil.rmtree(member.folder / "votes")
         member.disk.flush()
@@ -71,12 +88,12 @@ def rejoin(network: Network, rounds: int) -> None:
         require(member.membership()["incarnation"] == number + 1, f"{member.name} has the wrong incarnation")
 
 
-def change_file(network: Network, rounds: int) -> None:
+def change_file(network: Network, rounds: int | None) -> None:
     """Cuts an operator who adds a signature to a change file, which must keep the signatures that it had."""
     operator = network.wallet
     first, second = network.nodes[:2]
     schedule = Schedule(network, operator)
-    for number in range(rounds):
+    for number in repetitions(rounds, schedule):
         change = operator.disk.root / f"change-{number}.json"
         operator.run("validator", "set", "block_gas=90000000", "--out", change, "--member", first.folder)
         operator.disk.flush()

@@ -12,13 +12,13 @@ BEFORE_FIRST_SYNC = 1
 EARLY_RESPONSE_SECONDS = 0.3
 
 
-def mempool(network: Network, rounds: int) -> None:
+def mempool(network: Network, rounds: int | None) -> None:
     """Submits transactions in every way that leads to an acknowledgement.
 
     Nonce 0 is submitted last. Until then no block can include the transactions, so only `pool.log` keeps them.
     """
     payees = []
-    for _ in range(rounds):
+    for _ in range(rounds or 2):
         for submit in (submit_once, submit_after_gossip, submit_during_sync, submit_after_kill):
             node = network.random.choice(network.nodes)
             payees.append(network.new_payee())

@@ -27,6 +27,7 @@ class Network:
         self.payee_count = 0
         self.cuts: list[str] = []
         self.cuts_at_syncs = 0
+        self.missed_cuts = 0
 
     def create_test_network(self, ordering: str) -> None:
         """Creates a network whose keys have no password, so that nodes and commands start quickly."""

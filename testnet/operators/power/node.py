@@ -71,7 +71,11 @@ class Node(Machine):
         return bool(self.membership().get("votes"))
 
     def record_final_block(self) -> None:
+        """Remembers the highest block that the node reports as final through any of its methods."""
         self.final_block = self.poll("synod_block", "settled") or self.final_block
+        tip = self.poll("synod_block", "latest")
+        if self.is_stalled() and tip and tip != self.final_block and self._reports_as_final(tip):
+            self.final_block = tip
 
     def cut_power(self, commit_metadata: bool) -> None:
         journal = self.folder / "votes"
@@ -96,6 +100,15 @@ class Node(Machine):
     def log_tail(self) -> str:
         lines = self.server.errors.read_text().splitlines() if self.server else []
         return "\n".join(f"{self.name}: {line}" for line in lines[-8:])
+
+    def _reports_as_final(self, block: dict[str, Any]) -> bool:
+        height = block["height"]
+        reports = [block["settled"], self.poll("synod_certificate", height)]
+        for identifier in (self.poll("eth_getBlockByNumber", hex(height), False) or {}).get("transactions", [])[:1]:
+            reports.append((self.poll("synod_transaction", identifier) or {}).get("settled"))
+            reports.append((self.poll("synod_inclusion", height, [0]) or {}).get("certificate"))
+            reports.append(self.poll("eth_getTransactionReceipt", identifier))
+        return any(reports)
 
     def _has_started(self) -> bool:
         require(self.server and not self.server.has_ended(), f"{self.name} does not start")

@@ -20,7 +20,7 @@ MOST_BATCHES_PER_CUT = 1500
 
 
 class Step(NamedTuple):
-    """A background job's syncs, the number of moments among which the seed chooses, and the load that starts the job."""
+    """A background job's syncs, the number of their moments, and the load that starts the job."""
 
     pattern: str
     moment_count: int
@@ -37,17 +37,19 @@ STEPS = [
 ]
 
 
-def pruning(network: Network, rounds: int) -> None:
-    """Cuts once during each step in every round. Finally the node must rebuild its index from what it has kept."""
+def pruning(network: Network, rounds: int | None) -> None:
+    """Cuts at every moment of each step. Finally the node must rebuild its index from what it has kept."""
     node = network.random.choice(network.nodes)
     enable_pruning(node)
     network.await_agreement()
     first_segment = min(node.folder.glob("blocks/*.seg"))
-    for step in STEPS * rounds:
-        node.arm(step.pattern, network.random.randint(1, step.moment_count))
-        grow_until_stalled(node, step)
-        network.cut([node], commit_metadata=network.random.random() < 0.5)
-        check_kept_blocks(network, node)
+    for step in STEPS:
+        moments = network.random.sample(range(1, step.moment_count + 1), step.moment_count)
+        for moment in moments[:rounds]:
+            node.arm(step.pattern, moment)
+            grow_until_stalled(node, step)
+            network.cut([node], commit_metadata=network.random.random() < 0.5)
+            check_kept_blocks(network, node)
     until("the first segment is removed", lambda: not first_segment.exists())
 
     node.kill()

@@ -6,18 +6,18 @@ from pathlib import Path
 from checks import require, until
 from machine import SYNOD_0_4
 from network import Network
-from schedule import Schedule
+from schedule import Schedule, repetitions
 
 # A list of this length makes the wallet rewrite the index of its journal.
 LIST_ROWS = 80
 
 
-def payments(network: Network, rounds: int) -> None:
+def payments(network: Network, rounds: int | None) -> None:
     """Interrupts single payments, with and without a reference."""
     # The first payment also creates the journal, which `migration` covers.
     network.wallet.run(*network.payment_to(network.new_payee()))
     schedule = Schedule(network, network.wallet)
-    for number in range(rounds):
+    for number in repetitions(rounds, schedule):
         payee = network.new_payee()
         words = network.payment_to(payee)
         has_reference = number % 2 == 0
@@ -30,11 +30,11 @@ def payments(network: Network, rounds: int) -> None:
         network.check_paid_once([payee])
 
 
-def payment_list(network: Network, rounds: int) -> None:
+def payment_list(network: Network, rounds: int | None) -> None:
     """Interrupts a list, and the writing of its results and of the journal's index."""
     network.wallet.run(*network.payment_to(network.new_payee()))
     schedule = Schedule(network, network.wallet)
-    for number in range(rounds):
+    for number in repetitions(rounds, schedule):
         payees = [network.new_payee() for _ in range(LIST_ROWS)]
         results = network.wallet.disk.root / f"paid-{number}.csv"
         words = [*prepare_list(network, payees, f"month-{number}"), "--out", str(results)]
@@ -45,11 +45,11 @@ def payment_list(network: Network, rounds: int) -> None:
     require(any(network.wallet.home.glob("wallet/payments/*/*.index")), "the lists are too short to write an index")
 
 
-def migration(network: Network, rounds: int) -> None:
+def migration(network: Network, rounds: int | None) -> None:
     """Interrupts the first use of a home directory in which release 0.4.0 paid half a list, and left a payment unreported."""
     wallet = network.wallet
     schedule = Schedule(network, wallet)
-    for _ in range(rounds):
+    for _ in repetitions(rounds, schedule):
         shutil.rmtree(wallet.home)
         payees = [network.new_payee() for _ in range(4)]
         wallet.run(*prepare_list(network, payees[:2], "march"), binary=SYNOD_0_4)

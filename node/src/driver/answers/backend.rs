@@ -209,7 +209,8 @@ impl Backend for NodeBackend {
             Some(at) => self.reference(at)?.0,
             None => self.chain.settled_height(),
         };
-        rpc_backend.certificate(height, tip).ok_or_else(|| {
+        let is_durable = height <= self.chain.durable_height();
+        rpc_backend.certificate(height, tip).filter(|_| is_durable).ok_or_else(|| {
             Refusal::new(ErrorCode::NotFound, format!("block {height} is not certified yet"))
                 .hint("run `synod chain status` to see the last final block")
         })
@@ -365,6 +366,10 @@ impl Backend for NodeBackend {
     }
 
     fn covering_certificate(&self, height: Height) -> Option<Bytes> {
+        // A client takes the certificate as this node's report that the block is final.
+        if height > self.chain.durable_height() {
+            return None;
+        }
         Some(self.rpc_backend.committee()?.covering(height)?.to_bytes().into())
     }
 

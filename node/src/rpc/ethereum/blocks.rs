@@ -1,5 +1,6 @@
 //! The Ethereum methods that return blocks, transactions and receipts.
 
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use alloy_primitives::{B256, U64};
@@ -19,6 +20,8 @@ use crate::rpc::types::{BlockReference, Refusal, TransactionStatusView};
 
 /// How long a receipt request waits for a block that is about to include the transaction.
 const MOMENT: Duration = Duration::from_millis(100);
+/// How long a receipt request waits until the transaction's block is durable.
+const SYNC_WAIT: Duration = Duration::from_secs(5);
 
 pub(super) async fn number<B: Backend>(call: Call<'_, B>) -> Answer {
     let tip = call.context()?.backend.tips().borrow().head;
@@ -138,12 +141,20 @@ pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let steps = call.steps()?;
     let most = steps.answer_bytes();
     let look = move |backend: &B| {
-        (!backend.is_imminent(id)).then(|| json_within(&receipt_of(backend, id)?, most)).transpose()
+        if backend.is_imminent(id) {
+            return Ok(ControlFlow::Continue(MOMENT));
+        }
+        let receipt = receipt_of(backend, id)?;
+        // Tools take a receipt as the end of a payment, so a power failure must not take it back.
+        if receipt.as_ref().is_some_and(|receipt| receipt.height() > backend.tips().borrow().head.height) {
+            return Ok(ControlFlow::Continue(SYNC_WAIT));
+        }
+        json_within(&receipt, most).map(ControlFlow::Break)
     };
     match steps.on(Lane::Reads, look).await? {
-        Some(answer) => Ok(answer),
-        None => {
-            let receipt = receipt_within(&steps, id, MOMENT).await;
+        ControlFlow::Break(answer) => Ok(answer),
+        ControlFlow::Continue(wait) => {
+            let receipt = receipt_within(&steps, id, wait).await;
             steps.on(Lane::Reads, move |_| json_within(&receipt, most)).await
         }
     }

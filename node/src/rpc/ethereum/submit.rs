@@ -88,8 +88,7 @@ pub(super) async fn submit<B: Backend>(
 
 /// Waits until the transaction is in a block, and returns its receipt, or `None` on timeout or shutdown.
 ///
-/// The receipt is returned only once `eth_blockNumber` reports at least the block's height. A failed lookup
-/// is retried at the next block.
+/// The receipt is returned only once its block is durable. A failed lookup is retried at the next block.
 pub(super) async fn receipt_within<B: Backend>(
     steps: &Steps<'_, B>,
     id: TransactionId,
