@@ -182,7 +182,7 @@ fn the_mutant_that_attaches_a_stale_subtree_dies() {
 #[test]
 fn workers_that_race_the_ledger_change_no_block_and_no_proof() {
     let seeds = std::env::var("SYNOD_STORE_SEEDS").map_or(2, |text| text.parse().unwrap());
-    for (seed, threads) in (0..seeds).zip([1, 16].into_iter().cycle()) {
+    for (seed, threads) in synod_hostile::seed_range(seeds).zip([1, 16].into_iter().cycle()) {
         let folder = tempfile::tempdir().unwrap();
         let index = Some(folder.path().join("index"));
         let mut pair = Pair::open(Options { index, threads, ..tight_options() }, seed);

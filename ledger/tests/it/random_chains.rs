@@ -235,7 +235,7 @@ fn a2_a4_random_chains_agree_with_the_naive_ledger() {
     let mut failed = 0;
     let mut logs = 0;
     let mut burnt_by_contracts = 0;
-    for seed in 0..chains() {
+    for seed in synod_hostile::seed_range(chains()) {
         let (chain, deep) = run(seed);
         deep_rewinds += deep;
         let blocks = chain.reader().recent_blocks();
@@ -343,7 +343,7 @@ fn living(chain: &Chain) -> Entries {
 
 #[test]
 fn a14_reorganised_straight_and_restarted_chains_are_equal() {
-    for seed in 100..100 + chains() {
+    for seed in synod_hostile::seed_range(100 + chains()).skip(100) {
         let (chain, _) = run(seed);
         let genesis = busy_genesis();
         let mut straight = open(&genesis, MemoryHistory::default(), 300);

@@ -5,6 +5,10 @@ use synod_consensus::sim::{Options, RangeReport, Subject, run_range};
 
 use super::run;
 
+fn first_seed(default: u64) -> u64 {
+    default + std::env::var("SYNOD_SIM_FIRST").map_or(0, |text| text.parse::<u64>().unwrap())
+}
+
 fn seeds(default: u64) -> u64 {
     std::env::var("SYNOD_SIM_REAL_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(default)
 }
@@ -13,8 +17,9 @@ fn seeds(default: u64) -> u64 {
 /// effects.
 #[test]
 fn a1_to_a15_whole_nodes_keep_every_rule_over_some_seeds() {
-    let mut range = RangeReport::starting_at(0);
-    run_range(&mut range, &Options::real(0), &run, seeds(18), 1, |_| true);
+    let first = first_seed(0);
+    let mut range = RangeReport::starting_at(first);
+    run_range(&mut range, &Options::real(0), &run, first + seeds(18), 1, |_| true);
     let broken: Vec<_> = range.violations.iter().map(|report| (&report.violation, &report.command)).collect();
     assert!(broken.is_empty(), "{broken:#?}");
     assert!(range.short_runs <= range.runs / 50, "{} runs were too short", range.short_runs);
@@ -39,7 +44,7 @@ fn a1_to_a15_whole_nodes_keep_every_rule_over_some_seeds() {
 #[test]
 fn a1_to_a15_whole_members_keep_every_rule_over_some_seeds() {
     // With these sixteen seeds, all events below happen.
-    let first = 12;
+    let first = first_seed(12);
     let mut range = RangeReport::starting_at(first);
     let template = Options { real: true, ..Options::pbft(first) };
     run_range(&mut range, &template, &run, first + seeds(16), 1, |_| true);
@@ -88,6 +93,7 @@ fn a1_to_a15_whole_members_under_epaxos_keep_every_rule_over_some_seeds() {
 
 /// Over seeds among which every kind of fault comes up.
 fn whole_members_keep_every_rule(subject: Subject, first: u64, count: u64) {
+    let first = first_seed(first);
     let mut range = RangeReport::starting_at(first);
     let template = Options { real: true, ..Options::of(subject, 0) };
     run_range(&mut range, &template, &run, first + seeds(count), 1, |_| true);

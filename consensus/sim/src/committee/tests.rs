@@ -21,10 +21,11 @@ pub(super) fn seeds(default: u64) -> u64 {
     from_environment("SYNOD_SIM_SEEDS", default)
 }
 
-/// Runs the seeds below `until`. None may break a rule.
-pub(super) fn run_without_violation(options: &Options, until: u64) -> RangeReport {
-    let mut range = RangeReport::starting_at(0);
-    run_range(&mut range, options, &run, until, 1, |_| true);
+/// Runs `count` seeds, starting at `SYNOD_SIM_FIRST`. None may break a rule.
+pub(super) fn run_without_violation(options: &Options, count: u64) -> RangeReport {
+    let first = from_environment("SYNOD_SIM_FIRST", 0);
+    let mut range = RangeReport::starting_at(first);
+    run_range(&mut range, options, &run, first + count, 1, |_| true);
     println!(
         "{} runs, {} events, {} short; {:?}",
         range.runs, range.events, range.short_runs, range.coverage

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_hostile::seed_range;
 use synod_log::blocks::{BlockLog, BlockLogError, DamagedBlockLog, OpenedBlocks, Record, Tip};
 use synod_log::disk::{Choices, Disk, PowerCut, SimDisk};
 use synod_log::{FrameNumber, LogError};
@@ -181,7 +182,7 @@ fn every_crash_point(seed: u64) {
 
 #[test]
 fn a5_a14_a_reopened_log_is_the_view_of_the_last_commit_after_a_crash_anywhere() {
-    (0..seeds()).for_each(every_crash_point);
+    seed_range(seeds()).for_each(every_crash_point);
 }
 
 #[test]
@@ -312,7 +313,7 @@ fn s_d5_lost_blocks_are_named_and_repaired_from_peers() {
     let model = chain_of(&disk, 20);
     let image = disk.image();
     let segments = segment_names(&disk);
-    for seed in 0..seeds() * 10 {
+    for seed in seed_range(seeds() * 10) {
         disk.restore(&image);
         let mut choices = Choices::new(seed);
         let at = 8192 + choices.below(4000);

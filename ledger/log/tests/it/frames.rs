@@ -1,6 +1,7 @@
 //! Tests the frame log on a simulated disk, with a crash at every operation, device failures, a full disk and
 //! pruning. The model is the list of acknowledged frames.
 
+use synod_hostile::seed_range;
 use synod_log::disk::{Choices, Disk, DiskError, Faults, PowerCut, SimDisk};
 use synod_log::{FrameLog, FrameNumber, LogError, LogKind, LogOptions, create, open};
 use synod_types::mutant;
@@ -136,12 +137,12 @@ fn every_crash_point(seed: u64, keeps: usize) {
 
 #[test]
 fn gen_1_every_crash_point_keeps_what_was_acknowledged() {
-    (0..seeds()).for_each(|seed| every_crash_point(seed, 0));
+    seed_range(seeds()).for_each(|seed| every_crash_point(seed, 0));
 }
 
 #[test]
 fn gen_1_every_crash_point_keeps_it_in_segments_that_are_used_again() {
-    (0..seeds()).for_each(|seed| every_crash_point(seed, 2));
+    seed_range(seeds()).for_each(|seed| every_crash_point(seed, 2));
 }
 
 #[test]
@@ -237,7 +238,7 @@ fn s_d3_what_a_restart_finds_after_a_failed_sync_is_made_durable_before_it_is_be
 
 #[test]
 fn s_d3_any_failing_sync_or_write_stops_the_log_and_loses_nothing() {
-    for seed in 0..seeds() * 8 {
+    for seed in seed_range(seeds() * 8) {
         let disk = SimDisk::new(seed);
         let keeps = seed as usize % 2 * 2;
         let mut model = Model::default();

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_hostile::seed_range;
 use synod_log::disk::{Choices, Disk, Faults, PowerCut, SimDisk};
 use synod_log::journal::{Journal, JournalError, JournalRecord, RecordPlace};
 use synod_log::{LogError, LogKind, LogOptions, Salt};
@@ -135,7 +136,7 @@ fn every_crash_point(seed: u64) {
 
 #[test]
 fn a10_gen_12_every_crash_point_keeps_every_acknowledged_vote() {
-    (0..seeds()).for_each(every_crash_point);
+    seed_range(seeds()).for_each(every_crash_point);
 }
 
 #[test]

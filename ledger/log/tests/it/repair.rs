@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_hostile::seed_range;
 use synod_log::blocks::{
     BlockLog, BlockLogError, DamagedBlockLog, Fetched, FetchedBlocks, OpenedBlocks, Tip, begin_copy,
     finish_replacement, forget_replaced, replace_by_copy, replaced_log,
@@ -106,7 +107,7 @@ fn rot(disk: &SimDisk, segments: &[String], choices: &mut Choices) {
 fn s_d5_what_rot_took_comes_back_in_place_or_as_a_copy() {
     let mut in_place = 0;
     let mut copied = 0;
-    for seed in 0..seeds() * 4 {
+    for seed in seed_range(seeds() * 4) {
         let disk = SimDisk::new(0);
         let mut choices = Choices::new(seed);
         let story = Story::write(&disk, &mut choices);
@@ -268,7 +269,7 @@ fn check_to_the_ground(log: &BlockLog<SimDisk>, story: &Story) {
 fn s_d5_a_log_that_is_cut_before_its_damage_has_the_chain_up_to_there() {
     let mut cut = 0;
     let mut emptied = 0;
-    for seed in 0..seeds() * 4 {
+    for seed in seed_range(seeds() * 4) {
         let disk = SimDisk::new(0);
         let mut choices = Choices::new(seed);
         let story = Story::write(&disk, &mut choices);

@@ -2,6 +2,7 @@
 //! misdirected or lost sector writes. A torn tail must be cleared, damage in the middle must be reported
 //! until it is repaired, and wrong data must never be returned.
 
+use synod_hostile::seed_range;
 use synod_log::disk::{Choices, Disk, SimDisk};
 use synod_log::{DamagedLog, FrameLog, FrameNumber, LogError, Opened, Report, open};
 use synod_types::mutant;
@@ -154,7 +155,7 @@ fn s_d5_misdirected_zeroed_and_forgotten_sectors_are_never_served() {
     let lengths = [700, 0, 3000, 100, 2500, 600, 50];
     let mut refused = 0;
     let mut served = 0;
-    for seed in 0..seeds() * 60 {
+    for seed in seed_range(seeds() * 60) {
         let mut choices = Choices::new(seed);
         let disk = SimDisk::new(seed);
         let mut log = filled(&disk, &lengths[..4]);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use synod_hostile::seed_range;
 use synod_log::LogError;
 use synod_log::blocks::{BlockLog, Fetched, OpenedBlocks, ReadOnlyBlocks, Tip, open_sealed, repair_segment};
 use synod_log::disk::{Choices, Disk, SimDisk};
@@ -56,7 +57,7 @@ fn check(log: &BlockLog<SimDisk>, chain: &[Fetched]) {
 
 #[test]
 fn appends_rewinds_removals_and_another_release_leave_one_chain() {
-    for seed in 0..4 * seeds() {
+    for seed in seed_range(4 * seeds()) {
         let disk = SimDisk::new(seed);
         let mut choices = Choices::new(seed);
         let mut chain = base(0);

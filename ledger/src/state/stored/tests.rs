@@ -109,7 +109,7 @@ fn a_cold_trie_has_the_roots_and_proofs_of_a_whole_one() {
 fn sto_7_cleaning_bounds_the_packs_and_loses_nothing() {
     let addresses = addresses();
     let seeds = std::env::var("SYNOD_STORE_SEEDS").map_or(12, |text| text.parse().unwrap());
-    for seed in 0..seeds {
+    for seed in synod_hostile::seed_range(seeds) {
         let mut choices = Choices::new(seed);
         let pages = Arc::new(MemoryPages::open(&SimDisk::new(0)).unwrap());
         let open = || Versions::open(pages.clone(), B256::ZERO, (1 << (seed % 12 * 2)) - 1).unwrap();
