@@ -1,11 +1,13 @@
-//! The build script, which passes the current git commit to the CLI as `SYNOD_COMMIT`. The variable stays
-//! unset without git, or outside this project's own repository.
+//! The build script, which passes the compiler's version to the CLI as `SYNOD_COMPILER`, and the current git
+//! commit as `SYNOD_COMMIT`. The commit stays unset without git, or outside this project's own repository.
 
 use std::path::Path;
 use std::process::Command;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
+    let compiler = std::env::var("RUSTC").ok().and_then(|rustc| output_of(&rustc, &["--version"]));
+    println!("cargo::rustc-env=SYNOD_COMPILER={}", compiler.as_deref().unwrap_or("an unknown compiler"));
     // If the sources are vendored into another repository, that repository's commit must not be reported.
     if git(&["rev-parse", "--show-prefix"]).as_deref() != Some("cli/") || !Path::new("../Cargo.lock").exists()
     {
@@ -23,7 +25,11 @@ fn main() {
 }
 
 fn git(arguments: &[&str]) -> Option<String> {
+    output_of("git", arguments)
+}
+
+fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
     let output =
-        Command::new("git").args(arguments).output().ok().filter(|output| output.status.success())?;
+        Command::new(program).args(arguments).output().ok().filter(|output| output.status.success())?;
     Some(String::from_utf8(output.stdout).ok()?.trim().to_owned())
 }

@@ -197,7 +197,8 @@ fn reporting_panic(command: impl FnOnce() -> Outcome<()>) -> Outcome<()> {
 }
 
 fn version() -> &'static str {
-    static VERSION: LazyLock<String> = LazyLock::new(synod_types::version::full);
+    static VERSION: LazyLock<String> =
+        LazyLock::new(|| format!("{} built with {}", synod_types::version::full(), env!("SYNOD_COMPILER")));
     &VERSION
 }
 

@@ -20,7 +20,7 @@
 //! is capped at `max_fee` minus the base fee. On a network without fees, the price is 0 regardless of the
 //! offer, because some tools never offer less than 1 wei.
 
-use synod_types::committee::EpochRecord;
+use synod_types::committee::{ChangeFailure, EpochRecord};
 use synod_types::transaction::Body;
 use synod_types::{
     Address, Bytes, Gas, Height, Position, Receipt, TransactionId, U256, UnixMillis, VerifiedTransaction,
@@ -233,12 +233,12 @@ impl<'a> BlockBuilder<'a> {
         &mut self,
         body: &Body<'_>,
         changes: &mut DiffBuilder<'_, S>,
-    ) -> Result<(), String> {
+    ) -> Result<(), ChangeFailure> {
         let current = self.next.as_ref().map(|next| &next.record).or(self.record.as_ref());
         let current = current.expect("a change needs a committee");
         let next = committee::judge(self.rules, changes.parent(), current, body, self.height)?;
         if self.next.is_some() {
-            return Err("the epoch ends in this block already: send it again in the next".to_owned());
+            return Err(ChangeFailure::EpochEnded);
         }
         self.minted = committee::write(&next, self.count, changes);
         self.next = Some(next);
@@ -275,7 +275,7 @@ impl<'a> BlockBuilder<'a> {
         transaction: TransactionId,
         gas: u64,
         tip: u128,
-        verdict: Result<(), String>,
+        verdict: Result<(), ChangeFailure>,
     ) -> Receipt {
         let mut receipt = self.receipt_of_transfer(transaction, gas, tip);
         if let Err(reason) = verdict {

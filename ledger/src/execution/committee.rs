@@ -14,9 +14,10 @@
 //! block of its epoch, so no further change in that block can be valid. An invalid change still pays its fee,
 //! and its receipt gives the reason.
 //!
-//! These reasons are part of the receipts, and therefore of block hashes. Their wording must never change.
+//! These reasons are part of the receipts, and therefore of block hashes. Their only source is
+//! `ChangeFailure::receipt_text`.
 
-use synod_types::committee::{COMMITTEE_ADDRESS, ChangeError, EpochRecord, SignedChange};
+use synod_types::committee::{COMMITTEE_ADDRESS, ChangeError, ChangeFailure, EpochRecord, SignedChange};
 use synod_types::rules::{Amendment, Setting, Terms};
 use synod_types::transaction::Body;
 use synod_types::{B256, Bytes, Epoch, Height, Position, Slot, U256};
@@ -82,7 +83,7 @@ pub fn position_in(record: Option<&EpochRecord>, height: Height) -> Position {
 }
 
 /// Validates a transaction that changes the committee in the block at `height`. `current` describes the
-/// committee that must have approved it. On failure, returns the message to store in the transaction's
+/// committee that must have approved it. On failure, returns the reason to store in the transaction's
 /// receipt.
 pub(super) fn judge<S: StateRead + ?Sized>(
     rules: &Rules,
@@ -90,9 +91,9 @@ pub(super) fn judge<S: StateRead + ?Sized>(
     current: &EpochRecord,
     body: &Body<'_>,
     height: Height,
-) -> Result<Next, String> {
+) -> Result<Next, ChangeFailure> {
     if !body.value.is_zero() {
-        return Err("a change of the committee takes no money".to_owned());
+        return Err(ChangeFailure::CarriesValue);
     }
     let judged = SignedChange::from_bytes(body.data).and_then(|signed| {
         let record = signed.apply(current, rules.genesis, height)?;
@@ -106,7 +107,7 @@ pub(super) fn judge<S: StateRead + ?Sized>(
         let amended = Constitution::of(rules, state).amended(&amendments, Height(height.0.saturating_add(1)));
         Ok(Next { record, amendments, constitution: amended.map_err(|_| ChangeError::Amendments)? })
     });
-    judged.map_err(|error| error.to_string())
+    judged.map_err(|error| ChangeFailure::new(error, body.data))
 }
 
 /// Searches `transactions` for a quorum-signed committee change that names a consensus protocol or chain rule
@@ -145,8 +146,9 @@ pub(super) fn write<S: StateRead + ?Sized>(
 }
 
 /// Encodes a failure reason as a Solidity `Error(string)` revert.
-pub(super) fn reason_bytes(reason: &str) -> Bytes {
+pub(super) fn reason_bytes(failure: &ChangeFailure) -> Bytes {
     const ERROR: [u8; 4] = [0x08, 0xc3, 0x79, 0xa0];
+    let reason = failure.receipt_text();
     let word = |number: usize| B256::left_padding_from(&number.to_be_bytes()).0;
     let padding = vec![0; reason.len().next_multiple_of(32) - reason.len()];
     [&ERROR[..], &word(32), &word(reason.len()), reason.as_bytes(), &padding].concat().into()

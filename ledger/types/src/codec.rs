@@ -26,8 +26,7 @@ const ENCODE: Configuration<BigEndian, Fixint, NoLimit> =
 
 /// An error from decoding the canonical encoding.
 ///
-/// The messages must never change. They can appear in receipts (through
-/// [`ChangeError`](crate::committee::ChangeError)), and receipts affect block hashes.
+/// The messages can differ between compilers, so they must never be hashed or signed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The bytes do not match the type's layout, or exceed the limit.

@@ -13,11 +13,19 @@
 //! A change is sent as the data of an ordinary native transaction to [`COMMITTEE_ADDRESS`]. Any account can
 //! send and pay for it, because only the members' signatures inside it count.
 
+mod escaped;
+mod failure;
+#[cfg(test)]
+mod failure_tests;
+mod layout;
+
 use std::collections::BTreeSet;
 
 use alloy_primitives::{Address, B256, address};
 use serde::{Deserialize, Serialize};
 
+#[doc(hidden)]
+pub use self::{failure::ChangeFailure, layout::Defect};
 use crate::codec::{self, DecodeError};
 use crate::genesis::{Genesis, Ordering};
 use crate::hash::sha256;
@@ -33,7 +41,7 @@ pub const COMMITTEE_ADDRESS: Address = address!("0000000000000000000000000053796
 pub const MEMBERS_LIMIT: usize = 64;
 /// The maximum encoded size of an epoch record, in bytes.
 pub const RECORD_LIMIT: usize = 8 * 1024;
-/// The maximum encoded size of a signed committee change, in bytes.
+/// The maximum encoded size of a signed committee change, in bytes. Receipts depend on this value.
 pub const CHANGE_LIMIT: usize = 16 * 1024;
 /// The maximum length of a member's name, in bytes.
 pub const NAME_LIMIT: usize = 32;
@@ -99,9 +107,6 @@ pub struct Quorums {
 }
 
 /// The reason why a committee size is invalid.
-///
-/// The messages must never change. They can appear in receipts (through [`ChangeError`]), and receipts affect
-/// block hashes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QuorumError {
     /// The committee is too small to tolerate even one Byzantine member.
@@ -170,9 +175,6 @@ impl Quorums {
 }
 
 /// The reason why an epoch's list of committee members is invalid.
-///
-/// The messages must never change. They can appear in receipts (through [`ChangeError`]), and receipts affect
-/// block hashes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// There are too few or too many members.
@@ -302,8 +304,8 @@ pub struct SignedChange {
     pub approvals: Vec<Approval>,
 }
 
-/// The reason why a committee change is invalid. The messages are stored in receipts and thus affect block
-/// hashes, so they must never change.
+/// The reason why a committee change is invalid. The messages are for users. Receipts store separate, frozen
+/// texts.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// The transaction's data cannot be decoded as a signed committee change.

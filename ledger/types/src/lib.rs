@@ -18,6 +18,10 @@
 //! - [`test_accounts`]: the accounts that test networks fund.
 //! - [`hostile`]: a mutation fuzzer for the tests of all crates.
 
+// Lengths and memory offsets are held in `usize`. With a narrower type, other inputs would overflow.
+#[cfg(not(target_pointer_width = "64"))]
+compile_error!("Synod needs a 64-bit target: other targets could compute different block hashes");
+
 pub mod address;
 pub mod amount;
 pub mod block;
