@@ -89,6 +89,8 @@ impl<H: BlockHistory> Source<'_, H> {
                 OpenError::Index(StoreError::Full) => return Err(error),
                 OpenError::Index(error) => Unusable::Store(error.clone()),
                 OpenError::Broken { .. } => Unusable::Root,
+                // Wrong accounts can cause wrong receipts, but the tables cannot.
+                OpenError::ReceiptsDiffer(_) if discarded.is_none() => Unusable::Root,
                 _ => return Err(error),
             };
             let folder = self.options.index.clone().unwrap_or_default();

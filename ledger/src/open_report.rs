@@ -60,8 +60,8 @@ pub enum Unusable {
         /// The height at which the index and the block log have different blocks.
         height: Height,
     },
-    /// Replaying the log from the index's checkpoint did not produce the head's state root.
-    #[error("the replay from the index does not give the head's state root")]
+    /// Replaying the log from the index's checkpoint did not produce the roots in the blocks' headers.
+    #[error("the replay from the index does not give the roots in the blocks' headers")]
     Root,
 }
 
@@ -102,6 +102,12 @@ pub enum OpenError<E> {
         /// The reason why the block could not be replayed.
         reason: String,
     },
+    /// Executing the stored block at this height gives other receipts than the block commits to.
+    #[error(
+        "this build computes other receipts for block {0} than the build that stored it: keep the data \
+         directory, and see \"Members compute different hashes\" in docs/recovery.md"
+    )]
+    ReceiptsDiffer(Height),
     /// A new index cannot be created.
     #[error(transparent)]
     Index(StoreError),

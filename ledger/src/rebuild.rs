@@ -1,8 +1,8 @@
 //! Detects and rebuilds damaged index tables while the ledger is running.
 //!
 //! The table's blocks are re-executed into a scratch index, starting from the newest earlier snapshot or from
-//! the genesis. Each checkpoint of the scratch index must match its block's state root. The resulting entries
-//! then replace the damaged table.
+//! the genesis. Each block must reproduce its receipts root, and each checkpoint of the scratch index must
+//! match its block's state root. The resulting entries then replace the damaged table.
 
 use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -169,7 +169,7 @@ impl<H: BlockHistory> Reader<H> {
         let mut vm = Vm::new();
         for height in (from + 1..=last.0).take_while(|_| keep_running() && scratch.failure().is_none()) {
             let block = self.block_at(Height(height))?.ok_or_else(|| missing(height))?;
-            let executed = replay_block(&mut vm, self.rules(), &mut state, &recent, block)?;
+            let executed = replay_block::<H::Error>(&mut vm, self.rules(), &mut state, &recent, block)?;
             push(Arc::new(executed), &mut recent, &state, Some((scratch, &mut writer)), options);
         }
         Ok(())

@@ -7,7 +7,9 @@ use synod_types::{Block, BlockHash, Header, Height, mutant};
 use synod_vm::Vm;
 
 use crate::block_log::BlockHistory;
-use crate::execution::{BLOCK_HASHES, Beginning, Parent, Proposal, Rules, execute, genesis_entries};
+use crate::execution::{
+    BLOCK_HASHES, Beginning, Parent, Proposal, Rules, execute, genesis_entries, receipts_root,
+};
 use crate::index::writer::Writer;
 use crate::index::{Index, SharedPrefix};
 use crate::open_report::{IndexFound, OpenError, Unusable};
@@ -43,7 +45,8 @@ impl<H: BlockHistory> Source<'_, H> {
     /// Loads the best available starting state, and executes all later blocks in the log.
     ///
     /// Signatures are not verified again, because they were verified when the blocks arrived. The state root
-    /// is checked against the header at each checkpoint and at the last block.
+    /// is checked against the header at each checkpoint and at the last block, and the receipts root at every
+    /// block.
     pub(crate) fn replay(&self, index: Option<&Arc<Index>>) -> Result<Replayed, OpenError<H::Error>> {
         let (found, (block, mut state)) = match index {
             None => (IndexFound::None, self.start_in_memory()?),
@@ -67,8 +70,7 @@ impl<H: BlockHistory> Source<'_, H> {
         let mut writer = index.map(|index| self.options.writer(index));
         let mut vm = Vm::new();
         for height in (from.0 + 1..=to.0).map(Height) {
-            let executed = replay_block(&mut vm, self.rules, &mut state, &recent, self.read(height)?)
-                .map_err(|reason| OpenError::Broken { height, reason })?;
+            let executed = replay_block(&mut vm, self.rules, &mut state, &recent, self.read(height)?)?;
             push(Arc::new(executed), &mut recent, &state, index.zip(writer.as_mut()), self.options);
             if let Some(failure) = index.and_then(|index| index.failure()) {
                 return Err(failure.clone().into());
@@ -267,17 +269,19 @@ fn tree(state: &State, recent: &Recent, options: &Options) -> SharedTree {
     tree
 }
 
-pub(crate) fn replay_block(
+/// Executes a stored block on top of `state`, and checks that the receipts are those that the block commits to.
+pub(crate) fn replay_block<E>(
     vm: &mut Vm,
     rules: &Rules,
     state: &mut State,
     recent: &Recent,
     block: Block,
-) -> Result<Executed, String> {
+) -> Result<Executed, OpenError<E>> {
     let head = recent.head();
+    let height = Height(head.height().0 + 1);
     let parent = Parent { hash: head.hash, height: head.height(), ancestors: recent };
     if block.header.parent != parent.hash {
-        return Err("its parent is another block".to_owned());
+        return Err(OpenError::Broken { height, reason: "its parent is another block".to_owned() });
     }
     let header = block.header;
     let commitment = block.commitment.clone();
@@ -291,7 +295,15 @@ pub(crate) fn replay_block(
     };
     let outcome = execute(vm, rules, &state.view(), &parent, proposal);
     if let Some((transaction, reason)) = outcome.left_out.first() {
-        return Err(format!("transaction {}: {reason}", transaction.id()));
+        return Err(OpenError::Broken {
+            height,
+            reason: format!("transaction {}: {reason}", transaction.id()),
+        });
+    }
+    // Receipts can differ while the state is equal. Without this check, the node would index and serve receipts
+    // that contradict the block's header.
+    if receipts_root(&outcome.receipts) != commitment.receipts_root && !mutant!("gen-20-any-receipts") {
+        return Err(OpenError::ReceiptsDiffer(height));
     }
     let transactions = included(&outcome);
     let diff = Arc::new(outcome.diff);

@@ -4,7 +4,7 @@ use synod_ledger::execution::committee::CHANGE_GAS;
 use synod_ledger::execution::{Proposal, intrinsic_gas};
 use synod_ledger::state::StateRead;
 use synod_ledger::testing::{account, genesis, key, running, signed, transfer};
-use synod_ledger::{Ledger, MemoryHistory, Options};
+use synod_ledger::{BlockHistory, Ledger, MemoryHistory, OpenError, Options};
 use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange, EpochRecord, Member, SignedChange};
 use synod_types::genesis::{Member as First, Ordering};
 use synod_types::{
@@ -222,4 +222,24 @@ fn under_proof_of_work_the_address_is_like_any_other() {
     assert!(block.receipts[0].succeeded);
     assert_eq!(block.receipts[0].gas_used, Gas(21_000));
     assert!(chain.reader().record_after(&chain.head()).is_none());
+}
+
+#[test]
+fn gen_20_a_replay_rejects_a_block_with_the_right_state_and_other_receipts() {
+    let mut chain = begin();
+    let unapproved = vec![carried(&chain, 1, 0, &adding(&chain, 4, &[]))];
+    extend(&mut chain, unapproved);
+    let mut block = chain.reader().block_at(Height(1)).unwrap().unwrap();
+    block.commitment.receipts_root = B256::repeat_byte(1);
+    block.header.commitment = block.commitment.digest();
+    let open = |index| {
+        let mut log = MemoryHistory::default();
+        log.append(&block).unwrap();
+        Ledger::open(four(), log, Options { index, ..Options::new([1; 32]) }).map(drop)
+    };
+    let folder = tempfile::tempdir().unwrap();
+    for index in [None, Some(folder.path().join("index"))] {
+        assert!(matches!(open(index), Err(OpenError::ReceiptsDiffer(Height(1)))));
+    }
+    assert!(synod_types::mutant::with("gen-20-any-receipts", || open(None)).is_ok());
 }
