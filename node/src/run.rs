@@ -14,8 +14,14 @@ use crate::identity::Password;
 use crate::logging::{self, LoggingError};
 use crate::serving::descriptors;
 
-/// How long the tasks of a stopped node may take to end.
+/// How long the tasks of a stopped node may take to end before the node restarts.
 const LINGERING: Duration = Duration::from_secs(10);
+/// How long the tasks of a stopped node may take to end after a shutdown signal. A DNS lookup cannot be
+/// cancelled, and would use up any timeout while the resolver hangs.
+const LINGERING_AT_EXIT: Duration = Duration::from_secs(1);
+/// The time after a shutdown signal at which the process exits, even if a component has not stopped. Everything
+/// that the node has acknowledged is already on disk, so the next start recovers as after a crash.
+const SHUTDOWN_DEADLINE: Duration = Duration::from_millis(4_500);
 /// How long an exiting process waits for its queued log lines to be written. A forced exit uses the shorter
 /// `LAST_LINES_AT_ONCE`.
 const LAST_LINES: Duration = Duration::from_secs(2);
@@ -46,7 +52,9 @@ pub enum RunError {
     Forked(String),
 }
 
-/// Runs a node until SIGTERM, SIGINT or a fatal error. A second signal exits the process immediately.
+/// Runs a node until SIGTERM, SIGINT or a fatal error. A second signal exits the process immediately, and so
+/// does a shutdown that is not complete 4.5 s after the first signal.
+///
 /// `password` decrypts the node's keys if they are encrypted.
 ///
 /// # Errors
@@ -55,7 +63,9 @@ pub enum RunError {
 pub fn run(config: Config, password: Option<Password>, log_file: Option<&Path>) -> Result<(), RunError> {
     config.check()?;
     logging::start(&config.log, log_file)?;
-    let ended = lives(&config, password.as_ref());
+    // The shutdown deadline applies until this receiver is dropped, so it also covers a blocked log.
+    let asked = asked_to_end()?;
+    let ended = lives(&config, password.as_ref(), &asked);
     // Without a file the log goes to standard error, where the caller prints the same error.
     if let (Err(error), Some(_)) = (&ended, log_file) {
         tracing::error!(%error, "the node stopped with an error");
@@ -87,14 +97,17 @@ pub fn end_with_folder(folder: &Path) -> Result<(), RunError> {
 
 /// Runs the node in a loop, restarting it when it requests a restart or when a full disk has free space
 /// again.
-fn lives(config: &Config, password: Option<&Password>) -> Result<(), RunError> {
+fn lives(
+    config: &Config,
+    password: Option<&Password>,
+    asked: &watch::Receiver<bool>,
+) -> Result<(), RunError> {
     descriptors::raise();
-    let asked = asked_to_end()?;
     loop {
         // Before a restart, all of the old node's tasks must end, because they hold the locks of its disks.
         let runtime = config.runtime()?;
         let ended = live(&runtime, config.clone(), password.cloned(), asked.clone());
-        runtime.shutdown_timeout(LINGERING);
+        end_tasks(runtime, asked);
         let reason = match ended {
             // Startup can also fail on a full disk, so wait for free space in that case too.
             Err(RunError::Start(error)) if error.is_of_a_disk() && is_full(&config.folder) => {
@@ -130,8 +143,14 @@ fn waits_until_asked(
             _ = asked.wait_for(|asked| *asked) => Ok(true),
         }
     });
-    runtime.shutdown_timeout(LINGERING);
+    end_tasks(runtime, &asked);
     Ok(is_asked?)
+}
+
+/// Cancels the tasks of a stopped node, and waits a limited time for those that are in a blocking call.
+fn end_tasks(runtime: Runtime, asked: &watch::Receiver<bool>) {
+    let is_exiting = *asked.borrow();
+    runtime.shutdown_timeout(if is_exiting { LINGERING_AT_EXIT } else { LINGERING });
 }
 
 /// Starts the node and runs it until it stops. Returns the reason why it stopped.
@@ -167,7 +186,7 @@ fn live(
 }
 
 /// Installs the signal handlers, and returns a channel that becomes true on the first SIGTERM or SIGINT. A
-/// second signal exits the process.
+/// second signal exits the process, and so does the shutdown deadline while the channel has a receiver.
 fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut signals = runtime.block_on(async { Signals::new() })?;
@@ -175,12 +194,31 @@ fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
     std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
         runtime.block_on(signals.next());
         asked.send_replace(true);
-        let code = runtime.block_on(signals.next());
-        tracing::warn!("received a second signal: the process ends at once");
+        let code = runtime.block_on(forced_exit(signals.next(), SHUTDOWN_DEADLINE, &asked));
         logging::flush(LAST_LINES_AT_ONCE);
         std::process::exit(code);
     })?;
     Ok(told)
+}
+
+/// Waits until a shutdown in progress must be cut short, and returns the exit code.
+async fn forced_exit(
+    second_signal: impl Future<Output = i32>,
+    deadline: Duration,
+    asked: &watch::Sender<bool>,
+) -> i32 {
+    tokio::pin!(second_signal);
+    let code = match tokio::time::timeout(deadline, &mut second_signal).await {
+        Ok(code) => code,
+        // The node has stopped, and the program that ran it continues.
+        Err(_) if asked.is_closed() => second_signal.await,
+        Err(_) => {
+            tracing::warn!("the shutdown takes too long: the process ends, and no acknowledged data is lost");
+            return 0;
+        }
+    };
+    tracing::warn!("received a second signal: the process ends at once");
+    code
 }
 
 /// Runs a committee member for a consensus benchmark, in which the members agree on opaque bytes instead of
@@ -257,4 +295,21 @@ pub fn is_hangup_ignored() -> Option<bool> {
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
     // SIGHUP is signal 1, which has the lowest bit.
     Some(u64::from_str_radix(mask.trim(), 16).ok()? & 1 == 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_shutdown_deadline_ends_the_process_only_while_the_node_runs() {
+        let (asked, node) = watch::channel(true);
+        assert_eq!(forced_exit(std::future::pending(), Duration::ZERO, &asked).await, 0);
+        drop(node);
+        let later_signal = async {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+            143
+        };
+        assert_eq!(forced_exit(later_signal, Duration::ZERO, &asked).await, 143);
+    }
 }

@@ -4,7 +4,7 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use synod_api::types::TemplateView;
@@ -12,7 +12,7 @@ use synod_consensus::pow::Target;
 use synod_types::Header;
 
 use crate::support;
-use crate::support::deadline::{DEADLINE, RunInTime, WaitInTime, watching};
+use crate::support::deadline::{DEADLINE, RunInTime, WaitInTime, poll, watching};
 use crate::support::net::Net;
 use crate::support::process::{Node, until};
 use crate::support::{Home, Ran};
@@ -124,7 +124,7 @@ fn a_node_whose_log_nobody_reads_makes_blocks() {
 #[test]
 fn a_second_signal_ends_a_node_at_once() {
     let lone = Lone::new(&[]);
-    // A graceful end takes five seconds here. If the test stalls for longer, its second signal comes too late.
+    // A graceful end takes two seconds here. If the test stalls for longer, its second signal comes too late.
     assert!((0..3).any(|_| is_cut_short_by_a_second_signal(&lone)), "the node always ended gracefully");
 }
 
@@ -146,6 +146,34 @@ fn is_cut_short_by_a_second_signal(lone: &Lone) -> bool {
     signal(&node, "-TERM");
     let was_graceful = watching(node.0.id(), || log.any(|line| line.unwrap().ends_with(": stopped")));
     node.0.wait_in_time().code() == Some(143) && !was_graceful
+}
+
+/// glibc reads the file that `RESOLV_HOST_CONF` names during its first lookup, so a FIFO makes the lookup hang.
+#[test]
+#[cfg_attr(not(all(target_os = "linux", target_env = "gnu")), ignore = "needs glibc")]
+fn sigterm_ends_a_node_within_five_seconds_while_the_resolver_hangs() {
+    let lone = Lone::new(&[]);
+    let fifo = lone.home.folder().join("host.conf");
+    assert!(Command::new("mkfifo").arg(&fifo).status().unwrap().success());
+    let peer_id = synod_types::rules::NodeId(synod_ledger::testing::key(1).public().0);
+    let peer = format!("/dns4/localhost/tcp/{}/p2p/{peer_id}", lone.first_port + 9);
+    let node = lone.start(|command| {
+        command.env("RESOLV_HOST_CONF", &fifo).env("SYNOD_PEERS", peer).stderr(Stdio::null());
+    });
+    lone.until_status(|_| true);
+    // Opening succeeds once the resolver has opened the other end.
+    let flags = rustix::fs::OFlags::WRONLY | rustix::fs::OFlags::NONBLOCK | rustix::fs::OFlags::CLOEXEC;
+    let _writer = poll(|| rustix::fs::open(&fifo, flags, rustix::fs::Mode::empty()).ok()).expect("a lookup");
+    let signalled = Instant::now();
+    assert_eq!(node.end(), 0);
+    assert!(signalled.elapsed() < Duration::from_secs(5), "{:?}", signalled.elapsed());
+}
+
+#[test]
+fn the_version_names_the_compiler() {
+    let version = Home::new().run(&["--version"]).stdout;
+    assert!(version.starts_with(concat!("synod ", env!("CARGO_PKG_VERSION"))), "{version}");
+    assert!(version.contains(" built with rustc 1."), "{version}");
 }
 
 /// 300 idle connections, and a system that allows few files: others are answered, and the ledger has its own.

@@ -14,6 +14,9 @@ use crate::web::WebServer;
 /// The maximum time to wait for shutdown after a fatal error. Without a limit, shutdown could hang on a
 /// thread that is waiting for the failed component.
 const FAILED_TIMEOUT: Duration = Duration::from_secs(20);
+/// The maximum time to wait for clients' running requests. A slow client must not use up the time that the
+/// other components need before the process's shutdown deadline.
+const REQUESTS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A running node.
 pub struct Node {
@@ -63,8 +66,10 @@ impl Node {
 
     /// Shuts down all components, and returns a message for each thread that panicked.
     async fn end(self) -> Vec<String> {
-        self.servers.stop().await;
-        self.web.stop().await;
+        let requests = async { tokio::join!(self.servers.stop(), self.web.stop()) };
+        if tokio::time::timeout(REQUESTS_TIMEOUT, requests).await.is_err() {
+            tracing::info!("the shutdown continues although some requests have not finished");
+        }
         let (panicked, ()) = tokio::join!(end_parts(&self.network, self.guard), self.port_mapper.stop());
         // If the disk is full, the process stays alive and waits for space. Keep the PID file, since it could
         // not be written again.
