@@ -34,6 +34,13 @@ groups:
           summary: "{{ $labels.instance }} sees only {{ $value }} voting members: no payment becomes final there"
           description: "Start the missing members, or mend the connections. `synod chain validators` names them."
 
+      - alert: SynodHashSplit
+        expr: synod_hash_split_height > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'Members disagree with {{ $labels.instance }} about the hash of block {{ $value | printf "%.0f" }}'
+          description: "`synod doctor` names the members. Follow 'Members compute different hashes' in docs/recovery.md."
+
       # Under proof of work, long waits are normal.
       - alert: SynodPaymentsWait
         expr: synod_pool_oldest_seconds > 60 and synod_members

@@ -6,9 +6,10 @@
 //! - `/health` returns 200 while the process runs.
 //! - `/ready` returns 200 if the node accepts transactions, and otherwise 503 with the reason. Warnings that
 //!   do not block transactions follow, one per line.
+//! - `/ready/started`, `/ready/voting` and `/ready/to-stop` respond in the same format; see [`Probe`].
 //!
 //! A node with [access tokens](crate::rpc::tokens) requires a token for the explorer and for `/metrics`.
-//! Health probes need no token, but without one `/ready` omits the reason and the warnings.
+//! Health probes need no token, but without one they omit the reason and the warnings.
 //!
 //! The node starts this server first, so that monitoring can follow a long startup. The server is meant for
 //! small responses and few clients: connections are limited, request headers have a timeout, and request
@@ -20,6 +21,7 @@ mod vitals;
 
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
@@ -86,6 +88,33 @@ impl fmt::Display for ReadyView {
     }
 }
 
+/// A health check for orchestrators and upgrade scripts. All probes fail until the node has started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Probe {
+    /// The node has opened its data and its ports. No quorum is needed.
+    Started,
+    /// The node is ready. If it is a committee member, it also votes and has caught up.
+    Voting,
+    /// The other members form a voting quorum without this node.
+    ToStop,
+}
+
+impl Probe {
+    const ALL: [Self; 3] = [Self::Started, Self::Voting, Self::ToStop];
+
+    /// Returns the probe's URL path.
+    pub fn path(self) -> &'static str {
+        match self {
+            Self::Started => "/ready/started",
+            Self::Voting => "/ready/voting",
+            Self::ToStop => "/ready/to-stop",
+        }
+    }
+}
+
+/// A callback that runs a probe on a node that has started.
+pub(crate) type Probes = Arc<dyn Fn(Probe) -> Pin<Box<dyn Future<Output = ReadyView> + Send>> + Send + Sync>;
+
 /// The web server cannot listen on its address.
 #[derive(Debug, thiserror::Error)]
 #[error("the web server cannot listen on {address}: {error}; {}", web_port_advice(*address))]
@@ -99,7 +128,10 @@ pub struct WebError {
 /// Returns all URL paths that the server handles, for tests.
 #[doc(hidden)]
 pub fn routes() -> impl Iterator<Item = &'static str> {
-    ["/metrics", "/health", "/ready"].into_iter().chain(Page::handlers().map(|(address, _)| address))
+    ["/metrics", "/health", "/ready"]
+        .into_iter()
+        .chain(Probe::ALL.map(Probe::path))
+        .chain(Page::handlers().map(|(address, _)| address))
 }
 
 /// A handle to a running web server. Dropping the handle stops the server.
@@ -118,6 +150,8 @@ pub struct WebServer {
 struct Pages {
     registry: Arc<Registry>,
     readiness: Readiness,
+    /// The probes of a node that has started. Without them, every probe responds like `/ready`.
+    probes: Option<Probes>,
 }
 
 impl fmt::Debug for Pages {
@@ -142,7 +176,7 @@ impl WebServer {
             page,
             None,
             Registry::default(),
-            watch::Sender::new(Pages { registry, readiness }),
+            watch::Sender::new(Pages { registry, readiness, probes: None }),
         )
     }
 
@@ -154,7 +188,7 @@ impl WebServer {
         readiness: Readiness,
     ) -> Result<Self, WebError> {
         let tokens = config.rpc.tokens_file.clone().map(|path| Arc::new(Tokens::new(path)));
-        let pages = watch::Sender::new(Pages { registry: Arc::default(), readiness });
+        let pages = watch::Sender::new(Pages { registry: Arc::default(), readiness, probes: None });
         let mut vitals = Registry::default();
         vitals
             .register_collector(Box::new(Vitals { folder: config.folder.clone(), pages: pages.subscribe() }));
@@ -172,7 +206,11 @@ impl WebServer {
         let listener = Listener::open("web", listen).map_err(|error| WebError { address: listen, error })?;
         let address = listener.address();
         let (stop, stopped) = watch::channel(false);
-        let router = Router::new()
+        let mut router = Router::new();
+        for probe in Probe::ALL {
+            router = router.route(probe.path(), get(ready).layer(Extension(probe)));
+        }
+        let router = router
             .route("/metrics", get(metrics).layer(Extension(Arc::new(vitals))))
             .route("/health", get(health))
             .route("/ready", get(ready))
@@ -194,7 +232,12 @@ impl WebServer {
 
     /// Replaces the data sources of `/metrics` and `/ready`.
     pub fn show(&self, registry: Arc<Registry>, readiness: Readiness) {
-        self.pages.send_replace(Pages { registry, readiness });
+        self.pages.send_replace(Pages { registry, readiness, probes: None });
+    }
+
+    /// Replaces the data sources with those of a node that has started.
+    pub(crate) fn show_running(&self, registry: Arc<Registry>, readiness: Readiness, probes: Probes) {
+        self.pages.send_replace(Pages { registry, readiness, probes: Some(probes) });
     }
 
     /// Connects the explorer, if it is enabled, to the RPC server.
@@ -258,10 +301,15 @@ async fn health() -> &'static str {
 
 async fn ready(
     State(pages): State<watch::Receiver<Pages>>,
+    probe: Option<Extension<Probe>>,
     pass: Option<Extension<Pass>>,
 ) -> (StatusCode, String) {
-    let readiness = Arc::clone(&pages.borrow().readiness);
-    let view = match readiness() {
+    let Pages { readiness, probes, .. } = pages.borrow().clone();
+    let view = match (probes, probe) {
+        (Some(probes), Some(Extension(probe))) => probes(probe).await,
+        _ => readiness(),
+    };
+    let view = match view {
         view if pass.is_some() => view,
         view => ReadyView { reason: view.reason.map(|_| "not ready".to_owned()), warnings: Vec::new() },
     };
@@ -429,8 +477,10 @@ mod tests {
         config.rpc.tokens_file = Some(folder.path().join("tokens"));
         let view = ReadyView { reason: Some("oslo is down".to_owned()), warnings: vec!["oslo".to_owned()] };
         let server = WebServer::of_node(&config, false, CONNECTIONS, Arc::new(move || view.clone())).unwrap();
-        let answer = fetch(server.address(), "/ready").await;
-        assert!(answer.starts_with("HTTP/1.1 503") && answer.ends_with("\r\nnot ready\n"), "{answer}");
+        for path in ["/ready"].into_iter().chain(Probe::ALL.map(Probe::path)) {
+            let answer = fetch(server.address(), path).await;
+            assert!(answer.starts_with("HTTP/1.1 503") && answer.ends_with("\r\nnot ready\n"), "{answer}");
+        }
     }
 
     #[tokio::test]

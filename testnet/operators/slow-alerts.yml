@@ -1,4 +1,4 @@
-# For `promtool test rules`: the alerts that wait too long to be tried on real nodes. Node a is ill, and node b is not.
+# For `promtool test rules`: the alerts that need a long wait or a second build. Node a is ill, and node b is not.
 rule_files: [../../docs/monitoring/alerts.yml]
 tests:
   - interval: 1m
@@ -33,3 +33,15 @@ tests:
         eval_time: 25h
         exp_samples:
           - {labels: '{alertname="SynodVersionsDiffer", job="a"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'synod_hash_split_height{instance="a"}', values: 0 1035 0}
+      - {series: 'synod_hash_split_height{instance="b"}', values: 0 0 0}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples:
+          - {labels: '{alertname="SynodHashSplit", instance="a"}', value: 1}
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []

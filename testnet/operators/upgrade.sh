@@ -30,7 +30,25 @@ until_true() {
 }
 agrees() { [ "$(head_of "$1" hash)" = "$(head_of 0 hash)" ]; }
 has_stopped() { grep -q '; allow_node=' "home/testnet/node$1/logs/"* && ! "$synod" chain status --rpc "$(rpc "$1")"; }
-update() { "$synod" testnet stop "$1" >/dev/null && "$synod" testnet start "$1" >/dev/null; }
+probe() { "$synod" node --config "home/testnet/node$1/node.toml" --probe "$2" --json 2>&1; }
+all_take_part() {
+  [ "$("$synod" chain status --json --rpc "$(rpc "$1")" | field "it['ready'] and not any(
+    one['code'] == 'member_missing' for one in it.get('concerns', []))")" = True ]
+}
+# A node of the old release has no such probe, so it must see all members voting instead.
+may_stop() {
+  local response
+  response="$(probe "$1" to-stop)" || { [[ $response == *old_release* ]] && all_take_part "$1"; }
+}
+start() {
+  "$synod" testnet start "$1" >/dev/null
+  until_true "node$1 did not come back" probe "$1" voting
+}
+update() {
+  until_true "the quorum needs node$1" may_stop "$1"
+  "$synod" testnet stop "$1" >/dev/null
+  start "$1"
+}
 
 members="$("$old" testnet up --json "$@" | field "len(it['endpoints']['nodes'])")"
 follower=$members
@@ -54,6 +72,7 @@ has_paid() { [ "$(cat lists)" -gt "$1" ]; }
 goes_on() { until_true "no payments $1" has_paid $(($(cat lists) + 1)) && echo "payments go on $1"; }
 
 for node in $(seq $((members - 1)) -1 1); do update "$node"; done
+until_true "the probe does not count the old member" probe 1 to-stop
 goes_on "with one member of the old release"
 if "$synod" validator set fork=osaka --yes --rpc "$(rpc 1)" >said 2>&1; then fail "a member's old release was overlooked"; fi
 grep -q 'the release of node0 does not know' said || fail "$(cat said)"
@@ -67,7 +86,8 @@ until_true "the old follower did not stop" has_stopped "$follower"
 goes_on "in the closed network"
 "$synod" validator set fork=osaka --yes >said 2>&1 || fail "$(cat said)"
 goes_on "under Osaka"
-update "$follower"
+"$synod" testnet stop "$follower" >/dev/null
+start "$follower"
 
 touch enough
 wait "$paying"

@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
 use synod_node::attack::Attack;
 use synod_node::config::{Config, ConfigError, LogFormat};
@@ -16,6 +16,7 @@ use synod_node::identity::{self, IdentityError};
 use synod_node::keyfile::KeyFileError;
 use synod_node::network::PeerName;
 use synod_node::run::{self, RunError};
+use synod_node::web::Probe;
 use synod_testnet::process::http_get;
 use synod_types::Genesis;
 
@@ -31,9 +32,9 @@ use crate::wallet::password::{Password, PasswordSource};
 
 /// Run a node
 ///
-/// The node runs until SIGINT or SIGTERM, then flushes its data to disk and exits with code 0. A second
-/// signal ends it immediately. If the node detects a fork, it exits with code 8, and restarting does not
-/// help.
+/// The node runs until SIGINT or SIGTERM, then flushes its data to disk and exits with code 0 within 5
+/// seconds. A second signal ends it immediately. If the node detects a fork, it exits with code 8, and
+/// restarting does not help.
 ///
 /// Settings come from the configuration file that `synod init` creates. Environment variables
 /// (SYNOD_RPC_LISTEN, SYNOD_P2P_LISTEN, SYNOD_WEB_LISTEN, SYNOD_PEERS, SYNOD_P2P_ANNOUNCE, SYNOD_RPC_HOSTS,
@@ -41,7 +42,7 @@ use crate::wallet::password::{Password, PasswordSource};
 /// override both.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod node --config node.toml --check\n  synod node --config node.toml --probe\n  synod node --config node.toml --mine 2 --reward-to alice\n  synod node --config node.toml --password-file /run/secrets/node --log-format json",
+    after_help = "Examples:\n  synod node --config node.toml --check\n  synod node --config node.toml --probe\n  synod node --config node.toml --probe to-stop\n  synod node --config node.toml --mine 2 --reward-to alice\n  synod node --config node.toml --password-file /run/secrets/node --log-format json",
     args_conflicts_with_subcommands = true
 )]
 pub(crate) struct NodeCommand {
@@ -52,9 +53,9 @@ pub(crate) struct NodeCommand {
     #[arg(long)]
     check: bool,
     /// Check whether the running node is ready; exits with 0 if it is, 1 if it is not, and 4 if it does not
-    /// respond
-    #[arg(long, conflicts_with = "check")]
-    probe: bool,
+    /// respond. Without KIND, checks that the node serves clients
+    #[arg(long, value_name = "KIND", conflicts_with = "check")]
+    probe: Option<Option<ProbeKind>>,
     /// Serve the explorer on non-loopback addresses too (internal, for `synod testnet up`)
     #[arg(long, hide = true)]
     page: bool,
@@ -81,6 +82,17 @@ pub(crate) struct NodeCommand {
 enum Other {
     Password(super::node_password::ChangePassword),
     Token(super::node_token::Token),
+}
+
+/// The values of `--probe`.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum ProbeKind {
+    /// The node has finished starting; needs no quorum
+    Started,
+    /// The node serves clients and, if it is a committee member, votes
+    Voting,
+    /// The other members form a voting quorum without this node
+    ToStop,
 }
 
 /// The hint shown after a configuration error.
@@ -110,9 +122,9 @@ impl NodeCommand {
             Some(Other::Token(command)) => return command.run(context),
             None => {}
         }
-        if self.probe {
+        if let Some(kind) = self.probe {
             let config = Config::read(&self.config).map_err(|error| failure(&error.into()))?;
-            return probe(context, self.settings.web_listen.unwrap_or(config.web.listen));
+            return probe(context, self.settings.web_listen.unwrap_or(config.web.listen), kind);
         }
         let check = self.check;
         let failure = |error: &RunError| {
@@ -193,20 +205,34 @@ pub(super) fn peer_name(config: &Config, password: &Password) -> Outcome<PeerNam
     Ok(PeerName::from_bytes(key.map_err(|error| failure(&NodeError::from(error).into()))?.public().0))
 }
 
-/// Queries a node's `/ready` endpoint, which requires no token.
-fn probe(context: &Context, web: SocketAddr) -> Outcome<()> {
-    let answer = http_get(local(web), "/ready").map_err(|error| {
+/// Queries a node's `/ready` endpoint or one of the probes below it, which require no token.
+fn probe(context: &Context, web: SocketAddr, kind: Option<ProbeKind>) -> Outcome<()> {
+    let (path, state) = match kind {
+        None => ("/ready", "ready"),
+        Some(ProbeKind::Started) => (Probe::Started.path(), "started"),
+        Some(ProbeKind::Voting) => (Probe::Voting.path(), "ready"),
+        Some(ProbeKind::ToStop) => (Probe::ToStop.path(), "ready to stop"),
+    };
+    let answer = http_get(local(web), path).map_err(|error| {
         Failure::new(
             Exit::Unreachable,
             "unreachable",
             format!("no node answers at {}: {error}", local_url(web)),
         )
     })?;
+    if kind.is_some() && answer.starts_with("HTTP/1.1 404") {
+        return Err(Failure::failed(
+            "old_release",
+            format!("the running node's release does not serve {path}"),
+        )
+        .hint("check with `synod doctor` that all members take part"));
+    }
     if !answer.starts_with("HTTP/1.1 200") {
         let reason = answer.split_once("\r\n\r\n").unwrap_or_default().1.trim();
-        return Err(Failure::failed("not_ready", format!("the node is not ready: {}", shown(reason))));
+        return Err(Failure::failed("not_ready", format!("the node is not {state}: {}", shown(reason))));
     }
-    context.output.text(if context.output.is_json() { r#"{"ready":true}"# } else { "✓ ready" });
+    let passed = format!("✓ {state}");
+    context.output.text(if context.output.is_json() { r#"{"ready":true}"# } else { &passed });
     Ok(())
 }
 

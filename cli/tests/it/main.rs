@@ -22,6 +22,8 @@ mod epochs;
 mod errors;
 mod fast_paxos;
 mod faults;
+#[cfg(target_os = "linux")]
+mod hash_split;
 mod imports;
 mod init;
 mod isolation;
@@ -36,6 +38,7 @@ mod passwords;
 mod paxos;
 mod payments;
 mod peers;
+mod probes;
 mod process;
 mod recovery;
 mod release;

@@ -85,6 +85,26 @@ impl Net {
         page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
     }
 
+    /// Runs `synod node --probe` for a node. `kind` is empty, or the probe's name.
+    pub fn probe(&self, node: usize, kind: &str) -> Ran {
+        let mut command = self.command(&["node", "--probe"]);
+        command.args(kind.split_whitespace()).arg("--config").arg(self.folder(node).join("node.toml"));
+        ran(command.output_in_time())
+    }
+
+    #[track_caller]
+    pub fn until_probe_passes(&self, node: usize, kind: &str) {
+        self.until(&format!("node{node} to pass the probe {kind:?}"), || self.probe(node, kind).code == 0);
+    }
+
+    #[track_caller]
+    pub fn until_probe_fails(&self, node: usize, kind: &str, reason: &str) {
+        self.until(&format!("node{node} to fail the probe {kind:?} with {reason:?}"), || {
+            let probed = self.probe(node, kind);
+            probed.code == 1 && probed.stderr.contains(reason)
+        });
+    }
+
     /// Waits for a node's status. Tests poll it often, so this calls the RPC instead of starting the CLI.
     #[track_caller]
     fn status(&self, node: usize) -> Value {

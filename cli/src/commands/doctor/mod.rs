@@ -20,7 +20,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::diagnosis::{Answer, Witness, of_network, of_wall_clock};
+use synod_api::diagnosis::{Answer, HASH_SPLIT, Witness, of_network, of_wall_clock};
 use synod_api::types::{Concern, StatusView};
 
 use crate::client::locate::endpoints;
@@ -98,7 +98,9 @@ impl Doctor {
         let shut_out = found
             .iter()
             .find(|one| is_refused && one.code == "not_listed" && one.hint.ends_with(&status.peer_id));
-        let illness = fork.or_else(|| shut_out.cloned()).or_else(|| illness(&witnesses, status, now));
+        let hash_split = found.iter().chain(&status.concerns).find(|one| one.code == HASH_SPLIT);
+        let illness =
+            fork.or_else(|| hash_split.or(shut_out).cloned()).or_else(|| illness(&witnesses, status, now));
         let others = found.iter().filter(|one| Some(*one) != illness.as_ref());
         warnings.extend(others.map(|one| format!("{}; {}", one.sentence, one.hint)));
         let history_from = history_from(&witnesses, status);

@@ -77,6 +77,9 @@ impl Common {
         cx: &mut Context<'_, P>,
     ) {
         self.attestations.hashes.insert(slot, block_hash);
+        for early in self.attestations.said.get(&slot).into_iter().flat_map(BTreeMap::values) {
+            self.report_dissent(early, cx);
+        }
         let newest = self.attestations.newest().filter(|newest| newest.slot() == slot);
         if let Some(statement) = newest.map(|newest| newest.statement) {
             self.compare(&statement, cx);
@@ -186,6 +189,7 @@ impl Common {
         attestation: Attestation,
         cx: &mut Context<'_, P>,
     ) -> bool {
+        self.report_dissent(&attestation, cx);
         let Attestation { statement, member, .. } = attestation;
         let slot = statement.position.slot;
         let low = self.certified();

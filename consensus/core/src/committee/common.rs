@@ -6,6 +6,7 @@
 //! - `bodies`: storing, requesting and serving payloads.
 //! - `delivery`: passing decided slots to the ledger, and fetching blocks.
 //! - `attestations`: forming certificates.
+//! - `dissent`: reporting members that attest other blocks.
 //! - `repeats`: retransmission.
 //! - `timeout`: the adaptive timeout.
 //! - `in_flight`: the size of payloads.
@@ -293,8 +294,8 @@ impl Common {
     }
 
     /// Builds the member's status report. Its name-value entries are, in order: the epoch, the
-    /// protocol-specific entries in `own`, the entries common to all protocols, and the timeout figures in
-    /// `back_off`.
+    /// protocol-specific entries in `own`, the entries common to all protocols, the timeout figures in
+    /// `back_off`, and any hash split.
     pub(crate) fn status<P: CommitteeProtocol>(
         &self,
         waits_for: String,
@@ -317,7 +318,13 @@ impl Common {
             settled: self.position(self.executed),
             best_height: self.height(self.executed.max(self.certified())),
             waits_for,
-            facts: epoch.into_iter().chain(own).chain(usual).chain(back_off).collect(),
+            facts: epoch
+                .into_iter()
+                .chain(own)
+                .chain(usual)
+                .chain(back_off)
+                .chain(self.hash_split_facts())
+                .collect(),
         }
     }
 }

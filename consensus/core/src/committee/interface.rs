@@ -305,6 +305,18 @@ pub enum Event {
         /// The block height at which the disagreement occurred.
         height: Height,
     },
+    /// A member has attested another block than this member computed. The event repeats with every copy of
+    /// the attestation, so the driver must limit the rate of its warnings.
+    Dissent {
+        /// The member that signed the attestation.
+        member: MemberIndex,
+        /// The height of the two blocks.
+        height: Height,
+        /// The hash of this member's block.
+        ours: BlockHash,
+        /// The hash in the attestation.
+        theirs: BlockHash,
+    },
 }
 
 /// The former name of [`SyncStatus`].

@@ -22,6 +22,7 @@ pub mod config;
 #[cfg(test)]
 mod delays;
 pub(crate) mod delivery;
+mod dissent;
 pub mod fault;
 pub mod footprint;
 pub(crate) mod in_flight;

@@ -496,6 +496,8 @@ impl<C: Chain> World<C> {
             Told::LeaderChanged { .. } => self.count("view change"),
             Told::Pickup(pickup) => self.processes[at].pickup = pickup,
             Told::Urge { leader } => self.urge(at, leader),
+            // The oracles compare the honest members' blocks directly.
+            Told::Dissent { .. } => {}
             Told::Caught(evidence) => {
                 self.count("liar caught");
                 let is_proof = C::Ordering::is_proof(&evidence, &self.processes[at].committee);

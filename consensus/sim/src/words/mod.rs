@@ -241,6 +241,7 @@ pub(crate) fn committee_event(event: &Event, names: &mut Names) -> String {
         Event::Pickup(_) => "changes how long it leaves other members' clients to them".to_owned(),
         Event::Urge { leader } => format!("urges {leader} to propose a transaction that waits"),
         Event::Caught(evidence) => format!("has proof that {} lied: two signed statements", evidence.member),
+        Event::Dissent { member, height, .. } => format!("sees that {member} has another block {height}"),
         Event::Diverged { height, .. } => format!("halts: others have another block {height}"),
     }
 }

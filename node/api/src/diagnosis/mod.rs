@@ -4,11 +4,13 @@
 //! pure: they turn measurements into messages (*concerns*) and query no other part of the node.
 //! [`of_network`] compares the statuses of several nodes.
 
+mod hash_split;
 mod isolation;
 mod network;
 
 use std::collections::BTreeMap;
 
+pub use self::hash_split::{HASH_SPLIT, hash_split_height, of_hash_split};
 pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
 pub use self::network::{Answer, Witness, of_fork, of_network, of_wall_clock};
 use crate::shell::shell_word;

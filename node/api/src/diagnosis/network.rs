@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_types::genesis::Ordering;
 
+use super::hash_split::{HASH_SPLIT, of_uncertified_tips};
 use super::{SET_CLOCK, duration, listed};
 use crate::shell::shell_word;
 use crate::types::{Concern, LinkView, StatusView};
@@ -92,17 +93,21 @@ Payments on its branch must be sent again. See \"After a fork\" in docs/recovery
     Concern::new("fork", true, sentence, hint)
 }
 
-/// Returns a health warning if two nodes of a committee network have different chain tips at the same height.
+/// Returns a health warning if two nodes of a committee network have different chain tips at the same height,
+/// or if a node reports a hash split.
 fn forked(answers: &[&StatusView]) -> Option<Concern> {
-    let nodes = || answers.iter().filter(|node| has_committee(node));
-    nodes().find_map(|one| {
-        let other =
-            nodes().find(|other| other.head.height == one.head.height && other.head.hash != one.head.hash)?;
-        Some(of_fork(
-            one.head.height.0,
-            &format!("{} and {} have different blocks there", one.name, other.name),
-        ))
-    })
+    let nodes = || answers.iter().copied().filter(|node| has_committee(node));
+    let pairs = nodes().flat_map(|one| nodes().map(move |other| (one, other)));
+    let differing: Vec<_> = pairs
+        .filter(|(one, other)| one.head.height == other.head.height && one.head.hash != other.head.hash)
+        .collect();
+    // The advice for a fork discards vote journals. Unless one side has a quorum, that would end the chain.
+    if let Some((one, other)) = differing.iter().find(|(one, _)| one.settled_height >= one.head.height) {
+        let sides = format!("{} and {} have different blocks there", one.name, other.name);
+        return Some(of_fork(one.head.height.0, &sides));
+    }
+    let reported = nodes().flat_map(|node| &node.concerns).find(|concern| concern.code == HASH_SPLIT);
+    reported.cloned().or_else(|| differing.first().map(|(one, other)| of_uncertified_tips(one, other)))
 }
 
 fn has_committee(status: &StatusView) -> bool {

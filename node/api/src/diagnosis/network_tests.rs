@@ -337,3 +337,15 @@ fn many_links_make_one_sentence() {
     assert_eq!(found.len(), 1, "{found:?}");
     assert!(found[0].sentence.contains("node0 and node3, and 3 more pairs: 400 ms"), "{}", found[0].sentence);
 }
+
+#[test]
+fn different_tips_are_a_fork_only_if_one_of_them_is_final() {
+    let code_with = |settled_height| {
+        let one = StatusView { settled_height: Height(8), ..node(0) };
+        let mut other = StatusView { settled_height, ..node(1) };
+        other.head.hash.0[0] = 1;
+        forked(&[&one, &other]).map(|concern| concern.code)
+    };
+    assert_eq!(code_with(Height(9)).as_deref(), Some("fork"));
+    assert_eq!(code_with(Height(8)).as_deref(), Some(HASH_SPLIT));
+}

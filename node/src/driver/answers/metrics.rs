@@ -10,6 +10,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 
+use crate::diagnosis::hash_split_height;
 use crate::getwork::server::Figures;
 use crate::rpc::Backend;
 use crate::web::openmetrics::{gauge, gauges};
@@ -39,6 +40,11 @@ impl<B: Backend> Collector for NodeFigures<B> {
         gauge("synod_isolated", "1 while the node expects peers and has none", status.isolated.into())?;
         gauge("synod_pool_transactions", "Pending transactions in the mempool", status.mempool.transactions)?;
         gauge("synod_pool_bytes", "Bytes of pending transactions in the mempool", status.mempool.bytes)?;
+        gauge(
+            "synod_hash_split_height",
+            "Height at which too many members attest another block hash, or 0",
+            hash_split_height(&status.facts).unwrap_or(0),
+        )?;
         let mining = status.mining.as_ref();
         gauge("synod_mining_hash_rate", "Hashes per second", mining.map_or(0, |mining| mining.hash_rate))?;
         ordering_facts(&mut encoder, &status.facts)?;

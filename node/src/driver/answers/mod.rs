@@ -11,6 +11,7 @@
 //! - [`any_backend`] combines both backends in one type for the RPC server.
 //! - [`refusals`] converts errors into RPC errors.
 //! - [`metrics`] and [`health`] collect the values for `/metrics`.
+//! - [`probes`] decides `/ready` and the probes below it.
 //! - [`peer_history`] records whether the node has ever had a peer.
 
 mod any_backend;
@@ -23,6 +24,7 @@ mod metrics;
 pub(super) mod not_ready;
 mod peer_history;
 mod pending;
+mod probes;
 mod refusals;
 mod rules;
 mod status;

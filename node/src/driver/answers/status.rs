@@ -17,7 +17,7 @@ use crate::network::LinkInfo;
 use crate::rpc::types::{Concern, LinkView, MempoolSummary, StatusView, SyncView};
 
 /// A node that is further behind than this many blocks counts as synchronising.
-const BEHIND: u64 = 6;
+pub(super) const BEHIND: u64 = 6;
 /// A node that is only a few blocks behind counts as lagging only if its tip is older than this many
 /// milliseconds. On a busy chain, every node learns of a block shortly before it has executed it.
 const STALE_MS: u64 = 2_000;
@@ -137,13 +137,16 @@ impl NodeBackend {
         // Waiting times count only from the node's start, and exclude time that a test network skipped.
         let up = seconds_since(self.started_at.max(test_time.moved_to));
         let waits_for = self.ordering.borrow().waits_for.clone();
-        let mut concerns = diagnosis::of_committee(&CommitteeFacts {
-            view: &rpc_backend.view(&self.peers, head),
+        let view = rpc_backend.view(&self.peers, head);
+        // A hash split comes first, because it causes stalls and leader changes.
+        let mut concerns = Vec::from_iter(diagnosis::of_hash_split(&self.config.name, facts, &view));
+        concerns.extend(diagnosis::of_committee(&CommitteeFacts {
+            view: &view,
             oldest_wait_seconds: oldest.map(|since| seconds_since(since).min(up)),
             head_age_seconds: seconds_since(head.time()).min(up),
             failed_leaders: diagnosis::failed_leaders(facts),
             waits_for: &waits_for,
-        });
+        }));
         concerns.extend(diagnosis::of_view(&self.config.name, facts));
         concerns
     }
@@ -188,7 +191,7 @@ impl NodeBackend {
 }
 
 /// Returns the greatest height that more than `faults` members claim to have reached.
-fn vouched(mut heights: Vec<Height>, faults: u32) -> Option<Height> {
+pub(super) fn vouched(mut heights: Vec<Height>, faults: u32) -> Option<Height> {
     heights.sort_unstable();
     heights.into_iter().nth_back(faults as usize)
 }

@@ -92,7 +92,7 @@ impl BenchOutlet {
                 self.calls.leads(leader);
             }
             // No member knows the payloads of other members' clients.
-            Effect::Tell(Event::Pickup(_) | Event::Urge { .. }) => {}
+            Effect::Tell(Event::Pickup(_) | Event::Urge { .. } | Event::Dissent { .. }) => {}
             Effect::Tell(Event::Caught(evidence)) => {
                 tracing::error!(member = %evidence.member, "A MEMBER CONTRADICTED ITSELF");
             }

@@ -14,6 +14,7 @@
 //! - [`proofs`] stores certificates and evidence.
 //! - [`catch_up`] fetches and serves blocks and snapshots.
 //! - [`changes`] supports changes of the members, the protocol and the rules.
+//! - [`roll_call`] finds out which other members are able to vote right now.
 //! - [`reads`] implements linearisable reads, and [`rpc_backend`] handles the other committee-related RPC requests.
 
 pub(super) mod begin;
@@ -30,6 +31,7 @@ pub(super) mod payload;
 pub(super) mod proofs;
 mod queries;
 pub(super) mod reads;
+pub(super) mod roll_call;
 pub(super) mod rpc_backend;
 pub(super) mod seat;
 pub(super) mod wire;

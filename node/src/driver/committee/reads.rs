@@ -172,7 +172,7 @@ impl Reads {
             } else {
                 let network = self.0.network.clone();
                 let current = Arc::clone(current);
-                answers.spawn(async move { ask(&network, &current, member).await });
+                answers.spawn(async move { ask_stand(&network, &current, member).await });
             }
         }
         loop {
@@ -212,7 +212,12 @@ impl Reads {
     }
 }
 
-async fn ask(network: &Network, current: &Current, member: MemberIndex) -> Option<(MemberIndex, Stand)> {
+/// Requests a member's epoch, voting status and height.
+pub(super) async fn ask_stand(
+    network: &Network,
+    current: &Current,
+    member: MemberIndex,
+) -> Option<(MemberIndex, Stand)> {
     let peer = current.members.peer(member)?;
     let answer = network.request(peer, Bytes::from(codec::encode(&Query::Stand))).await.ok()?;
     match codec::decode::<Stand, 64>(&answer) {

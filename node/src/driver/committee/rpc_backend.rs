@@ -15,7 +15,9 @@ use super::epoch::{Epochs, Now};
 use super::proofs::certificates::Certificates;
 use super::proofs::evidence::EvidenceFolder;
 use super::reads::Reads;
+use super::roll_call::RollCall;
 use super::seat::OwnSeat;
+use super::seat::inquiry::Inquired;
 use crate::driver::peers::PeerTable;
 use crate::driver::storage::disk::NodeDisk;
 use crate::network::Network;
@@ -35,6 +37,8 @@ pub(in crate::driver) struct CommitteeBackend {
     pub(in crate::driver) kept: EvidenceFolder,
     pub(in crate::driver) reads: Reads,
     pub(in crate::driver) readiness: Readiness,
+    pub(in crate::driver) roll_call: RollCall,
+    pub(in crate::driver) inquired: Inquired,
 }
 
 impl CommitteeBackend {

@@ -33,11 +33,13 @@ use crate::driver::committee::proofs::certificates::{Certificates, open_certific
 use crate::driver::committee::proofs::epoch_ends::inherited;
 use crate::driver::committee::proofs::evidence::EvidenceFolder;
 use crate::driver::committee::reads::Reads;
+use crate::driver::committee::roll_call::RollCall;
 use crate::driver::committee::rpc_backend::CommitteeBackend;
 use crate::driver::committee::seat::OwnSeat;
 use crate::driver::committee::seat::inquiry::{Inquired, Inquiry};
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::{SyncTimes, VoteJournal};
+use crate::driver::committee::wire::dissent_log::DissentLog;
 use crate::driver::committee::wire::evidence_sync::EvidenceSync;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
 use crate::driver::committee::wire::round_trips::RoundTripProbe;
@@ -84,7 +86,7 @@ pub(in crate::driver) fn start(
     let outlet = wiring.outlet(&now, &kept, commands.clone(), fetches);
     let ordering = wiring.ordering(starter, begun, outlet, inbox);
     let status = ordering.status.subscribe();
-    let rpc_backend = wiring.rpc_backend(now, kept);
+    let rpc_backend = wiring.rpc_backend(now, kept, inquired.clone());
 
     let mut tasks = wiring.spawn_tasks(&rpc_backend);
     let ordering = match config.p2p.attack {
@@ -228,6 +230,7 @@ impl<'a> Wiring<'a> {
             route: Arc::clone(&intake.route),
             kept: kept.clone(),
             inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(now)),
+            dissent_log: DissentLog::default(),
             is_silenced: false,
             stop: stop.clone(),
         }
@@ -253,7 +256,7 @@ impl<'a> Wiring<'a> {
     }
 
     /// Loads the members' contact records, and builds the committee-specific part of the RPC backend.
-    fn rpc_backend(&self, now: Now, kept: EvidenceFolder) -> CommitteeBackend {
+    fn rpc_backend(&self, now: Now, kept: EvidenceFolder, inquired: Inquired) -> CommitteeBackend {
         let Shared { chain, network, .. } = self.shared;
         let Config { folder, p2p, .. } = self.config;
         let own = Some(Own::new(self.keys.clone(), p2p, network, &self.shared.nat));
@@ -271,6 +274,8 @@ impl<'a> Wiring<'a> {
                 self.seat.clone(),
                 self.outlook(&now),
             ),
+            roll_call: RollCall::default(),
+            inquired,
             contacts,
             seat: self.seat.clone(),
             network: network.clone(),

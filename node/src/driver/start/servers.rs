@@ -6,14 +6,13 @@ use prometheus_client::registry::Registry;
 
 use super::opening::Opening;
 use crate::config::Config;
-use crate::diagnosis::ISOLATED;
 use crate::driver::answers::{AnyBackend, HealthFigures, MinersFigures, NodeBackend, NodeFigures};
 use crate::driver::error::{NodeError, random};
 use crate::driver::guard::Guard;
 use crate::getwork::GetworkServer;
 use crate::rpc::{Backend, RpcServer};
 use crate::serving::descriptors::Shares;
-use crate::web::{Readiness, ReadyView};
+use crate::web::{Probes, Readiness};
 
 /// The RPC and `getwork` servers, which need a running node. The web server is started earlier.
 pub(super) struct Servers {
@@ -37,7 +36,7 @@ impl Servers {
         if let Some(getwork) = &getwork {
             registry.register_collector(Box::new(MinersFigures(getwork.figures())));
         }
-        opening.web.show(Arc::new(registry), readiness(backend));
+        opening.web.show_running(Arc::new(registry), readiness(Arc::clone(&backend)), probes(backend));
         opening.web.connect_page(rpc.page());
         Ok(Self { rpc, getwork })
     }
@@ -57,13 +56,14 @@ impl Servers {
     }
 }
 
-/// Returns a callback that derives the `/ready` response from the node's status.
-fn readiness<B: Backend>(backend: Arc<B>) -> Readiness {
-    Arc::new(move || {
-        let status = backend.status();
-        let others = status.concerns.iter().filter(|concern| !concern.stops && concern.code != ISOLATED);
-        let warnings = others.map(|concern| format!("{}; {}", concern.sentence, concern.hint)).collect();
-        ReadyView { reason: status.reason, warnings }
+fn readiness(backend: Arc<NodeBackend>) -> Readiness {
+    Arc::new(move || backend.ready_view())
+}
+
+fn probes(backend: Arc<NodeBackend>) -> Probes {
+    Arc::new(move |probe| {
+        let backend = Arc::clone(&backend);
+        Box::pin(async move { backend.probe(probe).await })
     })
 }
 

@@ -44,6 +44,11 @@ impl Seats {
         Self { node: Candidate::own(&keys, genesis, name, height), offers }
     }
 
+    /// Returns the height of the node's chain tip.
+    pub(in crate::driver::committee) fn height(&self) -> Height {
+        self.node.height
+    }
+
     /// Returns the validator keys that the node has proved it holds. A key without a vote journal is returned
     /// as `Err`.
     pub(in crate::driver::committee) fn proven(
@@ -89,7 +94,10 @@ pub(in crate::driver) fn answer(
 }
 
 /// Requests a peer's validator keys, falling back to the request format of older releases.
-pub(super) async fn ask_seats(network: &Network, peer: PeerName) -> Result<Seats, RequestError> {
+pub(in crate::driver::committee) async fn ask_seats(
+    network: &Network,
+    peer: PeerName,
+) -> Result<Seats, RequestError> {
     let asking = async {
         match ask(network, peer, Query::Seats).await {
             Err(RequestError::Unsupported) => Ok(Seats {

@@ -46,6 +46,11 @@ impl Inquired {
         (sender, Self(receiver))
     }
 
+    /// Returns true once the check has finished.
+    pub(in crate::driver) fn is_open(&self) -> bool {
+        self.0.try_recv().is_err_and(|error| error.is_disconnected())
+    }
+
     /// Blocks until the node may sign, or is stopping.
     pub(in crate::driver) fn wait(&self) {
         let _ = self.0.recv();

@@ -7,6 +7,7 @@
 //! messages from that member. Avoiding the thread hand-off makes payments final sooner. Votes are sent
 //! directly between members, and are never gossiped (P2P-4).
 
+pub(in crate::driver) mod dissent_log;
 pub(in crate::driver) mod evidence_sync;
 pub(in crate::driver) mod outlet;
 pub(in crate::driver) mod round_trips;

@@ -9,6 +9,7 @@ use synod_consensus_core::agreement::{Agreement, proves};
 use synod_consensus_core::committee::{Certificate, Event, Evidence, Job};
 
 use super::Writer;
+use super::dissent_log::DissentLog;
 use crate::driver::chain::Chain;
 use crate::driver::committee::execution::Task;
 use crate::driver::committee::proofs::certificates::Certificates;
@@ -34,6 +35,7 @@ pub(in crate::driver) struct CommitteeOutlet {
     pub(in crate::driver) route: Arc<Route>,
     /// The store for evidence of members' faults.
     pub(in crate::driver) kept: EvidenceFolder,
+    pub(in crate::driver) dissent_log: DissentLog,
     /// Detects a data directory restored from an outdated backup. `None` for a deliberately Byzantine member
     /// of a test network.
     pub(in crate::driver) inquiry: Option<Inquiry>,
@@ -129,7 +131,7 @@ impl CommitteeOutlet {
         }
     }
 
-    fn tell(&self, event: Event) {
+    fn tell(&mut self, event: Event) {
         match event {
             Event::Certified(certificate) => {
                 self.certificates.keep(&certificate);
@@ -155,6 +157,9 @@ impl CommitteeOutlet {
                 }
             }
             Event::Caught(evidence) => self.caught(&evidence),
+            Event::Dissent { member, height, ours, theirs } => {
+                self.dissent_log.warn(self.writer.now.current().committee(), member, height, ours, theirs);
+            }
             Event::Diverged { position, ours, theirs, height } => {
                 tracing::error!(%position, %ours, %theirs, %height, "THIS MEMBER AND THE COMMITTEE DISAGREE");
                 let reason = format!(

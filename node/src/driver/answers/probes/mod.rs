@@ -1,0 +1,147 @@
+//! Decides `/ready` and the probes below it for a node that has finished starting.
+//!
+//! A rollout waits for `/ready/to-stop`, restarts the member, and waits for `/ready/voting`. It then never takes
+//! away a member that the quorum needs, and halts at the first member that returns without its vote.
+
+use synod_consensus_core::committee::MemberIndex;
+use synod_types::Height;
+
+use super::NodeBackend;
+use super::status::{BEHIND, vouched};
+use crate::diagnosis::{HASH_SPLIT, ISOLATED};
+use crate::driver::committee::roll_call::{Presence, Presences};
+use crate::rpc::types::{CommitteeView, MemberView, NoVote};
+use crate::web::{Probe, ReadyView};
+
+impl NodeBackend {
+    /// Returns the response to `/ready`.
+    pub(in crate::driver) fn ready_view(&self) -> ReadyView {
+        let status = self.status_view();
+        let others = status.concerns.iter().filter(|concern| !concern.stops && concern.code != ISOLATED);
+        let warnings = others.map(|concern| format!("{}; {}", concern.sentence, concern.hint)).collect();
+        ReadyView { reason: status.reason, warnings }
+    }
+
+    /// Returns the response to a probe.
+    pub(in crate::driver) async fn probe(&self, probe: Probe) -> ReadyView {
+        match probe {
+            Probe::Started => ReadyView::default(),
+            Probe::Voting => {
+                let ReadyView { reason, warnings } = self.ready_view();
+                ReadyView { reason: reason.or_else(|| self.reason_not_voting()), warnings }
+            }
+            Probe::ToStop => ReadyView { reason: self.reason_not_to_stop().await, warnings: Vec::new() },
+        }
+    }
+
+    /// Returns why this member does not vote, or `None` if it votes or the node is not a member.
+    fn reason_not_voting(&self) -> Option<String> {
+        let committee = self.rpc_backend.committee()?;
+        let view = committee.view(&self.peers, &self.chain.reader().head());
+        let name = &own_member(&view, &self.config.name, &self.network.name().to_string())?.name;
+        if let Some(reason) = committee.no_vote() {
+            return Some(format!("this node is member {name} and does not vote: {reason}"));
+        }
+        if !committee.inquired.is_open() {
+            return Some(format!("{name} is still checking with its peers that its vote journal is current"));
+        }
+        let target = sync_target(&view)?;
+        Some(format!("{name} is catching up, at block {} of {target}", view.height))
+    }
+
+    /// Returns why the other members would have no voting quorum without this node.
+    async fn reason_not_to_stop(&self) -> Option<String> {
+        let committee = self.rpc_backend.committee()?;
+        // A follower is part of no quorum, and is connected to too few members to count them.
+        if committee.no_vote() == Some(NoVote::NoMember) {
+            return None;
+        }
+        let status = self.status_view();
+        if let Some(split) = status.concerns.into_iter().find(|concern| concern.code == HASH_SPLIT) {
+            return Some(split.sentence);
+        }
+        // Only a certified height is a safe yardstick: one inflated claim would make all others look behind.
+        let final_height = status.syncing.map_or(status.settled_height, |sync| sync.target_height);
+        let current = committee.now.current();
+        let presences = committee.roll_call.run(&self.network, &current).await;
+        let view = committee.view(&self.peers, &self.chain.reader().head());
+        if view.ends || view.epoch != current.epoch().0 {
+            return Some("the committee is changing: try again when the next epoch has begun".to_owned());
+        }
+        missing_quorum(&view, &presences, final_height)
+    }
+}
+
+/// Returns the member that this node is meant to be. A node that lacks the member's key is recognised by its
+/// name, or by the peer id that the member announced earlier.
+fn own_member<'a>(view: &'a CommitteeView, name: &str, peer_id: &str) -> Option<&'a MemberView> {
+    let by_key = view.members.iter().find(|member| member.this_node);
+    // A member that is connected to this node runs elsewhere.
+    let mut absent = view.members.iter().filter(|member| !member.connected);
+    by_key.or_else(|| absent.find(|member| member.name == name || member.peer_id.as_deref() == Some(peer_id)))
+}
+
+/// Returns the height that other members have reached, if this node is far behind it. One member's claim is
+/// never enough, even in a committee that tolerates no fault.
+fn sync_target(view: &CommitteeView) -> Option<Height> {
+    let heights = view.members.iter().filter_map(|member| member.height).collect();
+    vouched(heights, view.faults.max(1)).filter(|target| is_far_behind(view.height, *target))
+}
+
+fn is_far_behind(height: Height, target: Height) -> bool {
+    target.0.saturating_sub(height.0) > BEHIND
+}
+
+/// Describes why the other members form no voting quorum, or returns `None` if they form one.
+fn missing_quorum(view: &CommitteeView, presences: &Presences, final_height: Height) -> Option<String> {
+    let quorum = view.quorum as usize;
+    let mut voters = Vec::new();
+    let mut problems = String::new();
+    for member in view.members.iter().filter(|member| !member.this_node) {
+        match problem_of(member, presences.get(&MemberIndex(member.index)), final_height) {
+            Some(problem) => problems.push_str(&format!("; {} {problem}", member.name)),
+            None => voters.push(member),
+        }
+    }
+    while let Some(index) = poorly_connected(&voters, quorum) {
+        problems.push_str(&format!("; {} is connected to too few other members", voters.remove(index).name));
+    }
+    (voters.len() < quorum).then(|| {
+        let count = voters.len();
+        let members = view.members.len();
+        format!(
+            "without this node, {count} of {members} members can vote, but a quorum is {quorum}{problems}"
+        )
+    })
+}
+
+fn problem_of(member: &MemberView, presence: Option<&Presence>, final_height: Height) -> Option<String> {
+    match presence {
+        Some(Presence::Voting(height)) => {
+            is_far_behind(*height, final_height).then(|| format!("is at block {height} of {final_height}"))
+        }
+        Some(Presence::Silent) => Some("does not respond".to_owned()),
+        None if member.votes.is_none() => Some("is not connected".to_owned()),
+        Some(Presence::NotVoting) | None => Some("does not vote".to_owned()),
+    }
+}
+
+/// Returns the position of a voter that cannot reach a quorum of `voters`, although there are enough of them.
+fn poorly_connected(voters: &[&MemberView], quorum: usize) -> Option<usize> {
+    if voters.len() < quorum {
+        return None;
+    }
+    voters.iter().position(|one| voters.iter().filter(|other| are_linked(one, other)).count() < quorum)
+}
+
+/// Returns false only if both members report that they are not connected. The reports lag by a few seconds,
+/// and old releases send none.
+fn are_linked(one: &MemberView, other: &MemberView) -> bool {
+    let lists = |from: &MemberView, to: &MemberView| {
+        from.connected_to.as_ref().is_none_or(|links| links.contains(&to.index))
+    };
+    one.index == other.index || lists(one, other) || lists(other, one)
+}
+
+#[cfg(test)]
+mod tests;
