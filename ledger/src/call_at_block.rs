@@ -17,6 +17,15 @@ use crate::recent::{Executed, Recent};
 use crate::state::{DiffBuilder, StateRead};
 use crate::store::StoreError;
 
+/// How often one request may reload a contract that the VM's cache has dropped. The time limit is not enough,
+/// because it cannot interrupt the untraced transactions that run before a call.
+pub const CODE_RELOADS: u64 = 4_096;
+
+/// Creates the VM for one request, whose memory for code is bounded.
+pub(crate) fn simulation_vm() -> Vm {
+    Vm::for_simulation(CODE_RELOADS)
+}
+
 /// The resource limits for one read-only call, gas estimate or trace.
 pub struct Bounds<'a> {
     /// The gas cap, which is also the default for a call that sets no gas limit.
@@ -137,7 +146,7 @@ impl<H: BlockHistory> Reader<H> {
     ) -> Result<(At<Execution>, T), CallError> {
         let query = query.into();
         self.ask(at, query, tracer, bounds, |host, block, tracer| {
-            Vm::new().call_traced(host, block, query.call, bounds.gas, tracer)
+            simulation_vm().call_traced(host, block, query.call, bounds.gas, tracer)
         })
     }
 
@@ -150,7 +159,7 @@ impl<H: BlockHistory> Reader<H> {
     ) -> Result<At<Estimate>, CallError> {
         let query = query.into();
         let found = self.ask(at, query, NoTracer, bounds, |host, block, tracer| {
-            Vm::new().estimate_traced(host, block, query.call, bounds.gas, tracer)
+            simulation_vm().estimate_traced(host, block, query.call, bounds.gas, tracer)
         });
         found.map(|(estimate, NoTracer)| estimate)
     }
@@ -210,11 +219,12 @@ impl<H: BlockHistory> Reader<H> {
         let mut tracer = Limited::new(tracer, bounds.memory_bytes, bounds.is_time_up);
         let go_on = || !(bounds.is_time_up)();
         let rules = self.rules();
-        let ran = execution::trace(&mut Vm::new(), rules, &parent.view, &on, &block, &mut tracer, &go_on);
-        let execution = ran.map_err(|_: LeftOut| CallError::Moved)?.ok_or(CallError::Stopped)?;
-        if tracer.was_stopped() {
+        let mut vm = simulation_vm();
+        let ran = execution::trace(&mut vm, rules, &parent.view, &on, &block, &mut tracer, &go_on);
+        if vm.was_stopped() || tracer.was_stopped() {
             return Err(CallError::Stopped);
         }
+        let execution = ran.map_err(|_: LeftOut| CallError::Moved)?.ok_or(CallError::Stopped)?;
         Ok(Some(Watched { height, block_hash, index, execution, tracer: tracer.tracer }))
     }
 
@@ -245,14 +255,18 @@ impl<H: BlockHistory> Reader<H> {
         let ancestors = OnParent { parent: &parent, below: &below };
         let on = Parent { hash: parent.hash, height: parent.height(), ancestors: &ancestors };
         let mut is_stopped = false;
-        let ran = execution::trace_each(self.rules(), &parent.view, &on, &block, |transaction, run| {
-            let mut tracer = Limited::new(tracer(), bounds.memory_bytes, bounds.is_time_up);
-            let execution = run(&mut tracer);
-            is_stopped = tracer.was_stopped() || (bounds.is_time_up)();
-            !is_stopped && each(transaction.id(), execution, tracer.tracer)
-        });
-        ran.map_err(|_: LeftOut| CallError::Moved)?;
-        if is_stopped { Err(CallError::Stopped) } else { Ok(()) }
+        let mut vm = simulation_vm();
+        let ran =
+            execution::trace_each(&mut vm, self.rules(), &parent.view, &on, &block, |transaction, run| {
+                let mut tracer = Limited::new(tracer(), bounds.memory_bytes, bounds.is_time_up);
+                let execution = run(&mut tracer);
+                is_stopped = tracer.was_stopped() || (bounds.is_time_up)();
+                !is_stopped && each(transaction.id(), execution, tracer.tracer)
+            });
+        if is_stopped || vm.was_stopped() {
+            return Err(CallError::Stopped);
+        }
+        ran.map_err(|_: LeftOut| CallError::Moved)
     }
 
     /// Calls `look` with the state after block `at` and that block's VM environment.

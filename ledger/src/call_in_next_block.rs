@@ -12,7 +12,7 @@ use synod_vm::tracer::{Limited, NoTracer, Tracer};
 use synod_vm::{Estimate, Execution, Host, Refusal, Status, Transaction, Vm};
 
 use crate::block_log::BlockHistory;
-use crate::call_at_block::{At, Below, Bounds, CallError, OnParent};
+use crate::call_at_block::{At, Below, Bounds, CallError, OnParent, simulation_vm};
 use crate::execution::contract::for_machine;
 use crate::execution::{Draft, Parent, Proposal, Roots, execute, receipts_root, seal};
 use crate::overrides::CallQuery;
@@ -98,7 +98,8 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// Returns the pending block that `transactions` would produce, and its receipts. The state root is not
-    /// computed, but copied from the current head.
+    /// computed, but copied from the current head. The block is empty if the transactions exceed
+    /// [`CODE_RELOADS`](crate::call_at_block::CODE_RELOADS), because their receipts would be wrong.
     pub fn next_block(
         &self,
         now: UnixMillis,
@@ -107,7 +108,12 @@ impl<H: BlockHistory> Reader<H> {
         self.on_tip(|head, parent| {
             let Commitment { proposer, fee_recipient, state_root: state, .. } = head.commitment;
             let proposal = Proposal { time: now.max(head.time()), proposer, fee_recipient, transactions };
-            let outcome = execute(&mut Vm::new(), self.rules(), &head.view, parent, proposal);
+            let empty = Proposal { transactions: Vec::new(), ..proposal };
+            let mut vm = simulation_vm();
+            let mut outcome = execute(&mut vm, self.rules(), &head.view, parent, proposal);
+            if vm.was_stopped() {
+                outcome = execute(&mut vm, self.rules(), &head.view, parent, empty);
+            }
             let transactions: Vec<_> = outcome.included.iter().map(|one| one.transaction().clone()).collect();
             let roots = Roots {
                 transactions: transactions_root(&transactions),
@@ -127,9 +133,17 @@ impl<H: BlockHistory> Reader<H> {
     ) -> Result<At<A>, CallError> {
         self.on_tip(|head, parent| {
             let time = next.now.max(head.time());
-            let mut draft = Draft::new(self.rules(), &head.view, parent, time, head.commitment.fee_recipient);
-            let mut run = Run { vm: Vm::new(), bounds, gas_left: bounds.gas };
+            let empty_draft =
+                || Draft::new(self.rules(), &head.view, parent, time, head.commitment.fee_recipient);
+            let mut draft = empty_draft();
+            let mut run = Run { vm: simulation_vm(), bounds, gas_left: bounds.gas };
             draft.include(&mut run.vm, self.rules(), parent, &next.block);
+            if run.vm.was_stopped() {
+                // Use an empty pending block, like `next_block`. An error would let one pending transaction
+                // fail the calls of all other users.
+                draft = empty_draft();
+                run.vm = simulation_vm();
+            }
             if next.as_latest {
                 draft.number_as(head.height());
             }

@@ -27,6 +27,21 @@ impl<'a> Input<'a> {
         self.array().map(u8::from_be_bytes)
     }
 
+    /// Reads a boolean, or the tag of an option, in the canonical encoding.
+    pub(crate) fn flag(&mut self) -> Option<bool> {
+        match self.byte()? {
+            0 => Some(false),
+            1 => Some(true),
+            _ => None,
+        }
+    }
+
+    /// Reads a list in the canonical encoding, and returns the bytes of its items, which have a fixed size.
+    pub(crate) fn list(&mut self, item_bytes: usize) -> Option<&'a [u8]> {
+        let count = usize::try_from(u64::from_be_bytes(self.array()?)).ok()?;
+        self.take(count.checked_mul(item_bytes)?)
+    }
+
     pub(crate) fn number<T: TryFrom<U256>>(&mut self) -> Option<T> {
         let length = self.byte()?;
         let bytes = self.take(usize::from(length)).filter(|bytes| bytes.first() != Some(&0))?;

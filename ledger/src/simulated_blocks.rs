@@ -7,7 +7,7 @@ use synod_types::{B256, U256};
 use synod_vm::tracer::{Limited, TransferTracer};
 use synod_vm::{Block, Execution, Host, Refusal, Transaction, Vm};
 
-use crate::call_at_block::{Bounds, CallError};
+use crate::call_at_block::{Bounds, CallError, simulation_vm};
 use crate::overrides::{BlockOverride, Overridden, Overrides};
 
 /// The maximum number of blocks in one simulation, including the empty blocks that fill gaps between
@@ -98,7 +98,8 @@ pub struct SimulatedCall {
 pub fn simulate(base: &Base<'_>, plan: &Plan, bounds: &Bounds<'_>) -> Result<Vec<SimulatedBlock>, CallError> {
     let mut state = Overridden::new(base.host);
     state.block_hashes.insert(base.block.number, base.hash);
-    let mut run = Run { vm: Vm::new(), state, plan, bounds, gas_left: bounds.gas, bytes_left: MOST_BYTES };
+    let mut run =
+        Run { vm: simulation_vm(), state, plan, bounds, gas_left: bounds.gas, bytes_left: MOST_BYTES };
     let mut blocks = Vec::<SimulatedBlock>::new();
     let empty = PlannedBlock::default();
     for planned in &plan.blocks {

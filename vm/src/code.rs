@@ -114,6 +114,11 @@ impl CodeCache {
         code
     }
 
+    /// Returns the cached code with this hash, without promoting it.
+    pub(crate) fn peek(&self, hash: &B256) -> Option<&Arc<Code>> {
+        self.young.get(hash).or_else(|| self.old.get(hash))
+    }
+
     fn insert(&mut self, hash: B256, code: Arc<Code>) {
         let entry_bytes =
             code.padded.len() + size_of_val(&*code.jump_destinations) + Self::ENTRY_OVERHEAD_BYTES;

@@ -179,9 +179,16 @@ impl<T: Tracer> Machine<'_, '_, T> {
         if !self.journal.account(request.code_account).has_code() {
             return Some(End { status: Status::Success, gas_left: request.gas });
         }
+        let code = match self.journal.code(request.code_account) {
+            Ok(code) => code,
+            Err(halt) => {
+                self.journal.revert(checkpoint);
+                return Some(End { status: Status::Halt(halt), gas_left: 0 });
+            }
+        };
         let frame = Frame {
             kind: request.kind,
-            code: self.journal.code(request.code_account),
+            code,
             pc: 0,
             gas: request.gas,
             stack_base: self.next_stack_base(),

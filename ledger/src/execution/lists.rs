@@ -14,9 +14,9 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use synod_types::committee::COMMITTEE_ADDRESS;
+use synod_types::committee::{COMMITTEE_ADDRESS, NAME_LIMIT};
 use synod_types::hash::sha256;
-use synod_types::rules::{Consortium, NodeId, Role};
+use synod_types::rules::{Consortium, NODES_LIMIT, NodeId, Role};
 use synod_types::{Address, B256, Bytes, Height, U256, codec};
 
 use crate::state::{DiffBuilder, StateRead};
@@ -26,7 +26,14 @@ const COUNT_SLOT: B256 = B256::with_last_byte(2);
 const REGISTER_TAG: &[u8] = b"synod/register/v1";
 /// The maximum encoded size of a `Register` (the node allowlist and the heights of rule amendments), in
 /// bytes.
-const REGISTER_LIMIT: usize = 24 * 1024;
+const REGISTER_LIMIT: usize = {
+    let name_and_height = size_of::<u64>() + NAME_LIMIT + size_of::<Height>();
+    let rules = size_of::<u64>() + RULES_LIMIT * name_and_height;
+    let nodes = size_of::<u64>() + NODES_LIMIT * (name_and_height + size_of::<NodeId>());
+    rules + nodes
+};
+/// An upper bound for the number of chain rules, whose names are no longer than those of nodes.
+const RULES_LIMIT: usize = 64;
 
 /// The node allowlist, and the height at which each chain rule was last amended.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -179,4 +186,22 @@ fn place_slot(place: u64) -> B256 {
     let mut slot = B256::from(U256::from(place));
     slot[0] = 2;
     slot
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_types::rules::Settings;
+
+    use super::*;
+
+    #[test]
+    fn the_largest_register_is_decoded() {
+        let rules = Settings::of(&crate::testing::genesis()).all();
+        let node = |number| (format!("{number:0NAME_LIMIT$}"), (NodeId([1; 32]), Height(1)));
+        let register = Register {
+            since: rules.iter().map(|rule| (rule.key().to_owned(), Height(1))).collect(),
+            nodes: (0..NODES_LIMIT).map(node).collect(),
+        };
+        assert_eq!(codec::decode::<Register, REGISTER_LIMIT>(&register.stored().1), Ok(register));
+    }
 }

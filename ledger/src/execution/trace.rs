@@ -56,6 +56,7 @@ pub fn trace<S: StateRead + ?Sized, T: Tracer>(
 /// # Errors
 /// Fails in the same cases as [`trace`].
 pub(crate) fn trace_each<S: StateRead + ?Sized, T: Tracer>(
+    vm: &mut Vm,
     rules: &Rules,
     state: &S,
     parent: &Parent<'_>,
@@ -63,16 +64,15 @@ pub(crate) fn trace_each<S: StateRead + ?Sized, T: Tracer>(
     mut each: impl FnMut(&VerifiedTransaction, &mut dyn FnMut(&mut T) -> Execution) -> bool,
 ) -> Result<(), LeftOut> {
     let rules = &*rules.in_force(state);
-    let mut vm = Vm::new();
     let mut changes = DiffBuilder::new(state);
     let mut builder =
         open_block(rules, parent, seal::clamp_time(block.time), block.fee_recipient, &mut changes);
     for transaction in &block.transactions {
         builder.check(transaction, &mut changes)?;
-        if !each(transaction, &mut |tracer| builder.watch(&mut vm, transaction, &changes, tracer)) {
+        if !each(transaction, &mut |tracer| builder.watch(vm, transaction, &changes, tracer)) {
             break;
         }
-        builder.run(&mut vm, transaction, &mut changes)?;
+        builder.run(vm, transaction, &mut changes)?;
     }
     Ok(())
 }

@@ -18,7 +18,7 @@
 
 use std::collections::BTreeSet;
 
-use synod_types::{Address, B256, BlockHash, Gas, Height, Receipt, TransactionId, U256, codec};
+use synod_types::{Address, B256, BlockHash, Bytes, Gas, Height, Log, Receipt, TransactionId, U256, codec};
 
 use crate::account_history::{Movement, MovementKind, MovementPlace};
 use crate::compact::{Input, put_number};
@@ -41,8 +41,6 @@ pub(super) const CODE: u8 = b'd';
 pub(super) const SYSTEM: u8 = b'y';
 
 const HIGHEST: u64 = (1 << 48) - 1;
-/// The maximum size of a stored receipt when decoding. The gas limit keeps real receipts below this size.
-const RECEIPT_LIMIT: usize = 64 * 1024 * 1024;
 
 pub(super) fn six(height: u64) -> [u8; 6] {
     let [_, _, rest @ ..] = height.min(HIGHEST).to_be_bytes();
@@ -217,7 +215,7 @@ pub(super) fn write_receipt(receipt: &Receipt, out: &mut Vec<u8>) {
 pub(super) fn read_receipt(bytes: &[u8]) -> Option<Receipt> {
     let mut input = Input(bytes);
     if input.byte()? == 0 {
-        return codec::decode::<Receipt, RECEIPT_LIMIT>(input.0).ok();
+        return read_canonical_receipt(input);
     }
     Some(Receipt {
         transaction: TransactionId(input.array()?.into()),
@@ -228,6 +226,30 @@ pub(super) fn read_receipt(bytes: &[u8]) -> Option<Receipt> {
         output: Default::default(),
         logs: Vec::new(),
     })
+}
+
+/// Decodes the canonical encoding of a receipt, allocating only for bytes that are present.
+///
+/// [`codec::decode`] needs a constant limit, and allocates up to that limit for a damaged length. No constant
+/// suits receipts: a byte of an event costs 8 gas, and a genesis may allow 10^12 gas in a block.
+fn read_canonical_receipt(mut input: Input<'_>) -> Option<Receipt> {
+    let mut receipt = Receipt {
+        transaction: TransactionId(input.array()?.into()),
+        succeeded: input.flag()?,
+        gas_used: Gas(u64::from_be_bytes(input.array()?)),
+        effective_fee: u128::from_be_bytes(input.array()?),
+        created: if input.flag()? { Some(input.array()?.into()) } else { None },
+        output: Bytes::copy_from_slice(input.list(1)?),
+        logs: Vec::new(),
+    };
+    for _ in 0..u64::from_be_bytes(input.array()?) {
+        receipt.logs.push(Log {
+            address: input.array()?.into(),
+            topics: input.list(32)?.chunks_exact(32).map(B256::from_slice).collect(),
+            data: Bytes::copy_from_slice(input.list(1)?),
+        });
+    }
+    input.is_empty().then_some(receipt)
 }
 
 fn kind_of(kind: MovementKind) -> u8 {

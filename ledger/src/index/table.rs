@@ -26,9 +26,6 @@ const FORMAT: u8 = 1;
 /// The target size of a table page, in bytes. Tests use small pages, so that small tables have several
 /// levels.
 const PAGE_BYTES: usize = if cfg!(test) { 200 } else { 4 * 1024 };
-/// The maximum page size that a reader accepts, in bytes. The largest pages hold one receipt, whose size the
-/// gas limit bounds.
-const PAGE_LIMIT: u32 = 128 << 20;
 const FOOTER_BYTES: u32 = 2 + 12 + 8 + 32 + 4;
 const BUFFER_BYTES: usize = if cfg!(test) { 8 * 1024 } else { 256 * 1024 };
 /// The number of bytes between intermediate syncs while a table is written, which keep the final sync short.
@@ -150,8 +147,10 @@ pub(super) struct Table {
 
 impl Table {
     pub(super) fn open(file: File, genesis: &B256) -> Result<Self, StoreError> {
-        let end = file.length()?.checked_sub(u64::from(FOOTER_BYTES)).ok_or(MALFORMED)?;
-        let footer = read_page(&file, &[&end.to_be_bytes()[..], &FOOTER_BYTES.to_be_bytes()].concat())?;
+        let file_bytes = file.length()?;
+        let end = file_bytes.checked_sub(u64::from(FOOTER_BYTES)).ok_or(MALFORMED)?;
+        let footer =
+            read_page(&file, file_bytes, &[&end.to_be_bytes()[..], &FOOTER_BYTES.to_be_bytes()].concat())?;
         let mut input = Input(&footer);
         let (Some([FORMAT, levels]), Some(top), Some(first)) = (input.array(), input.take(12), input.array())
         else {
@@ -160,7 +159,7 @@ impl Table {
         if input.0 != genesis.as_slice() {
             return Err(FOREIGN);
         }
-        let top = read_page(&file, top)?;
+        let top = read_page(&file, end, top)?;
         Ok(Self { file, levels: usize::from(levels), top, first: u64::from_be_bytes(first), bytes: end })
     }
 
@@ -178,12 +177,14 @@ impl Table {
     }
 }
 
-fn read_page(file: &File, place: &[u8]) -> Result<Vec<u8>, StoreError> {
+/// Reads a page that lies in the first `file_bytes` of the file. A page has no other size limit, because it
+/// may hold a receipt of any size that the gas limit allows.
+fn read_page(file: &File, file_bytes: u64, place: &[u8]) -> Result<Vec<u8>, StoreError> {
     let mut input = Input(place);
     let (offset, length) = input.array().zip(input.array()).ok_or(MALFORMED)?;
     let offset = u64::from_be_bytes(offset);
     let length = u32::from_be_bytes(length);
-    if !(4..=PAGE_LIMIT).contains(&length) {
+    if length < 4 || offset.saturating_add(u64::from(length)) > file_bytes {
         return Err(MALFORMED);
     }
     let mut page = vec![0; length as usize];
@@ -227,7 +228,7 @@ impl Cursor {
         let Some((_, place)) = self.entry().filter(|_| self.path.len() <= self.table.levels) else {
             return Ok(false);
         };
-        let page = read_page(&self.table.file, place)?;
+        let page = read_page(&self.table.file, self.table.bytes, place)?;
         self.path.push(Open::new(page));
         Ok(true)
     }
@@ -257,7 +258,7 @@ impl Open {
         let mut input = Input(&self.bytes[self.value.end..]);
         let [shared, rest] = input.array()?;
         let mut length = 0;
-        for shift in [0, 7, 14, 21] {
+        for shift in [0, 7, 14, 21, 28] {
             let byte = input.byte()?;
             length |= usize::from(byte & 0x7f) << shift;
             if byte < 0x80 {

@@ -5,6 +5,7 @@
 
 mod faults;
 mod hostile;
+mod receipts;
 mod story;
 
 use synod_types::{Height, U256};

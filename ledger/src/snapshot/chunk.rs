@@ -2,6 +2,7 @@
 //! code.
 
 use serde::{Deserialize, Serialize};
+use synod_types::genesis::MAX_CODE_BYTES;
 use synod_types::{Bytes, codec};
 
 pub(super) use crate::state::item::Item;
@@ -11,8 +12,8 @@ use crate::trie::spine::Sibling;
 /// of them.
 pub(super) const CHUNK_BYTES: usize = if cfg!(test) { 1024 } else { 1024 * 1024 };
 /// The maximum size of a snapshot chunk, in bytes. The last entry and the Merkle proof may take a chunk past
-/// `CHUNK_BYTES`.
-pub const CHUNK_LIMIT: usize = CHUNK_BYTES + 64 * 1024;
+/// `CHUNK_BYTES`, and the largest entry is a contract.
+pub const CHUNK_LIMIT: usize = CHUNK_BYTES + MAX_CODE_BYTES as usize;
 
 /// One piece of a state snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod code_memory;
 mod contracts;
+mod decoding_limits;
 mod epochs;
 mod ethereum;
 mod ethereum_vectors;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use synod_ledger::call_at_block::CODE_RELOADS;
 use synod_ledger::logs::{PAGE_BLOCKS, PAGE_LOGS};
 
 use super::methods::HISTORY_LIMIT;
@@ -31,6 +32,10 @@ pub(super) fn descriptions() -> Vec<(&'static str, String)> {
         (
             "a call, an estimate, a simulation or a trace",
             format!("a block's gas, {memory} MiB of memory, {time} s"),
+        ),
+        (
+            "contract code in such a call",
+            format!("a cache of 32 MiB, and {CODE_RELOADS} reloads of contracts that the cache has dropped"),
         ),
         ("a page of `synod_logs`", format!("{PAGE_LOGS} events, {PAGE_BLOCKS} blocks")),
         ("a block's events in `synod_subscribe`", format!("{EVENT_LOGS}, {data} KiB of their data")),

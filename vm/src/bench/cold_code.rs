@@ -30,7 +30,7 @@ fn program(code_bytes: u32) -> Program {
         world.insert(address, U256::ZERO, 1, unpredictable_code(number, code_bytes as usize), []);
     }
     let source =
-        format!("{count} loop: DUP1 {BASE_ADDRESS} ADD EXTCODESIZE POP 1 SWAP1 SUB DUP1 @loop JUMPI");
+        format!("{count} loop: 0 0 0 DUP4 {BASE_ADDRESS} ADD EXTCODECOPY 1 SWAP1 SUB DUP1 @loop JUMPI");
     world.insert(CONTRACT, U256::ZERO, 1, assemble(&source), []);
     Program {
         name: format!("cold-code {} KiB", code_bytes / 1024),

@@ -34,7 +34,7 @@ pub(super) fn balance<T>(scope: &mut Scope<'_, '_, T>, gas: u64, item: &mut U256
 #[inline(never)]
 pub(super) fn extcodesize<T>(scope: &mut Scope<'_, '_, T>, gas: u64, item: &mut U256) -> Result<u64, Halt> {
     let (gas, account) = access(scope, gas, item)?;
-    *item = U256::from(scope.journal.code(account).bytes().len());
+    *item = U256::from(scope.journal.code_size(account));
     Ok(gas)
 }
 
@@ -58,7 +58,7 @@ pub(super) fn extcodecopy<T>(
     operands: [&U256; 3],
 ) -> Result<u64, Halt> {
     let (gas, account) = access(scope, gas, item)?;
-    let code = scope.journal.code(account);
+    let code = scope.journal.code(account)?;
     data::copy(scope.memory, gas, operands, code.bytes())
 }
 

@@ -6,7 +6,7 @@ use super::{AccountId, Entry, Journal};
 use crate::code::{Code, code_hash};
 use crate::host::Account;
 use crate::transaction::Transfer;
-use alloy_primitives::{Address, B256, KECCAK256_EMPTY, U256};
+use alloy_primitives::{Address, KECCAK256_EMPTY, U256};
 use std::sync::Arc;
 
 impl Journal<'_> {
@@ -22,6 +22,8 @@ impl Journal<'_> {
             original,
             current: original.unwrap_or_default(),
             code: None,
+            original_code_size: None,
+            was_code_loaded: false,
             // Precompiled contracts are always warm (EVM-5).
             warm: self.fork.precompile(address).is_some(),
             touched: false,
@@ -56,25 +58,6 @@ impl Journal<'_> {
     /// Returns the account's address.
     pub(crate) fn address(&self, id: AccountId) -> Address {
         self.entry(id).address
-    }
-
-    /// Returns the account's analysed code, loading it on first use.
-    pub(crate) fn code(&mut self, id: AccountId) -> Arc<Code> {
-        let hash = match self.entry(id) {
-            Entry { code: Some(code), .. } => return code.clone(),
-            entry => entry.current.code_hash,
-        };
-        let code = self.code_by_hash(&hash);
-        self.entry_mut(id).code = Some(code.clone());
-        code
-    }
-
-    pub(super) fn code_by_hash(&mut self, hash: &B256) -> Arc<Code> {
-        if *hash == KECCAK256_EMPTY {
-            return Arc::default();
-        }
-        let host = self.host;
-        self.code_cache.code(hash, || host.code(hash))
     }
 
     /// Marks an account as touched: if it is empty at the end, it is removed (EIP-161).

@@ -65,7 +65,7 @@ impl Journal<'_> {
         }
         match &self.entry(id).code {
             Some(code) => fork.delegate(code.bytes()),
-            None => fork.delegate(self.code(id).bytes()),
+            None => fork.delegate(self.code(id).ok()?.bytes()),
         }
     }
 }

@@ -1,13 +1,16 @@
 //! Finalises a transaction's journal: removes self-destructed and empty accounts (EIP-158), and builds the
 //! state diff.
 
-use super::{AccountId, Entry, Journal, SlotId};
+use super::{AccountId, CodePolicy, Entry, Journal, SlotId};
 use crate::diff::{AccountDiff, StateDiff};
 use crate::host::Account;
 use crate::tracer::{Accessed, AccessedAccount};
 use crate::transaction::Transfer;
-use alloy_primitives::{Address, Log, U256};
+use alloy_primitives::{Address, Bytes, Log, U256};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The total size of the code that a simulation reports in [`Accessed`], in bytes.
+const REPORTED_CODE_BYTES: usize = 16 << 20;
 
 /// The effects of a completed transaction: its state changes, logs, transfers and burnt value.
 pub(crate) struct Finished {
@@ -33,6 +36,8 @@ impl Journal<'_> {
             let slots = storage.remove(&id).unwrap_or_default();
             self.read_off(id, slots, &mut diff);
         }
+        // Free the held code now, because the next transaction may be a long time away.
+        self.tables.accounts.clear();
         let burnt = self.tables.burnt;
         let transfers = std::mem::take(&mut self.tables.transfers);
         Finished { diff, logs: std::mem::take(&mut self.tables.logs), transfers, burnt }
@@ -41,10 +46,20 @@ impl Journal<'_> {
     /// Returns the original values of all accounts and slots that the transaction loaded. `warm` lists the
     /// accounts that start warm without being in the access list.
     pub(crate) fn accessed(&mut self, warm: &BTreeSet<Address>) -> Accessed {
+        let mut code_bytes_left =
+            if self.tables.code_policy == CodePolicy::Hold { usize::MAX } else { REPORTED_CODE_BYTES };
+        // Changed accounts come first, so that a trace of only the changes has their code.
+        let changed_slots = self.changed_slots();
+        let (changed, unchanged): (Vec<_>, Vec<_>) = self.ids().partition(|id| {
+            let entry = self.entry(*id);
+            entry.original != after(entry) || changed_slots.contains_key(id)
+        });
         let mut accounts = BTreeMap::new();
-        for id in self.ids() {
+        for id in changed.into_iter().chain(unchanged) {
             let &Entry { address, original: account, created, .. } = self.entry(id);
-            let code = self.code_by_hash(&account.unwrap_or_default().code_hash).bytes().clone();
+            let hash = account.unwrap_or_default().code_hash;
+            let code = if code_bytes_left > 0 { self.bytecode(&hash) } else { Bytes::new() };
+            code_bytes_left = code_bytes_left.saturating_sub(code.len());
             let is_warm = created || warm.contains(&address) || self.fork.precompile(&address).is_some();
             accounts.insert(address, AccessedAccount { account, code, slots: BTreeMap::new(), is_warm });
         }

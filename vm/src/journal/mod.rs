@@ -7,11 +7,13 @@
 //! accounts (EVM-4, EVM-5). All maps are ordered, so iteration is deterministic.
 
 mod accounts;
+mod code;
 mod delegation;
 mod finish;
 mod storage;
 mod undo;
 
+pub(crate) use code::CodePolicy;
 pub(crate) use undo::Checkpoint;
 
 use crate::code::{Code, CodeCache};
@@ -43,6 +45,8 @@ pub(crate) struct Journal<'h> {
 /// are reused by the next transaction, to avoid allocations.
 #[derive(Debug, Default)]
 pub(crate) struct Tables {
+    /// The policy for loaded code. Unlike the other fields, it carries over to the next transaction.
+    pub(crate) code_policy: CodePolicy,
     accounts: Vec<Entry>,
     account_index: BTreeMap<Address, AccountId>,
     slots: Vec<Slot>,
@@ -69,8 +73,12 @@ struct Entry {
     /// The account before the transaction, or `None` if it did not exist.
     original: Option<Account>,
     current: Account,
-    /// The account's analysed code, once it has been loaded or deployed.
+    /// The account's analysed code, if the transaction has changed the code or holds it ([`CodePolicy`]).
     code: Option<Arc<Code>>,
+    /// The length of the code from before the transaction, once it has been read.
+    original_code_size: Option<usize>,
+    /// True if the transaction has called or copied the code from before the transaction.
+    was_code_loaded: bool,
     /// True if the account has already been accessed in this transaction (EIP-2929).
     warm: bool,
     /// True if the account was touched (EIP-161), so that it is removed if it is empty at the end of the

@@ -20,7 +20,8 @@ pub struct Accessed {
 pub struct AccessedAccount {
     /// The account's balance, nonce and code hash, or `None` if it did not exist.
     pub account: Option<Account>,
-    /// The account's code before the transaction.
+    /// The account's code before the transaction. A [simulating VM](crate::Vm::for_simulation) reports
+    /// 16 MiB of code in total, starting with the changed accounts, and leaves the rest empty.
     pub code: Bytes,
     /// The prior values of the accessed storage slots, including zero values.
     pub slots: BTreeMap<U256, U256>,

@@ -105,7 +105,8 @@ pub trait Tracer {
     const DISABLED: bool = false;
 
     /// Returns true to abort execution. The VM polls this at every jump, and whenever a frame starts or
-    /// resumes. `memory_bytes` is the combined memory size of all frames.
+    /// resumes. `memory_bytes` is the combined memory size of all frames. A VM that
+    /// [has stopped itself](crate::Vm::was_stopped) reports `usize::MAX` at the end of the transaction.
     ///
     /// Abort only simulations, never the transactions of a block.
     fn stop(&mut self, _memory_bytes: usize) -> bool {

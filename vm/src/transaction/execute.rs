@@ -126,6 +126,9 @@ impl Vm {
         let machine = Machine { buffers: &mut self.buffers, journal, environment, tracer };
         let execution = Run { machine, transaction, sender, price, reports_accesses }.execute();
         self.buffers.reset();
+        if T::STOPS && self.was_stopped() {
+            tracer.stop(usize::MAX);
+        }
         Ok(execution)
     }
 }
@@ -239,7 +242,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
             (Status::Halt(_), _) => Bytes::new(),
             (_, Some(address)) => {
                 let account = self.machine.journal.load(&address);
-                self.machine.journal.code(account).bytes().clone()
+                self.machine.journal.code(account).expect("new code is held").bytes().clone()
             }
             _ => Bytes::copy_from_slice(self.machine.output()),
         }

@@ -17,7 +17,7 @@ use crate::code::CodeCache;
 use crate::diff::StateDiff;
 use crate::fork::{Fork, ForkName};
 use crate::interpreter::SegmentCache;
-use crate::journal::Tables;
+use crate::journal::{CodePolicy, Tables};
 use crate::machine::{Buffers, Status};
 use alloy_primitives::{Address, B256, Bytes, Log, U256};
 use synod_types::ethereum::Authorization;
@@ -168,6 +168,23 @@ impl Vm {
     /// Creates a VM with empty caches.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// Creates a VM whose memory for code is bounded, for calls and traces. It drops code that does not fit
+    /// into its cache, and loads the code again on demand, up to `reloads` times in its lifetime.
+    ///
+    /// Results equal those of [`Self::new`] unless [`Self::was_stopped`] returns true, so never use this VM
+    /// to build or verify a block.
+    pub fn for_simulation(reloads: u64) -> Self {
+        let mut vm = Self::new();
+        vm.tables.code_policy = CodePolicy::Reload { reloads_left: reloads };
+        vm
+    }
+
+    /// Returns true if a VM from [`Self::for_simulation`] needed more reloads than it was given. Its results
+    /// from then on are meaningless.
+    pub fn was_stopped(&self) -> bool {
+        self.tables.code_policy == CodePolicy::Stopped
     }
 
     /// Creates a VM that translates deployed bytecode into register operations on its first execution.

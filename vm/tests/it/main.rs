@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod code_memory;
 mod code_size;
 mod contracts;
 mod differential;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
-use synod_ledger::call_at_block::{At, Bounds, CallError};
+use synod_ledger::call_at_block::{At, Bounds, CODE_RELOADS, CallError};
 use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_LOGS, each_matching};
 use synod_ledger::overrides::CallQuery;
 use synod_ledger::simulated_blocks::{Base, Plan, SimulatedBlock, simulate};
@@ -324,7 +324,7 @@ fn untried(error: CallError) -> Refusal {
             Refusal::new(code, refused.to_string()).hint(hint)
         }
         CallError::Stopped => Refusal::new(ErrorCode::LimitExceeded, error.to_string()).hint(format!(
-            "split the work: every node limits a call to {} s and {} MiB",
+            "split the work: every node limits a call to {} s, {} MiB and {CODE_RELOADS} reloads of contract code",
             TIME.as_secs(),
             MEMORY_BYTES >> 20
         )),

@@ -10,7 +10,8 @@ use synod_vm::{AccountDiff, Execution};
 use crate::rpc::context::{Answer, json};
 use crate::rpc::types::{ErrorCode, Refusal};
 
-/// The maximum total size of the bytecode in one trace, so that its hex form fits in a response.
+/// The maximum total size of the bytecode in one trace, so that its hex form fits in a response. It must
+/// stay below the amount of code that the VM reports ([`AccessedAccount::code`]), or a trace could lack code.
 const CODE_BYTES: usize = 4 * 1024 * 1024;
 
 /// The `tracerConfig` options of the `prestateTracer`.

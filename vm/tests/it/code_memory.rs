@@ -1,0 +1,134 @@
+//! Tests which code a transaction holds in memory, by counting how often the VM loads code from its host.
+
+use std::cell::Cell;
+
+use alloy_primitives::{Address, B256, Bytes, U256};
+use synod_vm::tracer::{Accessed, Limited, NoTracer, Tracer};
+use synod_vm::{Account, Execution, Host, Status, Transaction, Vm};
+
+use crate::stage::{Stage, at, number};
+
+/// The number of large contracts. Together they have 40 MiB, which is more than the cache holds.
+const CONTRACTS: u64 = 640;
+const CODE_BYTES: usize = 65_536;
+const BASE_ADDRESS: u64 = 0x1_0000;
+
+// Each of these snippets uses the contract whose address is on top of the stack, and leaves the address there.
+const SIZE: &str = "DUP1 EXTCODESIZE 0 MSTORE";
+const CALL: &str = "0 0 0 0 DUP5 GAS STATICCALL 0 MSTORE";
+const COPY: &str = "32 0 0 DUP4 EXTCODECOPY";
+
+/// A host that generates the large contracts, and counts their loads.
+struct Library {
+    stage: Stage,
+    loads: Cell<u64>,
+}
+
+impl Library {
+    /// Creates a program that applies each snippet in `passes` to all large contracts.
+    fn new(passes: &[&str]) -> Self {
+        let last = BASE_ADDRESS + CONTRACTS;
+        let mut source = String::new();
+        for (pass, snippet) in passes.iter().enumerate() {
+            source += &format!("{BASE_ADDRESS} p{pass}: 1 ADD {snippet} DUP1 {last} GT @p{pass} JUMPI POP ");
+        }
+        Self { stage: Stage::new().contract(0xc0, &(source + "32 0 RETURN")), loads: Cell::new(0) }
+    }
+
+    fn run(&self, vm: &mut Vm, tracer: &mut impl Tracer) -> Execution {
+        self.loads.set(0);
+        let transaction = Transaction { gas_limit: 100_000_000, ..self.stage.calling(0xc0) };
+        vm.execute_traced(self, &self.stage.block, &transaction, tracer).unwrap()
+    }
+}
+
+impl Host for Library {
+    fn account(&self, address: &Address) -> Option<Account> {
+        if U256::from_be_slice(address.as_slice()) <= U256::from(BASE_ADDRESS) {
+            return self.stage.world.account(address);
+        }
+        Some(Account { code_hash: address.into_word(), ..Account::default() })
+    }
+
+    fn code(&self, hash: &B256) -> Bytes {
+        if !hash.starts_with(&[0; 12]) {
+            return self.stage.world.code(hash);
+        }
+        self.loads.set(self.loads.get() + 1);
+        let mut code = vec![0; CODE_BYTES];
+        code[..32].copy_from_slice(hash.as_slice());
+        code.into()
+    }
+
+    fn storage(&self, _: &Address, _: &U256) -> U256 {
+        U256::ZERO
+    }
+
+    fn has_storage(&self, _: &Address) -> bool {
+        false
+    }
+
+    fn block_hash(&self, _: u64) -> B256 {
+        B256::ZERO
+    }
+}
+
+#[test]
+fn a_size_is_loaded_once_and_its_code_is_not_held() {
+    for mut vm in [Vm::new(), Vm::for_simulation(0)] {
+        let library = Library::new(&[SIZE, SIZE, COPY, SIZE]);
+        assert_eq!(number(&library.run(&mut vm, &mut NoTracer)), U256::from(CODE_BYTES));
+        assert_eq!(library.loads.get(), 2 * CONTRACTS);
+    }
+}
+
+#[test]
+fn a_block_holds_code_and_a_simulation_reloads_it_with_the_same_result() {
+    for snippet in [CALL, COPY] {
+        let library = Library::new(&[snippet; 2]);
+        let in_block = library.run(&mut Vm::new(), &mut NoTracer);
+        assert_eq!((in_block.status, library.loads.get()), (Status::Success, CONTRACTS));
+        assert_eq!(library.run(&mut Vm::for_simulation(CONTRACTS), &mut NoTracer), in_block);
+        assert_eq!(library.loads.get(), 2 * CONTRACTS);
+    }
+}
+
+#[test]
+fn a_simulation_that_reloads_too_often_is_stopped() {
+    for snippet in [CALL, COPY] {
+        let library = Library::new(&[snippet; 2]);
+        let mut vm = Vm::for_simulation(10);
+        let mut tracer = Limited::new(NoTracer, 1 << 20, &|| false);
+        library.run(&mut vm, &mut tracer);
+        assert!(vm.was_stopped() && tracer.was_stopped());
+        assert_eq!(library.loads.get(), CONTRACTS + 10);
+    }
+}
+
+#[test]
+fn a_simulation_reports_every_account_but_a_bounded_amount_of_code() {
+    let last = BASE_ADDRESS + CONTRACTS;
+    let pay_last = format!("0 0 0 0 1 {last} GAS CALL POP");
+    let mut accessed = Accessed::default();
+    Library::new(&["DUP1 BALANCE POP", &pay_last]).run(&mut Vm::for_simulation(0), &mut accessed);
+    assert!(accessed.accounts.len() as u64 > CONTRACTS);
+    assert!(accessed.accounts.values().map(|account| account.code.len()).sum::<usize>() < 17 << 20);
+    for changed in [at(0xc0), Address::from_word(U256::from(last).into())] {
+        assert!(!accessed.accounts[&changed].code.is_empty());
+    }
+}
+
+/// Measures the reason why blocks hold code. With `--nocapture`, it prints both times.
+#[test]
+#[ignore = "long: .ci/long runs it"]
+#[allow(clippy::disallowed_methods, clippy::disallowed_types, clippy::print_stdout)]
+fn reloading_makes_a_full_block_of_warm_calls_over_twice_as_slow() {
+    let library = Library::new(&[CALL; 1_100]);
+    let [holding, reloading] = [Vm::new(), Vm::for_simulation(u64::MAX)].map(|mut vm| {
+        let start = std::time::Instant::now();
+        assert_eq!(library.run(&mut vm, &mut NoTracer).gas_used, 100_000_000);
+        start.elapsed()
+    });
+    println!("holding code: {holding:?}; reloading it {} times: {reloading:?}", library.loads.get());
+    assert!(reloading > 2 * holding);
+}
