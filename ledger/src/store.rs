@@ -41,6 +41,10 @@ const SEGMENT_BYTES: usize = 2 * 1024 * 1024;
 /// The size of the sled database's internal cache, in bytes. sled splits the cache into 256 shards. With
 /// smaller shards, reading a few leaves of its B-tree would evict the inner nodes that every lookup needs.
 const CACHE_BYTES: u64 = 32 * 1024 * 1024;
+/// The number of accesses that a shard of sled's cache collects before it evicts anything.
+const ACCESS_BATCH: usize = 64;
+/// The first byte of the keys of contract code, whose values are the largest.
+pub(crate) const CODE_PREFIX: u8 = b'c';
 const CHECKSUM_BYTES: usize = 8;
 /// The number of times to retry opening a locked database, with `LOCK_PAUSE` between attempts.
 const LOCK_TRIES: u32 = 200;
@@ -126,20 +130,47 @@ fn is_locked(error: &sled::Error) -> bool {
     matches!(error, sled::Error::Io(error) if error.to_string().contains("could not acquire lock"))
 }
 
+/// Makes sled apply its cache limit after an access to `key`, if that key belongs to contract code.
+///
+/// sled's 256 shards can hold 16,384 leaves beyond the limit before they evict any, and a leaf with code has
+/// up to 400 KiB. Without this step, reading many contracts would load gigabytes. sled has no call that
+/// evicts, so repeated lookups complete the shard's batch instead. Small and absent values need this too,
+/// because they share their leaves with large ones.
+fn enforce_cache_limit(db: &sled::Db, key: &[u8]) -> Result<(), StoreError> {
+    if key.first() == Some(&CODE_PREFIX) {
+        for _ in 0..ACCESS_BATCH {
+            db.contains_key(key)?;
+        }
+    }
+    Ok(())
+}
+
 impl Pages for SledPages {
     fn page(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        self.run(|db| db.get(key)?.map(|value| unseal(key, &value)).transpose())
+        self.run(|db| {
+            let value = db.get(key)?;
+            enforce_cache_limit(db, key)?;
+            value.map(|value| unseal(key, &value)).transpose()
+        })
     }
 
     fn keys(&self, prefix: &[u8]) -> Result<Vec<Vec<u8>>, StoreError> {
-        self.run(|db| db.scan_prefix(prefix).keys().map(|key| Ok(key?.to_vec())).collect())
+        self.run(|db| {
+            let mut keys = Vec::new();
+            for key in db.scan_prefix(prefix).keys() {
+                let key = key?;
+                enforce_cache_limit(db, &key)?;
+                keys.push(key.to_vec());
+            }
+            Ok(keys)
+        })
     }
 
     fn write(&self, batch: Vec<Write>) -> Result<(), StoreError> {
         self.run(|db| {
             for (key, value) in batch {
                 match value {
-                    None => db.remove(key)?,
+                    None => db.remove(&key)?,
                     Some(value) if value.len() <= VALUE_LIMIT => db.insert(&key, seal(&key, &value))?,
                     // Reject oversized values, which sled might write as unsynced blob files (STO-3).
                     Some(value) => {
@@ -149,6 +180,7 @@ impl Pages for SledPages {
                         )));
                     }
                 };
+                enforce_cache_limit(db, &key)?;
             }
             Ok(())
         })

@@ -6,9 +6,7 @@
 
 use synod_types::{B256, Bytes};
 
-use crate::store::{Pages, StoreError, VALUE_LIMIT};
-
-const PREFIX: u8 = b'c';
+use crate::store::{CODE_PREFIX, Pages, StoreError, VALUE_LIMIT};
 
 /// Returns the keys and values that store `code`, in the order in which they must be written.
 pub(super) fn entries(hash: &B256, code: &[u8]) -> Vec<(Vec<u8>, Vec<u8>)> {
@@ -43,7 +41,7 @@ pub(super) fn read(pages: &dyn Pages, hash: &B256) -> Result<Option<Bytes>, Stor
 /// Lists the hashes of all stored code.
 pub(super) fn hashes(pages: &dyn Pages) -> Result<Vec<B256>, StoreError> {
     let mut hashes = Vec::new();
-    for key in pages.keys(&[PREFIX])? {
+    for key in pages.keys(&[CODE_PREFIX])? {
         if let Some((hash, [] | [0])) = key[1..].split_first_chunk::<32>() {
             hashes.push(B256::new(*hash));
         }
@@ -52,7 +50,7 @@ pub(super) fn hashes(pages: &dyn Pages) -> Result<Vec<B256>, StoreError> {
 }
 
 fn key(hash: &B256, suffix: &[u8]) -> Vec<u8> {
-    [&[PREFIX], hash.as_slice(), suffix].concat()
+    [&[CODE_PREFIX], hash.as_slice(), suffix].concat()
 }
 
 #[cfg(test)]
