@@ -32,6 +32,7 @@ const NODES_OWN: &[&str] = &[
     "headers",
     "history",
     "index",
+    "key-paths",
     "lock",
     "logs",
     "members",

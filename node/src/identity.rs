@@ -4,6 +4,11 @@
 //! missing. On all other networks it is a password-encrypted [key file](crate::keyfile) that `synod init`
 //! creates once. These networks reject an unencrypted key. They never regenerate a missing key, because peers
 //! dial the identity that they were given.
+//!
+//! The functions that take a data directory also find keys at [configured paths](crate::config::KeysConfig).
+
+mod paths;
+mod rotation;
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -14,6 +19,10 @@ use synod_types::address::address_of;
 use synod_types::{Address, SecretKey};
 use zeroize::Zeroizing;
 
+#[doc(hidden)]
+pub use self::paths::KeyPaths;
+#[doc(hidden)]
+pub use self::rotation::{ValidatorFile, ValidatorFiles};
 use crate::files::{self, FileError};
 use crate::keyfile::{KeyFile, KeyFileError};
 pub use crate::password::Password;
@@ -28,6 +37,10 @@ pub const VALIDATOR_KEY_FILE: &str = "validator.key";
 pub const NEXT_VALIDATOR_KEY_FILE: &str = "validator.next.key";
 /// The maximum size of a key file. Both plain and encrypted keys are far smaller.
 const LENGTH_LIMIT: usize = 16 * 1024;
+/// The permission bits of a file's group.
+const GROUP: u32 = 0o070;
+/// The permission bits of all users outside a file's group.
+const OTHERS: u32 = 0o007;
 
 /// The reason why a node's key cannot be loaded.
 #[derive(Debug, thiserror::Error)]
@@ -55,6 +68,9 @@ pub enum IdentityError {
     /// The key file is missing, and only test networks generate a new key.
     #[error("{0}: the file is missing; restore it, or create a new data directory with `synod init`")]
     Missing(PathBuf),
+    /// The `[keys]` section names a file that does not exist.
+    #[error("{0}: the file is missing; mount it, or correct its path under [keys] in node.toml")]
+    NotAtConfiguredPath(PathBuf),
     /// The key is encrypted, and no password was given.
     #[error(
         "{0}: the key is encrypted with a password; give --password-file FILE, or set SYNOD_PASSWORD_FILE"
@@ -82,19 +98,13 @@ enum Stored {
 /// # Errors
 /// Fails with an [`IdentityError`] if a key is malformed or readable by other users.
 pub fn needs_password(folder: &Path) -> Result<bool, IdentityError> {
-    let is_sealed = |name| Ok(matches!(read(&folder.join(name))?, Some(Stored::Sealed(_))));
-    Ok(is_sealed(NODE_KEY_FILE)? || is_sealed(VALIDATOR_KEY_FILE)?)
+    KeyPaths::of_folder(folder).needs_password()
 }
 
 /// Checks, without decrypting it, that the identity key in `folder` is acceptable. Only test networks allow a
 /// missing or unencrypted key.
 pub fn check(folder: &Path, testnet: bool) -> Result<(), IdentityError> {
-    let path = folder.join(NODE_KEY_FILE);
-    match read(&path)? {
-        Some(Stored::Plain(_)) if !testnet => Err(IdentityError::Plain(path)),
-        None if !testnet => Err(IdentityError::Missing(path)),
-        _ => Ok(()),
-    }
+    KeyPaths::of_folder(folder).check_node(testnet)
 }
 
 /// Loads the identity key from `folder`. On a test network, a missing key is created from `fresh_seed`.
@@ -104,16 +114,7 @@ pub fn open(
     fresh_seed: &[u8; 32],
     password: Option<&Password>,
 ) -> Result<SecretKey, IdentityError> {
-    check(folder, testnet)?;
-    let path = folder.join(NODE_KEY_FILE);
-    match read(&path)? {
-        Some(Stored::Plain(key)) => Ok(*key),
-        Some(Stored::Sealed(file)) => unseal(&file, path, password),
-        None => {
-            write_plain(&path, fresh_seed)?;
-            Ok(SecretKey::from_seed(fresh_seed))
-        }
-    }
+    KeyPaths::of_folder(folder).open_node(testnet, fresh_seed, password)
 }
 
 /// Loads the validator key, which signs this node's votes. Returns `None` if there is no such file, as on a
@@ -123,7 +124,8 @@ pub fn open_validator(
     testnet: bool,
     password: Option<&Password>,
 ) -> Result<Option<SecretKey>, IdentityError> {
-    open_at(folder.join(VALIDATOR_KEY_FILE), testnet, password)
+    let current = KeyPaths::of_folder(folder).validator_files()?.current;
+    current.map(|file| file.open(testnet, password)).transpose()
 }
 
 /// Loads the key that will replace the validator key, if there is one.
@@ -132,7 +134,73 @@ pub fn open_next_validator(
     testnet: bool,
     password: Option<&Password>,
 ) -> Result<Option<SecretKey>, IdentityError> {
-    open_at(folder.join(NEXT_VALIDATOR_KEY_FILE), testnet, password)
+    let next = KeyPaths::of_folder(folder).validator_files()?.into_next()?;
+    next.map(|file| file.open(testnet, password)).transpose()
+}
+
+impl KeyPaths {
+    /// Implements [`needs_password`].
+    pub fn needs_password(&self) -> Result<bool, IdentityError> {
+        let is_sealed = |path: PathBuf| Ok(matches!(read(&path)?, Some(Stored::Sealed(_))));
+        Ok(is_sealed(self.node())? || is_sealed(self.validator())?)
+    }
+
+    /// Checks the identity key, and that a configured validator key exists. A forgotten mount would otherwise
+    /// turn a member into a follower.
+    pub(crate) fn check(&self, testnet: bool) -> Result<(), IdentityError> {
+        self.check_node(testnet)?;
+        if self.configured.validator.is_some() && self.validator_files()?.iter().next().is_none() {
+            return Err(IdentityError::NotAtConfiguredPath(self.validator()));
+        }
+        Ok(())
+    }
+
+    fn check_node(&self, testnet: bool) -> Result<(), IdentityError> {
+        let path = self.node();
+        match read(&path)? {
+            Some(Stored::Plain(_)) if !testnet => Err(IdentityError::Plain(path)),
+            None if self.configured.node.is_some() => Err(IdentityError::NotAtConfiguredPath(path)),
+            None if !testnet => Err(IdentityError::Missing(path)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Implements [`open`].
+    pub fn open_node(
+        &self,
+        testnet: bool,
+        fresh_seed: &[u8; 32],
+        password: Option<&Password>,
+    ) -> Result<SecretKey, IdentityError> {
+        self.check_node(testnet)?;
+        if let Some(key) = open_at(self.node(), testnet, password)? {
+            return Ok(key);
+        }
+        write_plain(&self.node(), fresh_seed)?;
+        Ok(SecretKey::from_seed(fresh_seed))
+    }
+
+    /// Returns a warning for each key that is open to its group, or to all users because its mode cannot be
+    /// changed. Only encrypted keys are accepted in that state.
+    pub fn exposure_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for path in self.all() {
+            if is_open_to(&path, OTHERS) && !can_be_made_private(&path) {
+                warnings.push(format!(
+                    "other users of this machine can read {}, and its mode cannot be changed, so only the password \
+                     protects the key; prefer a file system with Unix permissions",
+                    path.display()
+                ));
+            } else if is_open_to(&path, GROUP) {
+                warnings.push(format!(
+                    "the group of {} has access to it, so only the password protects the key from that group; run \
+                     `chmod 600` on the file unless the node needs the group's access",
+                    path.display()
+                ));
+            }
+        }
+        warnings
+    }
 }
 
 /// Returns the account address of the key in a file, without needing the password. Returns `None` if the file
@@ -191,26 +259,8 @@ pub fn write_plain(path: &Path, seed: &[u8; 32]) -> Result<(), IdentityError> {
         .map_err(|source| IdentityError::File { path: path.to_owned(), source })
 }
 
-/// Returns a warning for each key in `folder` that other users can read because its mode cannot be changed.
-/// Only encrypted keys are accepted in that state.
-#[doc(hidden)]
-pub fn exposure_warnings(folder: &Path) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for name in [NODE_KEY_FILE, VALIDATOR_KEY_FILE, NEXT_VALIDATOR_KEY_FILE] {
-        let path = folder.join(name);
-        if is_exposed(&path) && !can_be_made_private(&path) {
-            warnings.push(format!(
-                "other users of this machine can read {}, and its mode cannot be changed, so only the password protects \
-                 the key; prefer a file system with Unix permissions",
-                path.display()
-            ));
-        }
-    }
-    warnings
-}
-
-fn is_exposed(path: &Path) -> bool {
-    path.metadata().is_ok_and(|file| file.permissions().mode() & 0o077 != 0)
+fn is_open_to(path: &Path, users: u32) -> bool {
+    path.metadata().is_ok_and(|file| file.permissions().mode() & users != 0)
 }
 
 /// Returns true if `chmod 600` works on the key file. Some file systems report success and change nothing, so
@@ -220,7 +270,9 @@ fn is_exposed(path: &Path) -> bool {
 /// could read the key.
 fn can_be_made_private(path: &Path) -> bool {
     let Ok(before) = path.metadata() else { return false };
-    if std::fs::set_permissions(path, Permissions::from_mode(0o600)).is_err() || is_exposed(path) {
+    if std::fs::set_permissions(path, Permissions::from_mode(0o600)).is_err()
+        || is_open_to(path, GROUP | OTHERS)
+    {
         return false;
     }
     let _ = std::fs::set_permissions(path, before.permissions());
@@ -238,7 +290,13 @@ fn read(path: &Path) -> Result<Option<Stored>, IdentityError> {
         Err(_) => return Err(IdentityError::Form(path.to_owned())),
     };
     let is_sealed = text.trim_start().starts_with('{');
-    if is_exposed(path) && (!is_sealed || can_be_made_private(path)) {
+    // Kubernetes gives the pod's group access to a volume at every mount, so `chmod` would not last.
+    let is_refused = if is_sealed {
+        is_open_to(path, OTHERS) && can_be_made_private(path)
+    } else {
+        is_open_to(path, GROUP | OTHERS)
+    };
+    if is_refused {
         return Err(IdentityError::Mode(path.to_owned()));
     }
     if is_sealed {
@@ -329,5 +387,21 @@ mod tests {
         let path = folder.path().join(NODE_KEY_FILE);
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).unwrap();
         assert!(matches!(open(folder.path(), true, &[1; 32], None), Err(IdentityError::Mode(_))));
+    }
+
+    #[test]
+    fn group_permissions_are_a_warning_only_for_an_encrypted_key() {
+        let folder = tempfile::tempdir().unwrap();
+        let paths = KeyPaths::of_folder(folder.path());
+        let is_accepted = |text: &str, mode| {
+            write(folder.path(), text);
+            std::fs::set_permissions(paths.node(), Permissions::from_mode(mode)).unwrap();
+            paths.check(true).is_ok()
+        };
+        let sealed = include_str!("../tests/fixtures/keys/node.key");
+        assert!(is_accepted(sealed, 0o600) && paths.exposure_warnings().is_empty());
+        assert!(is_accepted(sealed, 0o660) && paths.exposure_warnings()[0].contains("group"));
+        assert!(!is_accepted(sealed, 0o664));
+        assert!(!is_accepted(&"07".repeat(32), 0o660));
     }
 }

@@ -45,9 +45,11 @@ use crate::config::{Config, web_port_advice};
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::stream::{GuardedStream, Outbox};
 use crate::rpc::tokens::{self, Pass, Tokens};
+use crate::serving::admission::Admission;
 use crate::serving::budget::Budget;
+use crate::serving::descriptors::Shares;
 use crate::serving::listen::Listener;
-use crate::serving::slots::{Slot, Slots};
+use crate::serving::slots::{ConnectionLimits, Slot, Slots};
 
 /// The timeout for reading a request's headers, which is also the idle timeout between requests.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
@@ -172,7 +174,7 @@ impl WebServer {
     ) -> Result<Self, WebError> {
         Self::open(
             listen,
-            connections,
+            Slots::new("web", connections, connections),
             page,
             None,
             Registry::default(),
@@ -184,7 +186,7 @@ impl WebServer {
     pub(crate) fn of_node(
         config: &Config,
         testnet: bool,
-        connections: usize,
+        shares: Shares,
         readiness: Readiness,
     ) -> Result<Self, WebError> {
         let tokens = config.rpc.tokens_file.clone().map(|path| Arc::new(Tokens::new(path)));
@@ -192,12 +194,14 @@ impl WebServer {
         let mut vitals = Registry::default();
         vitals
             .register_collector(Box::new(Vitals { folder: config.folder.clone(), pages: pages.subscribe() }));
-        Self::open(config.web.listen, connections, Page::of(config, testnet), tokens, vitals, pages)
+        let limits = ConnectionLimits::new(shares.web, shares.web, shares.web_queue);
+        let slots = Slots::with_limits("web", limits, config.rpc.proxies());
+        Self::open(config.web.listen, slots, Page::of(config, testnet), tokens, vitals, pages)
     }
 
     fn open(
         listen: SocketAddr,
-        connections: usize,
+        slots: Arc<Slots>,
         page: Option<Page>,
         tokens: Option<Arc<Tokens>>,
         vitals: Registry,
@@ -219,7 +223,6 @@ impl WebServer {
                 Some(page) => page.routes(),
                 None => Router::new().route("/", get(page::off)),
             });
-        let slots = Slots::new("web", connections, connections);
         let accepting =
             crate::tasks::spawn(accept(listener, router, tokens.clone(), slots, stopped)).abort_handle();
         Ok(Self { address, stop, pages, page, tokens, accepting })
@@ -318,19 +321,19 @@ async fn ready(
 }
 
 async fn accept(
-    mut listener: Listener,
+    listener: Listener,
     router: Router,
     tokens: Option<Arc<Tokens>>,
     slots: Arc<Slots>,
     mut stopped: watch::Receiver<bool>,
 ) {
     let unread = Budget::new(UNREAD_OF_ALL);
+    let mut admission = Admission::new(listener, slots);
     loop {
-        let (socket, address) = tokio::select! {
-            accepted = listener.accept() => accepted,
+        let (socket, address, slot) = tokio::select! {
+            accepted = admission.accept() => accepted,
             () = stopping(&mut stopped) => return,
         };
-        let Some(slot) = slots.enter(address).await else { continue };
         let visitor = visitor(address, slot, &unread);
         crate::tasks::spawn(serve(socket, router.clone(), tokens.clone(), stopped.clone(), visitor));
     }
@@ -351,8 +354,9 @@ async fn serve(
 ) {
     let slot = &visitor.slot;
     let service = hyper::service::service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
+        let caller = slot.proxies().caller(visitor.address, request.headers());
         // Handlers treat a request as authenticated only if its extensions contain a `Pass`.
-        if let Some(pass) = Pass::of(tokens.as_ref(), request.headers(), visitor.address) {
+        if let Some(pass) = Pass::of(tokens.as_ref(), request.headers(), caller) {
             // This port has no per-client limit, so the claim only protects the connection from eviction by
             // unauthenticated clients.
             visitor.slot.claim(&pass.client);
@@ -364,7 +368,9 @@ async fn serve(
             let _under_way = visitor.slot.request();
             request.extensions_mut().insert(Arc::clone(&visitor));
             let response = router.oneshot(request.map(axum::body::Body::new)).await;
-            Ok::<_, Infallible>(response.unwrap_or_else(|never| match never {}))
+            let mut response = response.unwrap_or_else(|never| match never {});
+            visitor.slot.close_if_awaited(&mut response);
+            Ok::<_, Infallible>(response)
         }
     });
     let stream = GuardedStream::new(socket, Arc::clone(&visitor.outbox), STALL_TIMEOUT);
@@ -376,6 +382,8 @@ async fn serve(
         .with_upgrades();
     tokio::pin!(connection);
     tokio::select! {
+        // Read a request that has arrived before acting on an eviction.
+        biased;
         // It does not matter how a monitor's connection ended.
         _ = &mut connection => return,
         // The connection was idle when it was chosen for eviction. Still respond to a request that has
@@ -476,7 +484,8 @@ mod tests {
         config.web.listen.set_port(0);
         config.rpc.tokens_file = Some(folder.path().join("tokens"));
         let view = ReadyView { reason: Some("oslo is down".to_owned()), warnings: vec!["oslo".to_owned()] };
-        let server = WebServer::of_node(&config, false, CONNECTIONS, Arc::new(move || view.clone())).unwrap();
+        let shares = Shares { web: CONNECTIONS, ..config.connection_shares() };
+        let server = WebServer::of_node(&config, false, shares, Arc::new(move || view.clone())).unwrap();
         for path in ["/ready"].into_iter().chain(Probe::ALL.map(Probe::path)) {
             let answer = fetch(server.address(), path).await;
             assert!(answer.starts_with("HTTP/1.1 503") && answer.ends_with("\r\nnot ready\n"), "{answer}");

@@ -31,6 +31,11 @@ socket() {
   fetch --http1.1 -N -H 'Connection: Upgrade' -H 'Upgrade: websocket' -H 'Sec-WebSocket-Version: 13' \
     -H 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==' "$@"
 }
+# Makes 100 calls at once, and counts the HTTP statuses.
+burst() {
+  fetch "$named/?[1-100]" --parallel --parallel-immediate --parallel-max 100 --no-progress-meter -o 'burst#1' -w '%{http_code}\n' \
+    -H 'content-type: application/json' --data-binary @call.json "$@" | sort | uniq -c
+}
 as_alice() { "$synod" "$@" --rpc "$url" --rpc-token-file alice.token --rpc-ca synod.pem; }
 # A WebSocket of bob must open at this path, and end when his token is withdrawn.
 withdraws() {
@@ -50,6 +55,7 @@ withdraws() {
 
 "$synod" node token alice --config "$config" --out alice.token
 sed -i '/^\[rpc\]/a hosts = ["paris.example"]' "$config"
+sed -i '/^\[rpc\]/a max_connections = 16' "$config"
 "$synod" testnet stop node0
 "$synod" testnet start node0
 
@@ -83,6 +89,7 @@ expect "Bearer" '"tokens":true' call -H "Authorization: Bearer $token"
 expect "the token as the user name" '"tokens":true' call -u "$token:"
 expect "a foreign Host" "HTTP/1.1 403" call -u "alice:$token" -H 'Host: other.example'
 expect "a foreign Origin" "HTTP/1.1 403" call -u "alice:$token" -H 'Origin: https://other.example'
+expect "100 calls at once, with a limit of 16 connections" "100 200" burst -u "alice:$token"
 head -c 4000000 /dev/zero | tr '\0' ' ' >>call.json
 expect "a large request" '"tokens":true' call -u "alice:$token"
 expect "the page" "<html" fetch "$named" -u "alice:$token"

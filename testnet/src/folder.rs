@@ -335,7 +335,7 @@ impl Folder {
         for folder in self.node_folders() {
             let config = Config::read_with(&folder.join("node.toml"), |_| None)
                 .map_err(|error| damaged(&folder, error.to_string()))?;
-            if !folder.join(identity::NODE_KEY_FILE).exists() {
+            if !identity::KeyPaths::of_folder(&folder).node().exists() {
                 return Err(damaged(&folder, "it has no node.key".to_owned()));
             }
             let key = identity::open(&folder, genesis.testnet, &[0; 32], None)

@@ -295,6 +295,7 @@ fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Resul
         name: format!("node{index}"),
         folder: PathBuf::from("."),
         threads: None,
+        keys: Default::default(),
         rpc: RpcConfig {
             listen: ports.find(options.rpc_port, number)?,
             native_as_type_2: options.native_as_type_2,

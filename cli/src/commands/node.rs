@@ -12,7 +12,7 @@ use synod_node::config::{Config, ConfigError, LogFormat};
 use synod_node::driver::{Node, NodeError};
 use synod_node::files::FileError;
 use synod_node::home::{self, HomeError};
-use synod_node::identity::{self, IdentityError};
+use synod_node::identity::{IdentityError, KeyPaths};
 use synod_node::keyfile::KeyFileError;
 use synod_node::network::PeerName;
 use synod_node::run::{self, RunError};
@@ -176,7 +176,8 @@ impl NodeCommand {
             context.output.result(&checked);
             return Ok(());
         }
-        let sealed = identity::needs_password(&config.folder)
+        let sealed = KeyPaths::of(&config)
+            .needs_password()
             .map_err(|error| failure(&NodeError::from(error).into()))?;
         let password =
             sealed.then(|| self.password.ask(&format!("{}'s node.key", shown(&config.name)))).transpose()?;
@@ -201,7 +202,7 @@ pub(super) fn read(path: &Path) -> Outcome<(Config, Genesis)> {
 
 /// Decrypts the node key of a production node, and returns its peer id.
 pub(super) fn peer_name(config: &Config, password: &Password) -> Outcome<PeerName> {
-    let key = identity::open(&config.folder, false, &[0; 32], Some(password));
+    let key = KeyPaths::of(config).open_node(false, &[0; 32], Some(password));
     Ok(PeerName::from_bytes(key.map_err(|error| failure(&NodeError::from(error).into()))?.public().0))
 }
 
@@ -327,7 +328,7 @@ impl Checked {
             rpc: format!("http://{}", config.rpc.listen),
             mining: config.mining.enabled,
             peers: config.p2p.peers.len(),
-            warnings: [config.warnings(genesis), identity::exposure_warnings(&config.folder)].concat(),
+            warnings: [config.warnings(genesis), KeyPaths::of(config).exposure_warnings()].concat(),
         }
     }
 }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_files::write::{Existing, sync_folder, write_private};
-use synod_node::identity::{self, NEXT_VALIDATOR_KEY_FILE, NODE_KEY_FILE, Password, VALIDATOR_KEY_FILE};
+use synod_node::identity::{self, KeyPaths, Password};
 use synod_node::keyfile::{KeyFile, KeyFileError};
 use synod_node::{files, home};
 use synod_types::SecretKey;
@@ -24,9 +24,6 @@ use crate::ownership::copy_owner;
 use crate::wallet::keystore::seal;
 use crate::wallet::password::PasswordChange;
 
-/// The key files that a running node needs, and whose password must therefore be changed. The data directory
-/// may also contain retired keys.
-const IN_USE: [&str; 3] = [NODE_KEY_FILE, VALIDATOR_KEY_FILE, NEXT_VALIDATOR_KEY_FILE];
 /// The maximum size of a key file, in bytes. Real key files are far smaller.
 const LENGTH_LIMIT: usize = 16 * 1024;
 const KEYS: &str = "the node's keys";
@@ -64,11 +61,12 @@ impl ChangePassword {
             true => self.passwords.choose(KEYS, &context.output)?,
             false => return Err(wrong_password(&sealed[0].0)),
         };
+        let in_use = KeyPaths::of_folder(&self.folder).all();
         let mut keys = Vec::new();
         for ((path, file), key) in sealed.iter().zip(opened) {
             match key.map_or_else(|| open(path, file, &new), |key| Ok(Some(key)))? {
                 Some(key) => keys.push((path, key)),
-                None if IN_USE.iter().any(|name| path.ends_with(name)) => return Err(wrong_password(path)),
+                None if in_use.contains(path) => return Err(wrong_password(path)),
                 None => context
                     .output
                     .warning(format_args!("{} has another password and was left unchanged", path.display())),
@@ -84,22 +82,26 @@ impl ChangePassword {
         Ok(())
     }
 
-    /// Reads the encrypted key files in the data directory. Fails if there are none.
+    /// Reads the encrypted key files in the data directory and at configured paths. Fails if there are none.
     fn sealed_files(&self) -> Outcome<Vec<(PathBuf, KeyFile)>> {
         let failed = |error: std::io::Error| {
             Failure::file(&self.folder, &error).hint("specify the node's data directory")
         };
-        let mut sealed = Vec::new();
+        let mut paths = KeyPaths::of_folder(&self.folder).all();
         for entry in std::fs::read_dir(&self.folder).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
             if path.extension().is_some_and(|extension| extension == "key") {
-                let text = zeroize::Zeroizing::new(files::read_text(&path, LENGTH_LIMIT)?);
-                if text.trim_start().starts_with('{') {
-                    sealed.push((
-                        path.clone(),
-                        KeyFile::from_json(&text).map_err(|error| damaged(&path, &error))?,
-                    ));
-                }
+                paths.push(path);
+            }
+        }
+        let mut seen = std::collections::BTreeSet::new();
+        paths.retain(|path| path.canonicalize().is_ok_and(|file| seen.insert(file)));
+        let mut sealed = Vec::new();
+        for path in paths {
+            let text = zeroize::Zeroizing::new(files::read_text(&path, LENGTH_LIMIT)?);
+            if text.trim_start().starts_with('{') {
+                let file = KeyFile::from_json(&text).map_err(|error| damaged(&path, &error))?;
+                sealed.push((path, file));
             }
         }
         sealed.sort_by(|(one, _), (other, _)| one.cmp(other));

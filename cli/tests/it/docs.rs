@@ -226,10 +226,24 @@ fn limits() -> String {
         (
             "connections",
             format!(
-                "{}, of which {} WebSockets and {} waiting miners; {} for each other machine",
-                limits.connections, limits.websockets, limits.long_polls, limits.connections_of_one
+                "{}, of which {} WebSockets and {} waiting miners",
+                limits.connections, limits.websockets, limits.long_polls
             ),
-            "",
+            "rpc.max_connections",
+        ),
+        (
+            "connections of one remote caller",
+            limits.connections_of_one.to_string(),
+            "rpc.max_connections_per_caller",
+        ),
+        (
+            "queued connections",
+            format!(
+                "{}, each for {}",
+                grouped(limits.queued_connections as u32),
+                seconds(limits.queue_timeout)
+            ),
+            "rpc.max_queued_connections",
         ),
         ("explorer tabs", format!("{}, in addition to those WebSockets", limits.explorer_tabs()), ""),
         ("requests in progress", format!("{} in all", bytes(limits.bodies_bytes)), ""),

@@ -32,6 +32,7 @@ mod keys;
 mod limits;
 mod lists;
 mod mistakes;
+mod mounted_keys;
 mod operator;
 mod page;
 mod passwords;

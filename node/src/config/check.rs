@@ -8,6 +8,7 @@ use synod_types::Genesis;
 use super::{Config, ConfigError};
 use crate::logging;
 use crate::rpc::hosts;
+use crate::rpc::limits::TrustedProxies;
 use crate::rpc::tokens::Tokens;
 use synod_network::listen;
 
@@ -47,6 +48,8 @@ impl Config {
                 |problem| ConfigError::Value { key: "rpc.cors", problem: format!("{origin:?} {problem}") };
             hosts::origin(origin).map_err(refused)?;
         }
+        TrustedProxies::parse(&self.rpc.trusted_proxies)
+            .map_err(|error| ConfigError::Value { key: "rpc.trusted_proxies", problem: error.to_string() })?;
         self.check_limits()?;
         logging::filter(&self.log.level)
             .map_err(|error| ConfigError::Value { key: "log.level", problem: error.to_string() })?;

@@ -43,6 +43,9 @@ keys! {
     folder: "the data directory, which holds the genesis, the keys and the chain", "", "";
     threads: "the number of cores for which the [thread pools](#threads) are sized; if unset, all available cores",
         "--threads", "SYNOD_THREADS";
+    keys.node: "a [read-only file](#keys) to use instead of `node.key`", "", "";
+    keys.validator: "a read-only file to use instead of `validator.key`", "", "";
+    keys.next_validator: "a read-only file in which a replacement for the validator key may appear", "", "";
     rpc.listen: "the listen address of the JSON-RPC server, for HTTP and WebSocket", "--rpc-listen", "SYNOD_RPC_LISTEN";
     rpc.cors: "the web origins that may call the RPC from a browser (CORS), such as `http://localhost:3000`; \
          `*` allows all", "--rpc-cors", "";
@@ -50,6 +53,14 @@ keys! {
         "--rpc-host", "SYNOD_RPC_HOSTS";
     rpc.tokens_file: "the file that lists the callers with an [access token](access.md); if unset, no token is \
          required", "", "";
+    rpc.trusted_proxies: "the IP addresses or subnets of [reverse proxies](access.md#a-proxy-on-another-machine) that \
+         name their callers in `X-Forwarded-For`", "", "";
+    rpc.max_connections: "the maximum number of connections that are served at once, from 8 to 2,048; a quarter may be \
+         WebSockets", "", "";
+    rpc.max_connections_per_caller: "the maximum number of one caller's connections that are served at once; at most \
+         half of `rpc.max_connections`", "", "";
+    rpc.max_queued_connections: "the maximum number of [connections that wait](rpc.md#connections) to be served; at \
+         most 4,096", "", "";
     rpc.max_batch: "the maximum number of calls in a batch request", "", "";
     rpc.max_calls: "the maximum number of concurrent calls per WebSocket connection; further calls are queued", "", "";
     rpc.max_subscriptions: "the maximum number of subscriptions per WebSocket connection", "", "";

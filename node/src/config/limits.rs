@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::{Config, ConfigError, RpcConfig};
 use crate::mempool::{COMMON_WINDOW, PoolLimits};
 use crate::rpc::RpcLimits;
-use crate::rpc::limits::Rate;
+use crate::rpc::limits::{Rate, TrustedProxies};
+use crate::serving::descriptors::Shares;
 
 /// The `[pool]` section of `node.toml`, which configures the mempool.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,12 +38,29 @@ impl PoolConfig {
 }
 
 impl RpcConfig {
+    /// Returns the trusted proxies. An invalid list, which [`Config::check`] rejects, trusts no proxy.
+    pub(crate) fn proxies(&self) -> TrustedProxies {
+        TrustedProxies::parse(&self.trusted_proxies).unwrap_or_default()
+    }
+
     /// Returns the RPC server's limits under these settings.
     pub(crate) fn limits(&self) -> RpcLimits {
         let usual = RpcLimits::default();
         let rate = |per_second: u32| Rate { per_second, burst: per_second.saturating_mul(2) };
         let above_loopback = self.calls_per_second.filter(|calls| *calls > usual.loopback_rate.per_second);
+        let connections = self.max_connections.map_or(usual.connections, |most| most as usize);
         RpcLimits {
+            connections,
+            connections_of_one: self
+                .max_connections_per_caller
+                .map_or(usual.connections_of_one, |most| most as usize),
+            queued_connections: self
+                .max_queued_connections
+                .map_or(usual.queued_connections, |most| most as usize),
+            websockets: self.max_connections.map_or(usual.websockets, |most| most / 4),
+            // Each connection may have a call that waits for a thread.
+            waiting_reads: usual.waiting_reads.max(connections),
+            waiting_executions: usual.waiting_executions.max(connections),
             batch: self.max_batch.unwrap_or(usual.batch),
             calls: self.max_calls.map_or(usual.calls, |most| most as usize),
             subscriptions: self.max_subscriptions.unwrap_or(usual.subscriptions),
@@ -55,6 +73,12 @@ impl RpcConfig {
 }
 
 impl Config {
+    /// Returns the listeners' connection limits, reduced to fit this process's limit on open files.
+    pub(crate) fn connection_shares(&self) -> Shares {
+        let rpc = self.rpc.limits();
+        Shares::now(rpc.connections, rpc.queued_connections, self.getwork.enabled)
+    }
+
     /// Returns the default configuration with every optional limit set to its effective default, for
     /// generating the manual.
     pub(super) fn with_usual_limits() -> Self {
@@ -63,6 +87,9 @@ impl Config {
         config.storage.cache = Some(super::Size(config.storage.cache_bytes() as u64));
         config.storage.keep = Some(Default::default());
         config.storage.keep_state = Some(Default::default());
+        config.rpc.max_connections = u32::try_from(rpc.connections).ok();
+        config.rpc.max_connections_per_caller = u32::try_from(rpc.connections_of_one).ok();
+        config.rpc.max_queued_connections = u32::try_from(rpc.queued_connections).ok();
         config.rpc.max_batch = Some(rpc.batch);
         config.rpc.max_calls = u32::try_from(rpc.calls).ok();
         config.rpc.max_subscriptions = Some(rpc.subscriptions);
@@ -80,6 +107,10 @@ impl Config {
             }),
             _ => Ok(()),
         };
+        within("rpc.max_connections", self.rpc.max_connections, 8..=2_048)?;
+        let half = self.rpc.limits().connections as u64 / 2;
+        within("rpc.max_connections_per_caller", self.rpc.max_connections_per_caller, 1..=half)?;
+        within("rpc.max_queued_connections", self.rpc.max_queued_connections, 0..=4_096)?;
         within("rpc.max_batch", self.rpc.max_batch, 1..=50_000)?;
         within("rpc.max_calls", self.rpc.max_calls, 1..=8_192)?;
         // The explorer needs a few subscriptions.

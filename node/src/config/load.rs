@@ -90,6 +90,7 @@ impl Config {
         // Collecting the components turns `net/.` into `net`.
         config.folder = base.join(&config.folder).components().collect();
         config.rpc.tokens_file = config.rpc.tokens_file.map(|file| base.join(file));
+        config.keys.resolve(base);
         config.apply_environment(variable)?;
         config.normalise();
         Ok(config)

@@ -24,7 +24,7 @@ mod tests;
 mod threads;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use synod_types::Address;
@@ -59,6 +59,9 @@ pub struct Config {
     /// [`Config::threads()`] returns the effective value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub threads: Option<usize>,
+    /// The paths of keys that are outside the data directory.
+    #[serde(default, skip_serializing_if = "KeysConfig::is_default")]
+    pub keys: KeysConfig,
     /// The settings of the JSON-RPC server.
     #[serde(default)]
     pub rpc: RpcConfig,
@@ -91,6 +94,34 @@ pub struct Config {
     pub log: LogConfig,
 }
 
+/// The `[keys]` section of `node.toml`. The node only reads the files that it names.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct KeysConfig {
+    /// The file to use instead of `node.key`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<PathBuf>,
+    /// The file to use instead of `validator.key`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub validator: Option<PathBuf>,
+    /// A file in which a replacement for the validator key may appear.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next_validator: Option<PathBuf>,
+}
+
+impl KeysConfig {
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Resolves relative paths against `base`.
+    pub(crate) fn resolve(&mut self, base: &Path) {
+        for path in [&mut self.node, &mut self.validator, &mut self.next_validator].into_iter().flatten() {
+            *path = base.join(&*path);
+        }
+    }
+}
+
 /// The `[rpc]` section of `node.toml`, which configures the JSON-RPC server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -106,6 +137,18 @@ pub struct RpcConfig {
     /// callers are rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tokens_file: Option<PathBuf>,
+    /// The IP addresses and subnets of the reverse proxies that may name their callers in `X-Forwarded-For`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub trusted_proxies: Vec<String>,
+    /// The maximum number of connections that are served at once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_connections: Option<u32>,
+    /// The maximum number of one caller's connections that are served at once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_connections_per_caller: Option<u32>,
+    /// The maximum number of connections that wait because a connection limit is reached.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_queued_connections: Option<u32>,
     /// The maximum number of calls in a batch request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_batch: Option<u32>,
@@ -207,6 +250,7 @@ impl Default for Config {
             name: default_name(),
             folder: default_folder(),
             threads: None,
+            keys: KeysConfig::default(),
             rpc: RpcConfig::default(),
             pool: PoolConfig::default(),
             p2p: P2pConfig::default(),
@@ -228,6 +272,10 @@ impl Default for RpcConfig {
             cors: Vec::new(),
             hosts: Vec::new(),
             tokens_file: None,
+            trusted_proxies: Vec::new(),
+            max_connections: None,
+            max_connections_per_caller: None,
+            max_queued_connections: None,
             max_batch: None,
             max_calls: None,
             max_subscriptions: None,

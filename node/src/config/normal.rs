@@ -12,7 +12,9 @@ impl Config {
         self.getwork.user = self.getwork.user.trim().to_owned();
         self.rpc.cors =
             entries(&self.rpc.cors, |origin| hosts::origin(origin).unwrap_or_else(|_| origin.to_owned()));
-        for list in [&mut self.rpc.hosts, &mut self.p2p.peers, &mut self.p2p.announce] {
+        for list in
+            [&mut self.rpc.hosts, &mut self.rpc.trusted_proxies, &mut self.p2p.peers, &mut self.p2p.announce]
+        {
             *list = entries(list, str::to_owned);
         }
         let mut seen = std::collections::BTreeSet::new();

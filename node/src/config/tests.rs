@@ -187,6 +187,10 @@ fn mistakes_are_named() {
         ("[log]\nlevel = \"debgu\"", "log.level"),
         ("[rpc]\nhosts = [\"http://node1\"]", "rpc.hosts"),
         ("name = \"  \"", "name"),
+        ("[rpc]\nmax_connections = 0", "rpc.max_connections: must be from 8 to"),
+        ("[rpc]\nmax_connections_per_caller = 129", "must be from 1 to 128"),
+        ("[rpc]\ntrusted_proxies = [\"10.0.0.0/33\"]", "rpc.trusted_proxies"),
+        ("[rpc]\ntrusted_proxies = [\"proxy.example\"]", "an IP address or a subnet"),
         ("[rpc]\nmax_batch = 0", "rpc.max_batch: must be from 1 to"),
         ("[pool]\nmax_per_account = 63", "pool.max_per_account: must be from 64 to"),
     ];

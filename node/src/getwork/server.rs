@@ -31,6 +31,7 @@ use crate::rpc::Backend;
 use crate::rpc::limits::Rate;
 use crate::rpc::rate::Rates;
 use crate::rpc::types::Refusal;
+use crate::serving::admission::Admission;
 use crate::serving::listen::Listener;
 use crate::serving::slots::{Slot, Slots};
 
@@ -169,17 +170,17 @@ impl GetworkServer {
 }
 
 async fn accept<B: Backend>(
-    mut listener: Listener,
+    listener: Listener,
     server_state: Arc<ServerState<B>>,
     slots: Arc<Slots>,
     mut stopped: watch::Receiver<bool>,
 ) {
+    let mut admission = Admission::new(listener, slots);
     loop {
-        let (socket, address) = tokio::select! {
-            accepted = listener.accept() => accepted,
+        let (socket, address, slot) = tokio::select! {
+            accepted = admission.accept() => accepted,
             () = stopping(&mut stopped) => return,
         };
-        let Some(slot) = slots.enter(address).await else { continue };
         crate::tasks::spawn(serve(socket, address, Arc::clone(&server_state), slot, stopped.clone()));
     }
 }
@@ -198,7 +199,12 @@ async fn serve<B: Backend>(
         let slot = &slot;
         async move {
             let _under_way = slot.request();
-            Ok::<_, Infallible>(server_state.respond(request, address, slot).await)
+            let mut response = server_state.respond(request, address, slot).await;
+            // A miner keeps its connection, because third parties may be filling the queue.
+            if !slot.is_trusted() {
+                slot.close_if_awaited(&mut response);
+            }
+            Ok::<_, Infallible>(response)
         }
     });
     let connection = hyper::server::conn::http1::Builder::new()
@@ -208,6 +214,8 @@ async fn serve<B: Backend>(
         .serve_connection(TokioIo::new(socket), service);
     tokio::pin!(connection);
     let last_answer = tokio::select! {
+        // Read a request that has arrived before acting on an eviction.
+        biased;
         // It does not matter how a miner's connection ended.
         _ = &mut connection => return,
         // The connection was idle when it was chosen for eviction. Still respond to a request that has

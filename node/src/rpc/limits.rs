@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::tokens::Tokens;
+pub use crate::serving::proxies::{InvalidProxy, TrustedProxies};
+use crate::serving::slots::QUEUE_TIMEOUT;
 
 const MIB: u32 = 1024 * 1024;
 /// How long a call waits for a worker thread before it is rejected as busy.
@@ -45,6 +47,8 @@ pub struct RpcConfig {
     pub hosts: Vec<String>,
     /// The access tokens of the authorised callers. If `None`, no token is required.
     pub tokens: Option<Arc<Tokens>>,
+    /// The reverse proxies that may name their callers in `X-Forwarded-For`.
+    pub trusted_proxies: TrustedProxies,
     /// The server's resource limits.
     pub limits: RpcLimits,
 }
@@ -52,7 +56,14 @@ pub struct RpcConfig {
 impl RpcConfig {
     /// Returns the default configuration with the given listen address.
     pub fn new(listen: SocketAddr) -> Self {
-        Self { listen, cors: Vec::new(), hosts: Vec::new(), tokens: None, limits: RpcLimits::default() }
+        Self {
+            listen,
+            cors: Vec::new(),
+            hosts: Vec::new(),
+            tokens: None,
+            trusted_proxies: TrustedProxies::default(),
+            limits: RpcLimits::default(),
+        }
     }
 }
 
@@ -98,6 +109,10 @@ pub struct RpcLimits {
     pub connections: usize,
     /// The maximum number of connections per non-loopback address, or per caller with an access token.
     pub connections_of_one: usize,
+    /// The maximum number of connections that wait because a connection limit is reached.
+    pub queued_connections: usize,
+    /// The time after which a waiting connection is refused.
+    pub queue_timeout: Duration,
     /// The maximum number of WebSocket connections.
     pub websockets: u32,
     /// The maximum total size of the request bodies being received on all connections, in bytes.
@@ -197,6 +212,8 @@ impl Default for RpcLimits {
             json_depth: 64,
             connections: 256,
             connections_of_one: 32,
+            queued_connections: 1_024,
+            queue_timeout: QUEUE_TIMEOUT,
             websockets: 64,
             bodies_bytes: 40 * MIB as usize,
             drain_bytes: 32 * MIB as usize,

@@ -69,7 +69,7 @@ impl RequestChecks {
         if let Err(answer) = self.check_head(&request) {
             return Checked::Answer(*answer);
         }
-        let pass = match self.admit(request.headers(), address, connection) {
+        let pass = match self.admit(request.headers(), address, connection).await {
             Ok(pass) => pass,
             Err(answer) => {
                 let (parts, body) = request.into_parts();
@@ -107,17 +107,18 @@ impl RequestChecks {
     }
 
     /// Authenticates a request, and counts the connection against its caller's limit.
-    fn admit(
+    async fn admit(
         &self,
         headers: &HeaderMap,
         address: IpAddr,
         connection: &Slot,
     ) -> Result<Pass, Box<HttpResponse>> {
+        let address = connection.proxies().caller(address, headers);
         let pass = Pass::of(self.config.tokens.as_ref(), headers, address).ok_or_else(unauthorized)?;
-        if connection.claim(&pass.client) {
+        if connection.claim_or_wait(&pass.client).await {
             return Ok(pass);
         }
-        let refusal = Refusal::new(ErrorCode::Busy, "too many open connections with this caller's token")
+        let refusal = Refusal::new(ErrorCode::Busy, "too many open connections from this caller")
             .hint("close some, or send the calls as a batch");
         Err(Box::new(refuse(StatusCode::TOO_MANY_REQUESTS, &refusal)))
     }

@@ -3,7 +3,7 @@
 //!
 //! jsonrpsee stores the methods and serialises their responses. An HTTP request passes through these layers:
 //!
-//! 1. `slots` limits the connections, in total and per address, and evicts idle connections for new ones.
+//! 1. `slots` limits the connections, in total and per address, and `admission` queues further ones.
 //! 2. `stream` protects against clients that do not read.
 //! 3. hyper parses the headers, with a timeout.
 //! 4. `requests` checks the host, the origin, the token, the rate and the body.
@@ -40,9 +40,10 @@ use super::stream::{GuardedStream, Outbox};
 use super::tokens::Pass;
 use super::types::{ErrorCode, Refusal};
 use super::{methods, ordered};
+use crate::serving::admission::Admission;
 use crate::serving::budget::Budget;
 use crate::serving::listen::Listener;
-use crate::serving::slots::{Slot, Slots};
+use crate::serving::slots::{ConnectionLimits, Slot, Slots};
 pub(crate) use page::{PageCalls, Visitor};
 
 /// The reason why the RPC server failed to start.
@@ -172,6 +173,11 @@ struct Shared {
 impl Shared {
     fn new(config: RpcConfig, methods: Methods, stop: StopHandle, running: watch::Sender<()>) -> Self {
         let limits = config.limits.clone();
+        let connection_limits = ConnectionLimits {
+            queue_timeout: limits.queue_timeout,
+            ..ConnectionLimits::new(limits.connections, limits.connections_of_one, limits.queued_connections)
+        };
+        let slots = Slots::with_limits("rpc", connection_limits, config.trusted_proxies.clone());
         let requests = RequestChecks::new(config);
         let complex = Shares::new(COMPLEX_CALLS);
         let calls = |response_bytes: u32| Calls {
@@ -186,7 +192,7 @@ impl Shared {
             http_calls: Arc::new(calls(limits.response_bytes)),
             websocket_calls: Arc::new(calls(limits.message_response_bytes)),
             websockets: Budget::new(limits.websockets as usize),
-            slots: Slots::new("rpc", limits.connections, limits.connections_of_one),
+            slots,
             output: Budget::new(limits.output_bytes),
             requests,
             limits,
@@ -227,16 +233,15 @@ impl Connection {
     }
 }
 
-async fn accept(mut listener: Listener, shared: Arc<Shared>, stop: StopHandle) {
+async fn accept(listener: Listener, shared: Arc<Shared>, stop: StopHandle) {
     let stopped = stop.shutdown();
     tokio::pin!(stopped);
+    let mut admission = Admission::new(listener, Arc::clone(&shared.slots));
     loop {
-        let (socket, address) = tokio::select! {
-            accepted = listener.accept() => accepted,
+        let (socket, address, slot) = tokio::select! {
+            accepted = admission.accept() => accepted,
             () = &mut stopped => return,
         };
-        // If no slot is free, the socket is closed at once, so that present clients keep theirs.
-        let Some(slot) = shared.slots.enter(address).await else { continue };
         crate::tasks::spawn(serve(socket, address, slot, Arc::clone(&shared)));
     }
 }
@@ -266,6 +271,8 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
         .with_upgrades();
     tokio::pin!(speaking);
     let ended = tokio::select! {
+        // Read a request that has arrived before acting on an eviction.
+        biased;
         ended = &mut speaking => ended,
         () = connection.slot.evicted() => {
             // The connection was idle when it was chosen for eviction. Still respond to a request that has
@@ -314,6 +321,7 @@ async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> Ht
     if response.status() != StatusCode::FORBIDDEN {
         shared.requests.cors_headers(origin, &mut response);
     }
+    connection.slot.close_if_awaited(&mut response);
     response
 }
 

@@ -4,19 +4,19 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::slots::LEAVING;
+use super::slots::{LEAVING, default_queue};
 use crate::network::NetworkLimits;
 
 /// The soft limit on open files that the node requests at startup. The node never needs more, and a higher
 /// limit would slow down programs that close every possible file descriptor.
-const ENOUGH: u64 = 4096;
+const ENOUGH: u64 = 8192;
 /// The file descriptors reserved for the block log, the vote journal, the index, snapshots, the log file and
 /// briefly opened files.
 const OF_THE_LEDGER: u64 = 96;
 /// The maximum number of concurrent peer handshakes in each direction when the limit on open files is low.
 const FEW_PENDING: u32 = 8;
 /// The minimum number of connections per listener, however low the limit on open files is.
-const FEWEST: u64 = 8;
+const FEWEST: usize = 8;
 
 /// Raises this process's soft limit on open files, as far as the hard limit allows.
 pub(crate) fn raise() {
@@ -35,8 +35,12 @@ pub(crate) fn raise() {
 pub(crate) struct Shares {
     /// The maximum number of JSON-RPC connections.
     pub(crate) rpc: usize,
+    /// The maximum number of JSON-RPC connections that wait for a slot.
+    pub(crate) rpc_queue: usize,
     /// The maximum number of connections to the web port (metrics, health checks and the explorer).
     pub(crate) web: usize,
+    /// The maximum number of connections to the web port that wait for a slot.
+    pub(crate) web_queue: usize,
     /// The maximum number of connections from getwork miners.
     pub(crate) getwork: usize,
     /// The maximum number of concurrent peer handshakes in each direction.
@@ -46,53 +50,65 @@ pub(crate) struct Shares {
 impl Shares {
     /// Computes the connection limits from this process's limit on open files, and logs a warning if they had
     /// to be reduced.
-    pub(crate) fn now(getwork: bool) -> Self {
+    pub(crate) fn now(rpc: usize, rpc_queue: usize, getwork: bool) -> Self {
         let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        let shares = Self::under(limit, getwork);
-        if shares.rpc < Self::full(getwork).rpc {
+        let full = Self::full(rpc, rpc_queue, getwork);
+        let shares = full.under(limit);
+        if shares.rpc < full.rpc {
             tracing::warn!(
                 limit,
                 rpc = shares.rpc,
                 web = shares.web,
                 getwork = shares.getwork,
                 "the limit of open files is low, so this node accepts fewer connections: raise it with \
-                 `ulimit -n 1024`, or LimitNOFILE=1024 in a systemd unit"
+                 `ulimit -n {ENOUGH}`, or LimitNOFILE={ENOUGH} in a systemd unit"
             );
         }
         shares
     }
 
     /// Returns the connection limits that apply when there are enough file descriptors.
-    fn full(getwork: bool) -> Self {
+    fn full(rpc: usize, rpc_queue: usize, getwork: bool) -> Self {
         let pending = NetworkLimits::default().pending;
-        Self { rpc: 256, web: 64, getwork: if getwork { 256 } else { 0 }, pending }
+        Self { rpc, rpc_queue, web: 64, web_queue: 256, getwork: if getwork { 256 } else { 0 }, pending }
     }
 
-    fn under(limit: u64, getwork: bool) -> Self {
-        let full = Self::full(getwork);
-        let peers = NetworkLimits::default();
-        let listeners = [full.rpc, full.web, full.getwork];
-        let wanted: usize = listeners.iter().sum();
-        let leaving = listeners.iter().filter(|most| **most > 0).count() * LEAVING;
-        let left = |pending: u32| {
-            let peers = peers.inbound + peers.outbound + 2 * pending;
-            limit.saturating_sub(OF_THE_LEDGER + u64::from(peers) + leaving as u64)
+    /// Reduces these limits to fit `limit` open files. The queues shrink first.
+    fn under(self, limit: u64) -> Self {
+        let short = Self {
+            rpc_queue: self.rpc_queue.min(default_queue(self.rpc)),
+            web_queue: default_queue(self.web),
+            ..self
         };
-        if left(full.pending) >= wanted as u64 {
-            return full;
+        if let Some(spare) = limit.min(self.descriptors()).checked_sub(short.descriptors()) {
+            let for_rpc = (self.rpc_queue - short.rpc_queue).min(spare as usize);
+            let for_web = spare as usize - for_rpc;
+            return Self {
+                rpc_queue: short.rpc_queue + for_rpc,
+                web_queue: short.web_queue + for_web,
+                ..self
+            };
         }
-        // The web port needs few connections. The other listeners share the rest proportionally.
-        let left = left(FEW_PENDING).saturating_sub(FEWEST);
-        let share = |most: usize| {
-            let share = (left * most as u64 / (full.rpc + full.getwork) as u64).max(FEWEST);
-            usize::try_from(share).unwrap_or(most).min(most)
-        };
-        Self {
-            rpc: share(full.rpc),
-            web: FEWEST as usize,
-            getwork: share(full.getwork),
+        // The web port needs few connections. The other listeners shrink in proportion.
+        let scaled = |rpc: usize| Self {
+            rpc,
+            rpc_queue: self.rpc_queue.min(default_queue(rpc)),
+            web: FEWEST,
+            web_queue: default_queue(FEWEST),
+            getwork: (self.getwork * rpc / self.rpc).max(FEWEST).min(self.getwork),
             pending: FEW_PENDING,
-        }
+        };
+        let fitting = (FEWEST..=self.rpc).rev().find(|rpc| scaled(*rpc).descriptors() <= limit);
+        scaled(fitting.unwrap_or(FEWEST))
+    }
+
+    /// Returns the number of file descriptors that the node needs under these limits.
+    fn descriptors(self) -> u64 {
+        let peers = NetworkLimits::default();
+        let listeners = [self.rpc, self.web, self.getwork].into_iter().filter(|most| *most > 0);
+        let open: usize = listeners.map(|most| most + LEAVING).sum();
+        let queued = self.rpc_queue + self.web_queue + default_queue(self.getwork);
+        OF_THE_LEDGER + u64::from(peers.inbound + peers.outbound + 2 * self.pending) + (open + queued) as u64
     }
 }
 
@@ -104,18 +120,25 @@ mod tests {
     fn connections_follow_the_limit_and_leave_the_ledger_its_files() {
         let peers = NetworkLimits::default();
         for getwork in [false, true] {
-            assert_eq!(Shares::under(1024, getwork), Shares::full(getwork));
-            for limit in [256, 300, 400, 512, 700] {
-                let shares = Shares::under(limit, getwork);
+            let largest = Shares::full(2_048, 4_096, getwork);
+            assert_eq!(largest.under(ENOUGH), largest);
+            let full = Shares::full(256, 1_024, getwork);
+            assert_eq!(
+                Shares { rpc_queue: full.rpc_queue, web_queue: full.web_queue, ..full.under(1024) },
+                full
+            );
+            for limit in [256, 300, 400, 512, 700, 1024] {
+                let shares = full.under(limit);
                 let listeners = [shares.rpc, shares.web, shares.getwork].into_iter().filter(|most| *most > 0);
                 let connections: usize = listeners.map(|most| most + LEAVING).sum();
                 let others = peers.inbound + peers.outbound + 2 * shares.pending;
-                let used = connections as u64 + u64::from(others) + OF_THE_LEDGER;
+                let queued = shares.rpc_queue + shares.web_queue + shares.getwork / 4;
+                let used = (connections + queued) as u64 + u64::from(others) + OF_THE_LEDGER;
                 assert!(used <= limit, "{used} of {limit}: {shares:?}");
                 assert!(shares.rpc >= 16, "{limit}: {shares:?}");
             }
             // Even with a lower limit, the listeners still answer.
-            assert!(Shares::under(64, getwork).rpc as u64 == FEWEST);
+            assert_eq!(full.under(64).rpc, FEWEST);
         }
     }
 }

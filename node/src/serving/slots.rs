@@ -1,44 +1,79 @@
 //! Enforces the connection limits of a listener, in total and per address.
 //!
-//! At the limit, a new connection evicts the longest-idle connection of the address that has the most
-//! connections. A connection is idle if it has no request in progress; WebSockets and long polls are never
-//! idle.
+//! At the limit, a new connection waits ([`super::admission`]). It evicts the longest-idle connection of the
+//! address that has the most connections, once that connection has had time to send a request. A connection
+//! is idle if it has no request in progress; WebSockets and long polls are never idle.
 //!
 //! If the server requires a password, unauthenticated connections are evicted first, so that third parties
 //! cannot lock out miners. A connection that has presented an access token counts against its caller instead
-//! of its address.
+//! of its address. If that caller is at its limit, the connection is *parked*: it gives up its slot and counts
+//! against the queue, so that it does not block other callers behind the same proxy.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::Notify;
+use hyper::header::{self, HeaderValue};
+use hyper::{Response, StatusCode};
+use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 use super::client::Client;
+use super::proxies::TrustedProxies;
 
 /// How many connections may be open beyond the server's limit while evicted connections are still closing. At
 /// that number, new connections wait.
 pub(crate) const LEAVING: usize = 4;
-/// The longest time that a new connection waits for evicted connections to close, which is normally
-/// immediate.
-const CLOSING: Duration = Duration::from_millis(200);
+/// The default time for which a connection waits for a slot.
+pub(crate) const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The default time that a connection has to send a request before it may be evicted.
+const IDLE_GRACE: Duration = Duration::from_millis(500);
 /// "Too many connections" is logged at most this often.
 const LOG_PAUSE: Duration = Duration::from_secs(60);
+
+/// The connection limits of one listener.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ConnectionLimits {
+    pub(crate) total: usize,
+    /// The limit for each client. Loopback and trusted proxies are exempt.
+    pub(crate) per_client: usize,
+    /// The maximum number of connections that wait for a slot.
+    pub(crate) queue: usize,
+    pub(crate) queue_timeout: Duration,
+    pub(crate) idle_grace: Duration,
+}
+
+impl ConnectionLimits {
+    pub(crate) fn new(total: usize, per_client: usize, queue: usize) -> Self {
+        Self { total, per_client, queue, queue_timeout: QUEUE_TIMEOUT, idle_grace: IDLE_GRACE }
+    }
+}
+
+/// Returns the capacity of the queue for a listener without a setting for it.
+pub(crate) fn default_queue(connections: usize) -> usize {
+    connections / 4
+}
+
+/// The limit that keeps a connection from getting a slot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Full {
+    Client,
+    Listener,
+}
 
 /// Tracks the open connections of one listener, and enforces their limits.
 #[derive(Debug)]
 pub(crate) struct Slots {
     /// The listener's name in the log.
     listener: &'static str,
-    most: usize,
-    most_of_one: usize,
+    limits: ConnectionLimits,
+    proxies: TrustedProxies,
     connections: Mutex<Connections>,
-    /// Signals that a connection has closed.
-    gone: Notify,
+    /// Signals that a connection has closed, or counts against another client.
+    changed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -46,6 +81,8 @@ struct Connections {
     next: u64,
     /// The open connections, keyed by a number that increases in order of arrival.
     open: BTreeMap<u64, Connection>,
+    /// The clients that have new connections in the queue.
+    queued: BTreeSet<Client>,
     unlogged: Unlogged,
 }
 
@@ -58,6 +95,8 @@ struct Connection {
     /// The number of response bytes that have not been sent yet.
     unsent: Arc<AtomicUsize>,
     idle_since: Instant,
+    /// While the connection is parked, the channel that resumes its request.
+    parked: Option<oneshot::Sender<()>>,
     leaving: bool,
     leave: Arc<Notify>,
 }
@@ -86,31 +125,32 @@ impl Slots {
     /// Creates a connection table with the limits `most` in total and `most_of_one` per client. Loopback is
     /// exempt from the per-client limit.
     pub(crate) fn new(listener: &'static str, most: usize, most_of_one: usize) -> Arc<Self> {
-        Arc::new(Self { listener, most, most_of_one, connections: Mutex::default(), gone: Notify::new() })
+        let limits = ConnectionLimits::new(most, most_of_one, default_queue(most));
+        Self::with_limits(listener, limits, TrustedProxies::default())
     }
 
-    /// Admits a new connection under the server's connection limits, closing an idle connection if necessary.
-    /// Returns `None` if a limit is reached and no connection can be closed.
-    pub(crate) async fn enter(self: &Arc<Self>, address: IpAddr) -> Option<Slot> {
-        let closing = async {
-            while self.taken() >= self.most + LEAVING {
-                self.gone.notified().await;
-            }
-        };
-        // Ignore the timeout: `take` rejects the connection if there is still no slot.
-        let _ = tokio::time::timeout(CLOSING, closing).await;
-        self.take(address)
+    pub(crate) fn with_limits(
+        listener: &'static str,
+        limits: ConnectionLimits,
+        proxies: TrustedProxies,
+    ) -> Arc<Self> {
+        Arc::new(Self { listener, limits, proxies, connections: Mutex::default(), changed: Notify::new() })
     }
 
-    fn take(self: &Arc<Self>, address: IpAddr) -> Option<Slot> {
+    pub(super) fn limits(&self) -> ConnectionLimits {
+        self.limits
+    }
+
+    /// Resolves when a slot may have become available.
+    pub(super) async fn changed(&self) {
+        self.changed.notified().await;
+    }
+
+    /// Gives a new connection a slot, closing an idle connection if necessary.
+    pub(super) fn take(self: &Arc<Self>, address: IpAddr) -> Result<Slot, Full> {
         let client = Client::from(address);
         let mut connections = self.connections();
-        let has_room = self.make_room(&mut connections, &client);
-        if has_room.is_none() {
-            connections.unlogged.refused += 1;
-        }
-        self.log_overload(&mut connections);
-        has_room?;
+        self.make_room(&mut connections, Some(&client).filter(|_| !self.proxies.contains(address)))?;
         let number = connections.next;
         let leave = Arc::new(Notify::new());
         connections.next += 1;
@@ -120,30 +160,68 @@ impl Slots {
             requests: 0,
             unsent: Arc::default(),
             idle_since: Instant::now(),
+            parked: None,
             leaving: false,
             leave: Arc::clone(&leave),
         };
         connections.open.insert(number, connection);
-        Some(Slot { slots: Arc::clone(self), number, leave })
+        Ok(Slot { slots: Arc::clone(self), number, leave })
     }
 
-    fn make_room(&self, connections: &mut Connections, client: &Client) -> Option<()> {
-        if connections.open.len() >= self.most + LEAVING {
-            return None;
+    /// Gives slots to parked connections, oldest first, and returns the number that stay parked.
+    pub(super) fn resume_parked(&self) -> usize {
+        let mut connections = self.connections();
+        let parked: Vec<_> = connections.parked().map(|(number, client)| (number, client.clone())).collect();
+        let mut blocked = BTreeSet::new();
+        for (number, client) in parked {
+            if blocked.contains(&client) || self.make_room(&mut connections, Some(&client)).is_err() {
+                blocked.insert(client);
+            } else if let Some(resume) = connections.open.get_mut(&number).and_then(|open| open.parked.take())
+            {
+                // The request may have timed out, in which case its connection is about to close.
+                let _ = resume.send(());
+            }
         }
-        self.make_room_for_one(connections, client)?;
-        if connections.staying().count() >= self.most {
-            connections.evict(|_| true)?;
+        connections.parked().count()
+    }
+
+    /// Records which clients have new connections in the queue.
+    pub(super) fn set_queued(&self, clients: BTreeSet<Client>) {
+        self.connections().queued = clients;
+    }
+
+    /// Returns the number of slots that each client holds.
+    pub(super) fn by_client(&self) -> HashMap<Client, usize> {
+        self.connections().by_client()
+    }
+
+    pub(super) fn count_refusal(&self) {
+        let mut connections = self.connections();
+        connections.unlogged.refused += 1;
+        self.log_overload(&mut connections);
+    }
+
+    /// Frees a slot if necessary. `client` is `None` if only the total limit applies.
+    fn make_room(&self, connections: &mut Connections, client: Option<&Client>) -> Result<(), Full> {
+        if connections.open.len() - connections.parked().count() >= self.limits.total + LEAVING {
+            return Err(Full::Listener);
         }
-        Some(())
+        if let Some(client) = client {
+            self.make_room_for_one(connections, client).ok_or(Full::Client)?;
+        }
+        if connections.staying().count() >= self.limits.total {
+            connections.evict(self.limits.idle_grace, |_| true).ok_or(Full::Listener)?;
+        }
+        self.log_overload(connections);
+        Ok(())
     }
 
     /// Evicts one of the client's idle connections if the client is at its limit. Returns `None` if none of
     /// them is idle.
     fn make_room_for_one(&self, connections: &mut Connections, client: &Client) -> Option<()> {
         let of_one = connections.staying().filter(|connection| connection.client == *client).count();
-        if of_one >= self.most_of_one && !client.is_local() {
-            connections.evict(|connection| connection.client == *client)?;
+        if of_one >= self.limits.per_client && !client.is_local() {
+            connections.evict(self.limits.idle_grace, |connection| connection.client == *client)?;
         }
         Some(())
     }
@@ -158,8 +236,8 @@ impl Slots {
         let (address, most) = connections.most_of_one();
         tracing::warn!(
             listener = self.listener, connections = connections.open.len(), %address, of_this_address = most, closed, refused,
-            "too many connections: idle ones are closed for new ones, and without an idle one new ones are \
-             refused"
+            "too many connections: idle ones are closed, and new ones are refused if they find no place in the \
+             queue or wait too long"
         );
     }
 
@@ -180,6 +258,10 @@ impl Slots {
 }
 
 impl Connection {
+    fn has_slot(&self) -> bool {
+        !self.leaving && self.parked.is_none()
+    }
+
     fn is_busy(&self) -> bool {
         self.requests > 0 || self.unsent.load(Ordering::Relaxed) > 0
     }
@@ -187,7 +269,12 @@ impl Connection {
 
 impl Connections {
     fn staying(&self) -> impl Iterator<Item = &Connection> {
-        self.open.values().filter(|connection| !connection.leaving)
+        self.open.values().filter(|connection| connection.has_slot())
+    }
+
+    fn parked(&self) -> impl Iterator<Item = (u64, &Client)> {
+        let parked = self.open.iter().filter(|(_, connection)| connection.parked.is_some());
+        parked.map(|(number, connection)| (*number, &connection.client))
     }
 
     fn by_client(&self) -> HashMap<Client, usize> {
@@ -202,17 +289,22 @@ impl Connections {
     }
 
     /// Tells one idle connection that satisfies `among` to close. Returns `None` if there is no such
-    /// connection.
-    fn evict(&mut self, among: impl Fn(&Connection) -> bool) -> Option<()> {
+    /// connection, or if the first choice has been idle for less than `grace`.
+    fn evict(&mut self, grace: Duration, among: impl Fn(&Connection) -> bool) -> Option<()> {
         let held = self.by_client();
         let idle = self
             .open
             .values_mut()
-            .filter(|connection| !connection.is_busy() && !connection.leaving && among(connection));
+            .filter(|connection| !connection.is_busy() && connection.has_slot() && among(connection));
         // On a tie, `min_by_key` picks the oldest connection.
         let connection = idle.min_by_key(|connection| {
             (connection.trusted, Reverse(held[&connection.client]), connection.idle_since)
         })?;
+        // The connection's request may be on its way. Choosing another connection instead would let a stream
+        // of new connections evict those of authenticated and modest clients.
+        if connection.idle_since.elapsed() < grace {
+            return None;
+        }
         connection.leaving = true;
         connection.leave.notify_one();
         self.unlogged.closed += 1;
@@ -221,6 +313,11 @@ impl Connections {
 }
 
 impl Slot {
+    /// Returns the proxies that the connection's listener trusts.
+    pub(crate) fn proxies(&self) -> &TrustedProxies {
+        &self.slots.proxies
+    }
+
     /// Marks the connection as authenticated, so that it is evicted last.
     pub(crate) fn trust(&self) {
         self.change(|connection| connection.trusted = true);
@@ -236,9 +333,58 @@ impl Slot {
         let has_room = self.slots.make_room_for_one(&mut connections, client).is_some();
         if let Some(connection) = connections.open.get_mut(&self.number).filter(|_| has_room) {
             connection.client = client.clone();
-            connection.trusted = true;
+            connection.trusted = matches!(client, Client::Named(_));
+            self.slots.changed.notify_one();
         }
         has_room
+    }
+
+    /// Like [`Self::claim`], but waits if `client` is at its limit. Returns false if the client has used its
+    /// share of the queue or the wait times out, after which the connection must be closed.
+    pub(crate) async fn claim_or_wait(&self, client: &Client) -> bool {
+        if self.claim(client) {
+            return true;
+        }
+        if let Some(resumed) = self.park(client)
+            && tokio::time::timeout(self.slots.limits.queue_timeout, resumed).await.is_ok()
+        {
+            return true;
+        }
+        self.slots.count_refusal();
+        false
+    }
+
+    fn park(&self, client: &Client) -> Option<oneshot::Receiver<()>> {
+        let mut connections = self.slots.connections();
+        // Half of the queue stays free for new connections, and a client gets at most half of the rest.
+        let free = (self.slots.limits.queue / 2).saturating_sub(connections.parked().count());
+        if connections.parked().filter(|(_, parked)| *parked == client).count() >= free {
+            return None;
+        }
+        let (resume, resumed) = oneshot::channel();
+        let connection = connections.open.get_mut(&self.number)?;
+        connection.client = client.clone();
+        connection.trusted = matches!(client, Client::Named(_));
+        connection.parked = Some(resume);
+        self.slots.changed.notify_one();
+        Some(resumed)
+    }
+
+    /// Makes `response` the connection's last if another connection waits for its slot. Unlike an eviction,
+    /// this cannot lose a request that the client is about to send.
+    pub(crate) fn close_if_awaited<B>(&self, response: &mut Response<B>) {
+        if response.status() != StatusCode::SWITCHING_PROTOCOLS && self.is_awaited() {
+            response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+    }
+
+    /// Returns true if a waiting connection could use this connection's slot.
+    pub(super) fn is_awaited(&self) -> bool {
+        let connections = self.slots.connections();
+        let Some(own) = connections.open.get(&self.number) else { return false };
+        let is_full = connections.staying().count() >= self.slots.limits.total;
+        let mut waiting = connections.queued.iter().chain(connections.parked().map(|(_, client)| client));
+        waiting.any(|client| is_full || *client == own.client)
     }
 
     /// Returns true if the connection has authenticated.
@@ -298,112 +444,9 @@ impl Drop for UnderWay<'_> {
 impl Drop for Slot {
     fn drop(&mut self) {
         self.slots.connections().open.remove(&self.number);
-        self.slots.gone.notify_one();
+        self.slots.changed.notify_one();
     }
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod tests {
-    use super::*;
-
-    fn stranger(number: u8) -> IpAddr {
-        IpAddr::from([10, 0, 0, number])
-    }
-
-    fn home() -> IpAddr {
-        IpAddr::from([127, 0, 0, 1])
-    }
-
-    /// Whether this connection was told to close.
-    fn leaves(slot: &Slot) -> bool {
-        slot.slots.connections().open[&slot.number].leaving
-    }
-
-    #[test]
-    fn the_longest_idle_connection_of_the_address_that_holds_most_gives_way() {
-        let slots = Slots::new("a test", 5, 5);
-        let single = slots.take(stranger(1)).unwrap();
-        let proxy: Vec<Slot> = (0..4).map(|_| slots.take(home()).unwrap()).collect();
-        // The first one was the last to answer a request, and the second is answering one.
-        drop(proxy[0].request());
-        let _under_way = proxy[1].request();
-        let newcomer = slots.take(stranger(2)).unwrap();
-        let left: Vec<bool> = proxy.iter().map(leaves).collect();
-        assert_eq!(left, [false, false, true, false]);
-        assert!(!leaves(&single) && !leaves(&newcomer));
-    }
-
-    #[tokio::test]
-    async fn requests_long_polls_and_websockets_stay_and_then_newcomers_are_refused() {
-        let slots = Slots::new("a test", 3, 3);
-        let poll = slots.take(home()).unwrap();
-        let socket = slots.take(home()).unwrap();
-        let idle = slots.take(home()).unwrap();
-        let under_way = poll.request();
-        drop(socket.request());
-        socket.keep();
-        let fourth = slots.take(home()).unwrap();
-        idle.evicted().await;
-        drop(idle);
-        let _answering = fourth.request();
-        assert!(slots.take(home()).is_none());
-        drop(under_way);
-        assert!(slots.take(home()).is_some());
-        assert!(leaves(&poll) && !leaves(&socket));
-    }
-
-    #[tokio::test]
-    async fn connections_without_a_password_are_evicted_first() {
-        let slots = Slots::new("a test", 3, 3);
-        let miner = slots.take(home()).unwrap();
-        miner.trust();
-        let first = slots.take(home()).unwrap();
-        let second = slots.take(home()).unwrap();
-        let _third = slots.take(home()).unwrap();
-        first.evicted().await;
-        assert!(miner.is_trusted() && !first.is_trusted() && !leaves(&miner) && !leaves(&second));
-        drop(first);
-        assert_eq!(slots.taken(), 3, "a slot is freed only once");
-    }
-
-    #[test]
-    fn one_address_cannot_take_every_place() {
-        let slots = Slots::new("a test", 10, 2);
-        let held: Vec<Slot> = (0..5).map(|_| slots.take(stranger(1)).unwrap()).collect();
-        assert_eq!(held.iter().filter(|slot| !leaves(slot)).count(), 2);
-        let _one = held[3].request();
-        let _other = held[4].request();
-        assert!(slots.take(stranger(1)).is_none());
-        assert!(slots.take(stranger(2)).is_some());
-    }
-
-    #[tokio::test]
-    async fn connections_that_do_not_close_are_bounded_and_newcomers_wait_for_those_that_do() {
-        let slots = Slots::new("a test", 2, 2);
-        let mut held = Vec::new();
-        while let Some(slot) = slots.enter(home()).await {
-            held.push(slot);
-        }
-        assert_eq!(held.len(), 2 + LEAVING);
-        // However many arrive at once: each idle one closes, and the next gets its slot.
-        for slot in held {
-            tokio::spawn(async move { slot.evicted().await });
-        }
-        for _ in 0..1000 {
-            let slot = slots.enter(home()).await.unwrap();
-            tokio::spawn(async move { slot.evicted().await });
-        }
-    }
-
-    #[test]
-    fn an_answer_that_is_being_sent_keeps_its_connection() {
-        let slots = Slots::new("a test", 1, 1);
-        let reading = slots.take(home()).unwrap();
-        let unsent = Arc::new(AtomicUsize::new(5));
-        reading.count_unsent(Arc::clone(&unsent));
-        assert!(slots.take(home()).is_none());
-        unsent.store(0, Ordering::Relaxed);
-        assert!(slots.take(home()).is_some());
-    }
-}
+mod tests;

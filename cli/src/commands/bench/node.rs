@@ -156,6 +156,7 @@ impl Started {
             name: "bench".to_owned(),
             folder: folder.to_owned(),
             threads: synod_node::config::threads_from_environment().map_err(|error| failed(&error))?,
+            keys: Default::default(),
             rpc: RpcConfig { listen: rpc, ..RpcConfig::default() },
             pool: Default::default(),
             p2p: P2pConfig { listen: vec![p2p], ..P2pConfig::default() },

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use synod_api::types::{CommitteeView, ErrorCode, RulesView};
 use synod_client::check::{Check, Checked, epoch_record, not_checked};
-use synod_node::identity::{self, Password};
+use synod_node::identity::{self, KeyPaths, Password};
 use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange};
 use synod_types::{Address, B256, PublicKey, SecretKey};
 
@@ -251,13 +251,15 @@ impl Approvers {
         };
         for folder in folders {
             let failed = |message: String| Failure::failed("validator_key", message);
-            let sealed = identity::needs_password(&folder).map_err(|error| failed(error.to_string()))?;
-            let password = sealed.then(|| self.password(&folder)).transpose()?;
-            let key: Option<SecretKey> = identity::open_validator(&folder, testnet, password.as_ref())
-                .map_err(|error| failed(error.to_string()))?;
-            let Some(key) = key else {
+            let paths = KeyPaths::of_folder(&folder);
+            let files = paths.validator_files().map_err(|error| failed(error.to_string()))?;
+            let Some(file) = files.listed_in(&current.record).or(files.iter().next()) else {
                 return Err(failed(format!("{} has no validator.key", folder.display())));
             };
+            let sealed = paths.needs_password().map_err(|error| failed(error.to_string()))?;
+            let password = sealed.then(|| self.password(&file.path)).transpose()?;
+            let key: SecretKey =
+                file.open(testnet, password.as_ref()).map_err(|error| failed(error.to_string()))?;
             let is_member = signed.approve(&current.record, current.genesis(), &key);
             if !is_member && !self.folders.is_empty() {
                 return Err(failed(format!("the key in {} belongs to no member", folder.display())));
@@ -266,8 +268,7 @@ impl Approvers {
         Ok(())
     }
 
-    fn password(&self, folder: &Path) -> Outcome<Password> {
-        let key = folder.join(identity::VALIDATOR_KEY_FILE);
+    fn password(&self, key: &Path) -> Outcome<Password> {
         PasswordSource::from_file(self.member_password_file.clone())
             .ask(&key.display().to_string())
             .map_err(|failure| failure.hint(MEMBERS_PASSWORD))
@@ -279,8 +280,11 @@ fn local_folders(context: &Context) -> Outcome<Vec<PathBuf>> {
     let root = context.home()?.testnet();
     let Ok(entries) = std::fs::read_dir(&root) else { return Ok(Vec::new()) };
     let folders = entries.filter_map(|entry| Some(entry.ok()?.path()));
-    let mut folders: Vec<PathBuf> =
-        folders.filter(|folder| folder.join(identity::VALIDATOR_KEY_FILE).is_file()).collect();
+    let has_key = |folder: &PathBuf| {
+        let paths = KeyPaths::of_folder(folder);
+        paths.validator().is_file() || paths.replacements().iter().any(|path| path.is_file())
+    };
+    let mut folders: Vec<PathBuf> = folders.filter(has_key).collect();
     folders.sort();
     Ok(folders)
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use synod_api::types::{CandidateView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView};
 use synod_node::driver::{MemberMemory, member_memory};
-use synod_node::identity::{self, VALIDATOR_KEY_FILE};
+use synod_node::identity::KeyPaths;
 use synod_types::address::address_of;
 use synod_types::committee::{CommitteeChange, EpochRecord, FaultModel, Member, Quorums, fault_model};
 use synod_types::genesis::Ordering;
@@ -125,9 +125,11 @@ pub(super) fn newcomer(
     let reported = candidates.iter().filter(|one| one.key == key).filter_map(|one| one.incarnation).max();
     let in_local_folder = || {
         let folder = folder_of_node(context, name).ok()?;
-        identity::address_in(&folder.join(VALIDATOR_KEY_FILE))
+        KeyPaths::of_folder(&folder)
+            .validator_files()
             .ok()?
-            .filter(|own| *own == address_of(&key))?;
+            .current
+            .filter(|own| own.address == address_of(&key))?;
         match member_memory(&folder) {
             Ok(MemberMemory::Of(incarnation)) => Some(incarnation),
             _ => None,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use synod_node::driver::{RejoinError, is_lying, prepare_rejoin};
-use synod_node::identity::NEXT_VALIDATOR_KEY_FILE;
+use synod_node::identity::KeyPaths;
 use synod_node::lean_genesis;
 
 use super::ChangeOptions;
@@ -93,7 +93,7 @@ fn refusal(error: RejoinError, name: &str, folder: &Path) -> Failure {
         RejoinError::NoKey(Some(found)) => no_key().hint(format!(
             "that key is in {}: move it to {}, and run the command again",
             found.display(),
-            folder.join(NEXT_VALIDATOR_KEY_FILE).display()
+            KeyPaths::of_folder(folder).new_replacement().display()
         )),
         RejoinError::NoKey(None) => no_key().hint(format!(
             "check --folder, or restore the member's newest validator.key; if that is lost, `synod validator replace \

@@ -5,7 +5,7 @@
 //! the new epoch starts.
 
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
@@ -13,7 +13,7 @@ use synod_files::write::{Existing, write_private};
 use synod_node::config::Config;
 use synod_node::driver::{begin_seat_in, has_votes, note_next_key};
 use synod_node::home::read_genesis;
-use synod_node::identity::{self, NEXT_VALIDATOR_KEY_FILE, NODE_KEY_FILE};
+use synod_node::identity::{self, KeyPaths};
 use synod_types::{Epoch, PublicKey, SecretKey};
 
 use super::change::{self, CurrentCommittee};
@@ -51,6 +51,7 @@ pub(crate) struct Replace {
 #[derive(Debug, Serialize)]
 struct NextKey {
     folder: String,
+    file: String,
     key: PublicKey,
     #[serde(skip)]
     name: String,
@@ -99,7 +100,7 @@ impl Replace {
 /// Returns the new validator public key for a node of the local test network, generating the key if needed. A
 /// validator cannot vote without a vote journal, so a journal is also created if the node has lost its own.
 fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
-    let key = next_key(folder, &PasswordSource::from_file(None))?;
+    let (key, _) = next_key(folder, &PasswordSource::from_file(None))?;
     if !has_votes(folder) {
         let present = CurrentCommittee::ask_quorum(context)?.record;
         if present.find(&key).is_none() {
@@ -113,7 +114,7 @@ fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
 /// Implements `synod validator key --next`, which generates the member's replacement key if needed and prints
 /// its public key.
 pub(super) fn show_next_key(context: &Context, folder: &Path, password: &PasswordSource) -> Outcome<()> {
-    let key = keeping_owner(folder, || next_key(folder, password))?;
+    let (key, file) = keeping_owner(folder, || next_key(folder, password))?;
     let name =
         Config::read(&folder.join("node.toml")).map_or_else(|_| "NAME".to_owned(), |config| config.name);
     if !has_votes(folder) {
@@ -123,32 +124,36 @@ pub(super) fn show_next_key(context: &Context, folder: &Path, password: &Passwor
             shell_word(&name)
         ));
     }
-    context.output.result(&NextKey { folder: folder.display().to_string(), key, name });
+    context.output.result(&NextKey {
+        folder: folder.display().to_string(),
+        file: file.display().to_string(),
+        key,
+        name,
+    });
     Ok(())
 }
 
-/// Returns the replacement public key in a data directory, generating the key if none exists. A new key gets
+/// Returns the replacement public key and its file, generating the key if none exists. A new key gets
 /// the same password protection as the node's other keys.
-fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<PublicKey> {
+fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<(PublicKey, PathBuf)> {
+    let paths = KeyPaths::of_folder(folder);
     let failed = |error: identity::IdentityError| Failure::failed("validator_key", error.to_string());
-    let genesis =
-        read_genesis(folder).ok().filter(|_| folder.join(NODE_KEY_FILE).exists()).ok_or_else(|| {
-            Failure::usage("no_folder", format!("{} is not a node's data directory", folder.display())).hint(
-                "if the member has lost its data directory, `synod init FOLDER --genesis genesis.json` \
+    let genesis = read_genesis(folder).ok().filter(|_| paths.node().exists()).ok_or_else(|| {
+        Failure::usage("no_folder", format!("{} is not a node's data directory", folder.display())).hint(
+            "if the member has lost its data directory, `synod init FOLDER --genesis genesis.json` \
                  creates a new one with a new key",
-            )
-        })?;
+        )
+    })?;
     let is_sealed = identity::needs_password(folder).map_err(failed)?;
     let password =
         is_sealed.then(|| password.ask(&format!("the keys in {}", folder.display()))).transpose()?;
     // Verify the password now, because the node will open the new key with the password of its other keys.
     identity::open(folder, genesis.testnet, &[0; 32], password.as_ref()).map_err(failed)?;
-    if let Some(key) =
-        identity::open_next_validator(folder, genesis.testnet, password.as_ref()).map_err(failed)?
-    {
-        return Ok(key.public());
+    if let Some(file) = paths.validator_files().map_err(failed)?.into_next().map_err(failed)? {
+        let key = file.open(genesis.testnet, password.as_ref()).map_err(failed)?;
+        return Ok((key.public(), file.path));
     }
-    let path = folder.join(NEXT_VALIDATOR_KEY_FILE);
+    let path = paths.new_replacement();
     let seed = random_secret()?;
     let key = SecretKey::from_seed(&seed).public();
     // Record the key as unused before writing it. Only a key that is not on disk yet is certain to have
@@ -159,13 +164,13 @@ fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<PublicKey> {
             .map_err(|error| Failure::file(&path, &error))?,
         None => identity::write_plain(&path, &seed).map_err(failed)?,
     }
-    Ok(key)
+    Ok((key, path))
 }
 
 impl fmt::Display for NextKey {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { folder, key, name } = self;
-        writeln!(formatter, "✓ the member's next key is in {folder}; back up {NEXT_VALIDATOR_KEY_FILE}")?;
+        let Self { folder, file, key, name } = self;
+        writeln!(formatter, "✓ the member's next key is in {file}; back up that file")?;
         writeln!(formatter, "  key   {key}")?;
         write!(
             formatter,

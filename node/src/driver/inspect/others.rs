@@ -21,7 +21,7 @@ use crate::driver::storage::block_log::BLOCKS;
 use crate::driver::storage::floor::{self, FLOOR};
 use crate::driver::storage::headers::{self, HEADERS};
 use crate::driver::storage::stores::INDEX;
-use crate::identity::{VALIDATOR_KEY_FILE, address_in};
+use crate::identity::{KeyPaths, VALIDATOR_KEY_FILE};
 
 /// Returns the problems found in the settings, keys, vote journal and index. `lowest` is the height of the
 /// oldest state from which index tables can be rebuilt.
@@ -48,13 +48,12 @@ fn check_once(folder: &Path, genesis: &Genesis, lowest: Option<Height>) -> Resul
     let settings = Config::read_with(&folder.join("node.toml"), |_| None)
         .map_err(NodeError::from)
         .and_then(|config| Node::check(&config));
+    let key_error =
+        KeyPaths::of_folder(folder).validator_files().map_or_else(Some, |mut files| files.unreadable.pop());
     let faults = [
         ("node.toml", settings.err().map(|error| error.to_string())),
         (FLOOR, (floor.is_none() && folder.join(FLOOR).exists()).then(|| "its checksum is wrong".to_owned())),
-        (
-            VALIDATOR_KEY_FILE,
-            address_in(&folder.join(VALIDATOR_KEY_FILE)).err().map(|error| error.to_string()),
-        ),
+        (VALIDATOR_KEY_FILE, key_error.map(|error| error.to_string())),
         ("votes/", votes(folder)),
         (HEADERS, if genesis.ordering.has_committee() { None } else { removed_headers(folder) }),
         ("index/accounts/", accounts(&folder.join(INDEX).join("accounts"), hash)?),

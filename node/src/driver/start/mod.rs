@@ -75,7 +75,7 @@ use super::storage::stores::Stores;
 use crate::attack::Attack;
 use crate::config::Config;
 use crate::home::Home;
-use crate::identity::{self, Password};
+use crate::identity::{KeyPaths, Password};
 use crate::mempool::journal::{JournalError, PoolLog};
 use crate::network::{self, Network};
 use crate::port_mapping::{NatStatus, PortMapper};
@@ -114,7 +114,7 @@ impl Node {
         if config.p2p.attack.is_some() {
             Attack::check(config, &genesis)?;
         }
-        identity::check(&config.folder, genesis.testnet)?;
+        KeyPaths::of(config).check(genesis.testnet)?;
         Ok(())
     }
 
@@ -189,12 +189,14 @@ impl<'a> Startup<'a> {
         let clock = Clock::start();
         let stop = Stop::new();
         let progress = Progress::new();
-        let shares = Shares::now(config.getwork.enabled);
-        let web = WebServer::of_node(config, genesis.testnet, shares.web, progress.readiness())?;
-        let key = identity::open(&config.folder, genesis.testnet, &random()?, password)?;
-        for warning in
-            config.warnings(&genesis).into_iter().chain(identity::exposure_warnings(&config.folder))
-        {
+        let shares = config.connection_shares();
+        let web = WebServer::of_node(config, genesis.testnet, shares, progress.readiness())?;
+        let key_paths = KeyPaths::of(config);
+        let key = key_paths.open_node(genesis.testnet, &random()?, password)?;
+        if let Err(error) = key_paths.record() {
+            tracing::warn!(%error, "the key paths cannot be recorded, so commands may not find the keys");
+        }
+        for warning in config.warnings(&genesis).into_iter().chain(key_paths.exposure_warnings()) {
             tracing::warn!("{warning}");
         }
         Ok(Self { config, genesis, key, clock, stop, progress, shares, web, home })
@@ -210,7 +212,7 @@ impl<'a> Startup<'a> {
         if !self.genesis.ordering.has_committee() {
             return Ok(OwnKeys::default());
         }
-        OwnKeys::open(self.config.folder.clone(), self.genesis.testnet, password)
+        OwnKeys::open(KeyPaths::of(self.config), self.genesis.testnet, password)
     }
 
     /// Starts transaction admission, and restores the mempool from `pool.log`.

@@ -45,11 +45,14 @@ impl Opening<'_> {
     /// Returns the RPC server's settings, which are also used during a repair at startup.
     pub(in crate::driver) fn rpc(self) -> RpcConfig {
         let settings = &self.config.rpc;
+        let mut limits = settings.limits();
+        limits.queued_connections = self.shares.rpc_queue;
         RpcConfig {
             cors: settings.cors.clone(),
             hosts: settings.hosts.clone(),
             tokens: self.web.tokens(),
-            limits: settings.limits().with_connections(self.shares.rpc).with_threads(self.config.threads()),
+            trusted_proxies: settings.proxies(),
+            limits: limits.with_connections(self.shares.rpc).with_threads(self.config.threads()),
             ..RpcConfig::new(settings.listen)
         }
     }

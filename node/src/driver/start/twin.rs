@@ -20,7 +20,7 @@ use crate::driver::committee::seat::vote_journal::VOTES;
 use crate::driver::error::NodeError;
 use crate::driver::stop::Stop;
 use crate::home::GENESIS_FILE;
-use crate::identity::VALIDATOR_KEY_FILE;
+use crate::identity::{KeyPaths, VALIDATOR_KEY_FILE};
 use crate::ports;
 
 /// The name of the data directory, inside `lies/`, of the second node that the twins attack runs with the
@@ -28,7 +28,7 @@ use crate::ports;
 const TWIN: &str = "twin";
 /// The files that the twins attack copies into the second node's data directory. The network key is not among
 /// them, so the second node gets its own peer ID.
-const COPIED: [&str; 5] = [GENESIS_FILE, VALIDATOR_KEY_FILE, "blocks", "certificates", "snapshots"];
+const COPIED: [&str; 4] = [GENESIS_FILE, "blocks", "certificates", "snapshots"];
 /// In the twins attack, how long this node delays its startup so that its duplicate can connect to a peer
 /// first. Validators accept only the first node that presents a key, so a duplicate that came second would be
 /// rejected by all.
@@ -66,7 +66,11 @@ fn copy(node: &Config, lies: &Path) -> io::Result<Config> {
     for name in COPIED {
         copy_all(&node.folder.join(name), &folder.join(name))?;
     }
+    if let Some(key) = KeyPaths::of(node).validator_files().map_err(io::Error::other)?.current {
+        fs::copy(key.path, folder.join(VALIDATOR_KEY_FILE))?;
+    }
     let mut config = node.clone();
+    config.keys = Default::default();
     config.name = format!("{}-twin", node.name);
     config.folder = folder;
     config.rpc.listen = ports::unused()?;

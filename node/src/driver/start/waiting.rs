@@ -23,10 +23,9 @@ use crate::driver::storage::jobs::{FETCH_OR_IMPORT, Failed};
 use crate::driver::storage::open::last_stored_block;
 use crate::driver::storage::space::is_full;
 use crate::home::Home;
-use crate::identity::{self, Password};
+use crate::identity::{KeyPaths, Password};
 use crate::network::{self, Network, NetworkConfig, NetworkEvent, NetworkEvents, PeerName, Verdict};
 use crate::rpc::RpcServer;
-use crate::serving::descriptors::Shares;
 use crate::web::{Readiness, ReadyView, WebServer};
 use crate::{diagnosis, faults};
 
@@ -134,7 +133,7 @@ async fn serve_until_room(
     {
         tracing::warn!(%error, "the process id cannot be written");
     }
-    let key: SecretKey = identity::open(&config.folder, genesis.testnet, &random()?, password)?;
+    let key: SecretKey = KeyPaths::of(config).open_node(genesis.testnet, &random()?, password)?;
     let concern = diagnosis::of_full_disk(&config.name, reason);
     tracing::error!("{}; {}", concern.sentence, concern.hint);
     let said = watch::channel(concern.sentence.clone()).1;
@@ -142,8 +141,8 @@ async fn serve_until_room(
         let said = said.clone();
         Arc::new(move || ReadyView::not_yet(said.borrow().clone()))
     };
-    let shares = Shares::now(config.getwork.enabled);
-    let web = WebServer::of_node(config, genesis.testnet, shares.web, readiness)?;
+    let shares = config.connection_shares();
+    let web = WebServer::of_node(config, genesis.testnet, shares, readiness)?;
     let opening = Opening { config, home: &home, genesis, key: &key, web: &web, shares };
     let peer = PeerName::from_bytes(key.public().0);
     let backend = RepairBackend::new(config, genesis, peer, None, said)

@@ -188,6 +188,7 @@ async fn rpc_1_a_websocket_and_a_call_under_way_keep_their_places() {
     let (release, hold) = std::sync::mpsc::sync_channel::<()>(0);
     let (server, _, address) = serve_with(Mock::holding(hold), |config| {
         config.limits.connections = 3;
+        config.limits.queue_timeout = std::time::Duration::from_millis(10);
         config.limits.websockets = 3;
     })
     .await;
@@ -203,7 +204,7 @@ async fn rpc_1_a_websocket_and_a_call_under_way_keep_their_places() {
     // Until the server has read the call, its connection counts as idle and may be closed.
     until("the server to read the call", async || server.connections() >= 3 && server.idle() == 0).await;
     for _ in 0..10 {
-        assert!(Http::connect(address).await.post(b"{}").await.is_none());
+        assert_eq!(Http::connect(address).await.reply().await.unwrap().status, 503);
     }
     drop(release);
     assert_eq!(calling.reply().await.unwrap().status, 200);

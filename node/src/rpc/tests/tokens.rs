@@ -8,7 +8,7 @@ use serde_json::json;
 use super::client::{Http, Reply, Socket, refusal, request};
 use super::mock::Mock;
 use super::serve_with;
-use crate::rpc::limits::Rate;
+use crate::rpc::limits::{Rate, TrustedProxies};
 use crate::rpc::tokens::{Tokens, TokensFile};
 use crate::rpc::types::ErrorCode;
 use crate::rpc::{RpcConfig, RpcServer};
@@ -105,6 +105,7 @@ async fn each_caller_has_its_own_rate_and_shares_also_on_loopback() {
     let mut node = Guarded::new(|config| {
         config.limits.rate = Rate { per_second: 1, burst: 3 };
         config.limits.connections_of_one = 2;
+        config.limits.queue_timeout = std::time::Duration::from_millis(10);
         config.limits.filters = 4;
     })
     .await;
@@ -124,4 +125,39 @@ async fn each_caller_has_its_own_rate_and_shares_also_on_loopback() {
         assert_eq!(call(&mut http, &bob, "synod_fees").await.status, 200);
     }
     assert!(begun.elapsed().as_millis() >= 900, "the fourth call waits");
+}
+
+#[tokio::test]
+async fn a_burst_beyond_all_connection_limits_is_answered_in_full() {
+    let mut node = Guarded::new(|config| {
+        config.limits.connections = 8;
+        config.limits.connections_of_one = 2;
+        config.limits.queue_timeout = crate::testing::DEADLINE;
+    })
+    .await;
+    let address = node.address;
+    let mut calls = tokio::task::JoinSet::new();
+    for headers in ["alice", "bob", "carol"].map(|name| node.add(name)).into_iter().cycle().take(45) {
+        calls.spawn(async move {
+            // The connection stays open after the call, as in a proxy's pool.
+            let mut http = Http::connect(address).await;
+            (call(&mut http, &headers, "synod_fees").await.status, http)
+        });
+    }
+    assert!(calls.join_all().await.iter().all(|(status, _)| *status == 200));
+}
+
+#[tokio::test]
+async fn without_tokens_each_caller_behind_a_trusted_proxy_has_its_own_limits() {
+    let node = Guarded::new(|config| {
+        config.tokens = None;
+        config.trusted_proxies = TrustedProxies::parse(&["127.0.0.1".to_owned()]).unwrap();
+        config.limits.connections_of_one = 1;
+        config.limits.queued_connections = 0;
+    })
+    .await;
+    let from = |hops: &str| format!("Host: localhost\r\nX-Forwarded-For: {hops}\r\n");
+    let _socket = node.socket(&from("192.0.2.1")).await.unwrap();
+    assert_eq!(node.call(&from("192.0.2.2, 192.0.2.1")).await.status, 429);
+    assert_eq!(node.call(&from("192.0.2.2")).await.status, 200);
 }

@@ -15,7 +15,7 @@ use super::rule::{Baseline, Facts, MadeFor, Memory, Seat};
 use super::vote_journal::{Owner, Stored, VOTES};
 use crate::driver::error::NodeError;
 use crate::driver::storage::disk::NodeDisk;
-use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, VALIDATOR_KEY_FILE};
+use crate::identity::{self, KeyPaths, NEXT_VALIDATOR_KEY_FILE};
 
 /// The state of the vote journal in a member's data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -113,12 +113,19 @@ pub fn prepare_rejoin(
 ) -> Result<u32, RejoinError> {
     let lost = Seat::of(member);
     let votes = folder.join(VOTES);
-    let address_in = |name| identity::address_in(&folder.join(name)).map_err(NodeError::from);
-    let present = address_in(VALIDATOR_KEY_FILE)?;
-    let next = address_in(NEXT_VALIDATOR_KEY_FILE)?;
-    if ![present, next].contains(&Some(lost.key)) {
-        return Err(RejoinError::NoKey(find_key(folder, lost.key)));
+    let mut keys = KeyPaths::of_folder(folder).validator_files().map_err(NodeError::from)?;
+    if !keys.iter().any(|file| file.address == lost.key) {
+        return Err(match keys.unreadable.pop() {
+            Some(error) => RejoinError::Folder(error.into()),
+            None => RejoinError::NoKey(find_key(folder, lost.key)),
+        });
     }
+    let present = keys.current.map(|file| file.address);
+    let next = if present == Some(lost.key) {
+        keys.pending.first().map(|file| file.address)
+    } else {
+        Some(lost.key)
+    };
     let incarnation = lost
         .incarnation
         .checked_add(1)

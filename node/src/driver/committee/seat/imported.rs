@@ -22,7 +22,7 @@ use super::{files, is_mutant, place_of};
 use crate::driver::clock::Clock;
 use crate::driver::error::NodeError;
 use crate::driver::storage::lost_blocks::may_lack_signed;
-use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, VALIDATOR_KEY_FILE};
+use crate::identity::KeyPaths;
 
 /// The latest block that each member has signed in an archive.
 #[derive(Debug, Default)]
@@ -67,14 +67,21 @@ impl LatestSignatures {
         if owner.epoch == Some(end.committee.epoch()) && !may_lack_signed(folder, end.time, true)? {
             baseline.height = Some(end.height.max(highest_voted(stored, owner, &end.committee)?));
         }
-        let facts = Facts {
-            present: identity::address_in(&folder.join(VALIDATOR_KEY_FILE))?,
-            next: identity::address_in(&folder.join(NEXT_VALIDATOR_KEY_FILE))?,
+        let mut keys = KeyPaths::of_folder(folder).validator_files()?;
+        if let Some(error) = keys.unreadable.pop() {
+            return Err(error.into());
+        }
+        let facts = |next| Facts {
+            present: keys.current.as_ref().map(|file| file.address),
+            next,
             memory,
             baseline,
             shown: self.0.iter().map(|(key, place)| (address_of(key), *place)).collect(),
         };
-        if !facts.is_outdated(None) || is_mutant("gen-3-import-unjudged") {
+        // The imported blocks may have made any of the other keys the member's key.
+        let others = keys.pending.iter().chain(&keys.retired).map(|file| Some(file.address));
+        let mut replacements = others.chain([keys.pending.first().map(|file| file.address)]);
+        if !replacements.any(|next| facts(next).is_outdated(None)) || is_mutant("gen-3-import-unjudged") {
             return Ok(false);
         }
         files::put_aside(folder)?;

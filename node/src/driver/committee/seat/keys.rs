@@ -2,7 +2,7 @@
 //!
 //! `synod validator key --next` writes `validator.next.key` to the data directory of a running node, which
 //! decrypts the file with its password. When an epoch begins whose committee lists that key instead of the
-//! current key, the node switches before its first vote. The old key is kept under another name, because its
+//! current key, the node switches before its first vote. The old key is kept, because its
 //! account holds the tips earned so far. A key alone is not enough to vote: the node also needs the key's
 //! vote journal ([`crate::driver::committee::seat`]).
 
@@ -13,16 +13,16 @@ use std::time::{Duration, SystemTime};
 
 use synod_types::address::address_of;
 use synod_types::committee::EpochRecord;
-use synod_types::{Address, PublicKey, SecretKey};
+use synod_types::{Address, Epoch, PublicKey, SecretKey};
 
 use super::before_write;
 use crate::driver::error::NodeError;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::rename_durably;
-use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, Password, VALIDATOR_KEY_FILE};
+use crate::identity::{KeyPaths, Password, ValidatorFile, ValidatorFiles};
 use crate::network::Network;
 
-/// The interval at which the node checks for a new `validator.next.key` file.
+/// The interval at which the node checks for a new replacement key.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// This node's current validator key and its replacement, if any. Clones share their state.
@@ -31,41 +31,52 @@ pub(in crate::driver) struct OwnKeys(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    folder: PathBuf,
+    /// The locations of the key files, or `None` if the key did not come from a file.
+    paths: Option<KeyPaths>,
     testnet: bool,
     password: Option<Password>,
     keys: Mutex<Keys>,
-    /// The modification time, length and owner of `validator.next.key` when it was last read. The file is
-    /// read again if any of them changes. The owner matters because a file written with `sudo` becomes
-    /// readable only once it is handed to the node's user. The mutex is held while the file is decrypted.
-    read_at: Mutex<Option<(SystemTime, u64, u32)>>,
+    /// The state of the replacement files when they were last read. The mutex is held while they are
+    /// decrypted.
+    read_at: Mutex<Vec<Stamp>>,
 }
+
+/// A key file's modification time, length, inode and owner. The owner matters because a file written with
+/// `sudo` becomes readable only once it is handed to the node's user.
+type Stamp = (SystemTime, u64, u64, u32);
 
 #[derive(Default)]
 struct Keys {
     present: Option<SecretKey>,
-    next: Option<SecretKey>,
+    /// The keys that may replace the current key. The first is the *next* key.
+    pending: Vec<SecretKey>,
+    /// The replaced keys whose files are still in place.
+    retired: Vec<SecretKey>,
+    /// The epoch in which the last of those keys was replaced.
+    rotated_in: Option<Epoch>,
 }
 
 impl OwnKeys {
-    /// Reads and decrypts the validator keys in a data directory.
+    /// Reads and decrypts a node's validator keys.
     pub(in crate::driver) fn open(
-        folder: PathBuf,
+        paths: KeyPaths,
         testnet: bool,
         password: Option<&Password>,
     ) -> Result<Self, NodeError> {
-        let keys =
-            Mutex::new(Keys { present: identity::open_validator(&folder, testnet, password)?, next: None });
+        let read_at = Mutex::new(stamps(&paths));
+        let files = paths.validator_files()?;
+        let present = files.current.as_ref().map(|file| file.open(testnet, password)).transpose()?;
+        let keys = Mutex::new(Keys { present, ..Keys::default() });
         let own =
-            Self(Arc::new(Inner { folder, testnet, password: password.cloned(), keys, ..Inner::default() }));
-        own.read_next();
+            Self(Arc::new(Inner { paths: Some(paths), testnet, password: password.cloned(), keys, read_at }));
+        own.load_others(&files);
         Ok(own)
     }
 
     /// Wraps a validator key that is already decrypted.
     pub(in crate::driver) fn of(key: SecretKey) -> Self {
         Self(Arc::new(Inner {
-            keys: Mutex::new(Keys { present: Some(key), next: None }),
+            keys: Mutex::new(Keys { present: Some(key), ..Keys::default() }),
             ..Inner::default()
         }))
     }
@@ -82,34 +93,68 @@ impl OwnKeys {
         self.keys().present.as_ref().map(SecretKey::public)
     }
 
-    /// Returns the current validator key followed by its replacement, omitting any that is missing.
+    /// Returns the keys that the node proves to its peers, who accept two: the current key and its likeliest
+    /// replacement.
     pub(in crate::driver) fn all(&self) -> Vec<SecretKey> {
+        self.loaded().into_iter().take(2).collect()
+    }
+
+    /// Returns every key that a committee could make this node use, starting with the current key.
+    pub(super) fn loaded(&self) -> Vec<SecretKey> {
         let keys = self.keys();
-        keys.present.iter().chain(&keys.next).cloned().collect()
+        keys.present.iter().chain(&keys.pending).chain(&keys.retired).cloned().collect()
     }
 
     /// Returns the addresses of the current validator key and its replacement.
     pub(in crate::driver) fn addresses(&self) -> [Option<Address>; 2] {
         let keys = self.keys();
-        [&keys.present, &keys.next].map(|key| key.as_ref().map(|key| address_of(&key.public())))
+        [keys.present.as_ref(), keys.pending.first()].map(|key| key.map(address))
     }
 
-    /// Reloads `validator.next.key` if the file has changed.
+    /// Reloads the replacement keys if their files have changed.
     pub(super) fn read_next(&self) {
-        let Inner { folder, testnet, password, read_at, .. } = &*self.0;
-        let mut read_at = read_at.lock().unwrap_or_else(PoisonError::into_inner);
-        let written_at = std::fs::metadata(folder.join(NEXT_VALIDATOR_KEY_FILE))
-            .and_then(|file| Ok((file.modified()?, file.len(), file.uid())))
-            .ok();
-        if std::mem::replace(&mut *read_at, written_at) == written_at {
+        let Some(paths) = &self.0.paths else { return };
+        let mut read_at = self.0.read_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let written_at = stamps(paths);
+        if *read_at == written_at {
             return;
         }
-        let next = identity::open_next_validator(folder, *testnet, password.as_ref());
-        self.keys().next =
-            next.inspect_err(|error| tracing::error!(%error, "the next key cannot be used")).ok().flatten();
+        *read_at = written_at;
+        match paths.validator_files() {
+            Ok(files) => self.load_others(&files),
+            Err(error) => tracing::error!(%error, "the next key cannot be used"),
+        }
     }
 
-    /// Polls for `validator.next.key` until the node stops, and sends peers a new proof of possession
+    /// Loads the pending and retired keys, decrypting only those that are new.
+    fn load_others(&self, files: &ValidatorFiles) {
+        let known = self.loaded();
+        let [present, _] = self.addresses();
+        let open = |file: &ValidatorFile| match known.iter().find(|key| address(key) == file.address) {
+            Some(key) => Ok(key.clone()),
+            None => file.open(self.0.testnet, self.0.password.as_ref()),
+        };
+        for error in &files.unreadable {
+            tracing::error!(%error, "the next key cannot be used");
+        }
+        // The operator may have moved a pending key to the main path, where it looks like the current key.
+        let moved = files.current.iter().filter(|file| known.iter().any(|key| address(key) == file.address));
+        let mut pending = Vec::new();
+        for file in files.pending.iter().chain(moved).filter(|file| Some(file.address) != present) {
+            match open(file) {
+                Ok(key) => pending.push(key),
+                Err(error) => tracing::error!(%error, "the next key cannot be used"),
+            }
+        }
+        // A retired key may still have an earlier password.
+        let retired = files.retired.iter().filter_map(|file| open(file).ok()).collect();
+        let mut keys = self.keys();
+        keys.pending = pending;
+        keys.retired = retired;
+        keys.rotated_in = files.rotated_in;
+    }
+
+    /// Polls for replacement keys until the node stops, and sends peers a new proof of possession
     /// whenever the keys change.
     pub(in crate::driver) async fn watch(self, network: Network, stop: Stop) {
         let mut proven = Vec::new();
@@ -129,28 +174,75 @@ impl OwnKeys {
     /// the current key and its replacement are, returns the current key.
     pub(in crate::driver) fn member_key(&self, record: &EpochRecord) -> Option<SecretKey> {
         self.read_next();
-        self.all().into_iter().find(|key| record.find(&key.public()).is_some())
+        let keys = self.keys();
+        // A node that fetches old blocks again passes through the epochs of its retired keys.
+        let retired = keys.retired.iter().filter(|_| keys.rotated_in < Some(record.epoch));
+        keys.present
+            .iter()
+            .chain(&keys.pending)
+            .chain(retired)
+            .find(|key| record.find(&key.public()).is_some())
+            .cloned()
     }
 
-    /// Completes a key rotation by moving `key` to `validator.key`, unless it is already the current key.
+    /// Completes a rotation to `key` in `epoch`, unless `key` is already the current key.
     ///
     /// # Errors
-    /// Fails if the key files cannot be renamed.
-    pub(super) fn make_present(&self, key: &SecretKey) -> Result<(), NodeError> {
-        if self.public() == Some(key.public()) {
+    /// Fails if the data directory cannot be written.
+    pub(super) fn make_present(&self, key: &SecretKey, epoch: Epoch) -> Result<(), NodeError> {
+        let Some(paths) = self.0.paths.as_ref().filter(|_| self.public() != Some(key.public())) else {
             return Ok(());
+        };
+        let _reading = self.0.read_at.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.rename_files(paths, key)? {
+            *self.keys() = Keys { present: Some(key.clone()), ..Keys::default() };
+        } else {
+            self.retire_in_place(paths, key, epoch)?;
         }
-        let mut read_at = self.0.read_at.lock().unwrap_or_else(PoisonError::into_inner);
-        let folder = &self.0.folder;
-        let present = self.0.folder.join(VALIDATOR_KEY_FILE);
-        if let Some(old) = self.public().filter(|_| present.exists()) {
-            before_write()?;
-            rename_durably(&present, &folder.join(format!("validator.{}.key", &old.to_string()[2..10])))?;
-        }
-        before_write()?;
-        rename_durably(&folder.join(NEXT_VALIDATOR_KEY_FILE), &present)?;
-        (*self.keys(), *read_at) = (Keys { present: Some(key.clone()), next: None }, None);
         tracing::info!("this member uses its next key from now on");
         Ok(())
     }
+
+    /// Moves `key` to `validator.key`, where backups and earlier releases expect it. Returns false if the
+    /// files must stay in place, or cannot be moved, as when one is a mount point.
+    fn rename_files(&self, paths: &KeyPaths, key: &SecretKey) -> Result<bool, NodeError> {
+        let Some(next) = paths.renamable(address(key)) else { return Ok(false) };
+        let present = paths.validator();
+        if let Some(old) = self.public().filter(|_| present.exists()) {
+            before_write()?;
+            let kept = present.with_file_name(format!("validator.{}.key", &old.to_string()[2..10]));
+            if rename_durably(&present, &kept).is_err() {
+                return Ok(false);
+            }
+        }
+        before_write()?;
+        Ok(rename_durably(&next, &present).is_ok())
+    }
+
+    /// Makes `key` the current key, and retires the previous key and the pending keys older than `key`.
+    fn retire_in_place(&self, paths: &KeyPaths, key: &SecretKey, epoch: Epoch) -> Result<(), NodeError> {
+        let is_other = |other: &SecretKey| other.public() != key.public();
+        let mut pending = self.keys().pending.clone();
+        let newer = pending.iter().take_while(|other| is_other(other)).count();
+        let mut retired = pending.split_off(newer);
+        retired.extend(self.present());
+        retired.extend(self.keys().retired.clone());
+        retired.retain(is_other);
+        before_write()?;
+        paths.record_rotation(address(key), &retired.iter().map(address).collect::<Vec<_>>(), epoch)?;
+        *self.keys() = Keys { present: Some(key.clone()), pending, retired, rotated_in: Some(epoch) };
+        Ok(())
+    }
+}
+
+fn address(key: &SecretKey) -> Address {
+    address_of(&key.public())
+}
+
+fn stamps(paths: &KeyPaths) -> Vec<Stamp> {
+    let stamp = |path: PathBuf| {
+        let file = path.metadata().ok()?;
+        Some((file.modified().ok()?, file.len(), file.ino(), file.uid()))
+    };
+    paths.replacements().into_iter().filter_map(stamp).collect()
 }

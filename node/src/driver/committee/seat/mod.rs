@@ -124,7 +124,7 @@ impl OwnSeat {
         let mut state = lock(&self.0.state);
         let signer = key.clone().and_then(|key| Signer::new(committee, key));
         let opened = self.open_votes(&mut state, committee, signer)?;
-        key.map_or(Ok(()), |key| keys.make_present(&key))?;
+        key.map_or(Ok(()), |key| keys.make_present(&key, committee.epoch()))?;
         state.seated = opened.is_ok().then(|| committee.epoch());
         *lock(&self.0.no_vote) = opened.as_ref().err().copied();
         opened.or_else(|reason| {
@@ -185,7 +185,7 @@ impl OwnSeat {
             let own = unexplained.iter().copied().filter(|one| one.is_signed_by(&key.public(), genesis));
             Some((address_of(&key.public()), own.map(place_of).max()?))
         };
-        let own: Vec<_> = self.0.keys.all().iter().filter_map(latest).collect();
+        let own: Vec<_> = self.0.keys.loaded().iter().filter_map(latest).collect();
 
         let mut state = lock(&self.0.state);
         for (key, place) in own {
@@ -249,10 +249,14 @@ impl OwnSeat {
         if is_mutant("gen-3-key-creates-memory") && self.0.keys.addresses()[1] == Some(seat.key) {
             files::make(&self.0.folder, MadeFor { seat, first_epoch: epoch })?;
         }
-        let (stored, facts) = match self.read_votes(state, committee.genesis())? {
+        let (stored, mut facts) = match self.read_votes(state, committee.genesis())? {
             Ok(read) => read,
             Err(reason) => return Ok(Err(reason)),
         };
+        // Among several other keys, the committee decides which one is the replacement.
+        if facts.present != Some(seat.key) && facts.memory.notes.made_for.is_some() {
+            facts.next = Some(seat.key);
+        }
         // Only a node that is stopping begins an epoch before its inquiry has ended.
         let in_time = if state.is_inquiring { Err(NoVote::Behind) } else { Ok(()) };
         match facts.may_sign(seat, epoch).and(in_time) {

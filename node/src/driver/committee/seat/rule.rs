@@ -130,9 +130,9 @@ impl Memory {
 /// All inputs to the decision whether this node may vote.
 #[derive(Debug, Clone)]
 pub(super) struct Facts {
-    /// The address of the key in `validator.key`.
+    /// The address of the current validator key.
     pub(super) present: Option<Address>,
-    /// The address of the key in `validator.next.key`.
+    /// The address of the replacement key.
     pub(super) next: Option<Address>,
     pub(super) memory: Memory,
     pub(super) baseline: Baseline,

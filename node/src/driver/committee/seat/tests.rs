@@ -224,3 +224,54 @@ fn a_damaged_genesis_note_is_written_again() {
         assert_eq!(fs::read_to_string(&path).unwrap(), note);
     }
 }
+
+/// A member with a read-only key that has rotated in epochs 3 and 4, and voted once with each of its keys.
+fn rotated_twice() -> (Machine, Vec<PublicKey>) {
+    let (mut machine, key) = member();
+    machine.mount_key();
+    machine.start(&with(key, 0, 2), &[]).unwrap();
+    let mut keys = vec![key];
+    for epoch in [3, 4] {
+        let next = machine.next_key().unwrap();
+        assert!(!keys.contains(&next));
+        keys.push(next);
+        machine.enter(&with(next, 0, epoch)).unwrap();
+        machine.vote(&with(next, 0, epoch), Height(10)).unwrap();
+    }
+    (machine, keys)
+}
+
+#[test]
+fn the_committee_selects_the_key_if_the_record_of_rotations_is_lost() {
+    let (mut machine, keys) = rotated_twice();
+    let pending = machine.next_key().unwrap();
+    fs::remove_file(machine.folder().join("validator.json")).unwrap();
+    machine.start(&with(keys[2], 0, 4), &[]).unwrap();
+    assert_eq!((machine.key(), machine.remembered()), (Some(keys[2]), Some(1)));
+    assert_eq!(machine.next_key().unwrap(), pending);
+}
+
+#[test]
+fn gen_3_a_retired_key_does_not_vote_when_its_epoch_is_fetched_again() {
+    let (mut machine, keys) = rotated_twice();
+    for (key, epoch, remembered) in [(keys[0], 2, None), (keys[1], 3, None), (keys[2], 4, Some(1))] {
+        machine.start(&with(key, 0, epoch), &[]).unwrap();
+        assert_eq!((machine.key(), machine.remembered()), (Some(keys[2]), remembered));
+    }
+}
+
+/// Mounted keys are not rolled back with the data directory, so an old journal meets several later keys.
+#[test]
+fn gen_3_a_restored_journal_does_not_pass_to_a_mounted_key_that_has_voted() {
+    let (mut later, keys) = rotated_twice();
+    later.next_key().unwrap();
+    for (shown, no_vote) in [(vec![], None), (vec![signed(&later, 4, 10)], Some(NoVote::Outdated))] {
+        let (mut restored, key) = member();
+        for path in identity::KeyPaths::of_folder(later.folder()).replacements() {
+            fs::copy(&path, restored.folder().join(path.file_name().unwrap())).unwrap();
+        }
+        restored.start(&with(key, 0, 2), &shown).unwrap();
+        restored.enter(&with(keys[2], 0, 4)).unwrap();
+        assert_eq!(restored.no_vote(), no_vote);
+    }
+}

@@ -24,7 +24,7 @@ use crate::driver::committee::seat::vote_journal::VOTES;
 use crate::driver::committee::seat::{Offer, Opened, OwnSeat};
 use crate::driver::error::NodeError;
 use crate::driver::ordering::RecordJournal;
-use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, VALIDATOR_KEY_FILE};
+use crate::identity::{self, KeyPaths, VALIDATOR_KEY_FILE};
 use crate::rpc::types::{NoVote, Remedy};
 
 pub(crate) struct Machine {
@@ -104,8 +104,14 @@ impl Machine {
         identity::write_plain(&self.folder().join(VALIDATOR_KEY_FILE), &seed).unwrap();
     }
 
+    /// Makes `validator.key` a read-only input, so that rotations leave all key files in place.
+    pub(crate) fn mount_key(&self) {
+        fs::write(self.folder().join("node.toml"), format!("[keys]\nvalidator = '{VALIDATOR_KEY_FILE}'"))
+            .unwrap();
+    }
+
     fn keys(&self) -> OwnKeys {
-        OwnKeys::open(self.folder().to_owned(), true, None).unwrap()
+        OwnKeys::open(KeyPaths::of_folder(self.folder()), true, None).unwrap()
     }
 
     pub(crate) fn key(&self) -> Option<PublicKey> {
@@ -236,7 +242,7 @@ impl Machine {
         let (seed, key) = self.new_key();
         note_next_key(self.folder(), &key)?;
         may_write()?;
-        identity::write_plain(&self.folder().join(NEXT_VALIDATOR_KEY_FILE), &seed)?;
+        identity::write_plain(&KeyPaths::of_folder(self.folder()).new_replacement(), &seed)?;
         self.node.iter().for_each(|node| node.seat.0.keys.read_next());
         Ok(key)
     }

@@ -162,6 +162,9 @@ pub(super) fn committee(epoch: u64, members: Vec<Member>) -> Committee {
 impl World {
     fn new(seed: u64) -> Self {
         let machine = Machine::new();
+        if seed % 2 == 1 {
+            machine.mount_key();
+        }
         Self {
             random: Random::new(seed),
             epochs: vec![committee(0, members(Some((machine.key().unwrap(), 0))))],

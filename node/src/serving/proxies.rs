@@ -1,0 +1,111 @@
+//! Identifies the callers behind trusted reverse proxies.
+//!
+//! Each proxy appends the address of its own client to `X-Forwarded-For`. The caller can forge everything
+//! before that, so the header is read from the end, and only as far as trusted proxies wrote it.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use hyper::HeaderMap;
+
+/// The addresses of the reverse proxies that may name their callers. By default, no proxy is trusted.
+#[derive(Debug, Clone, Default)]
+pub struct TrustedProxies(Arc<[Subnet]>);
+
+/// The error for an entry that is neither an IP address nor a subnet.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} must be an IP address or a subnet, such as 10.0.0.5 or 10.0.0.0/24")]
+pub struct InvalidProxy(String);
+
+#[derive(Debug, Clone, Copy)]
+struct Subnet {
+    address: IpAddr,
+    host_bits: u32,
+}
+
+impl TrustedProxies {
+    /// Parses IP addresses and subnets in CIDR notation.
+    ///
+    /// # Errors
+    /// Fails with the first invalid entry.
+    pub fn parse(entries: &[String]) -> Result<Self, InvalidProxy> {
+        let parse = |entry: &String| Subnet::parse(entry).ok_or_else(|| InvalidProxy(entry.clone()));
+        entries.iter().map(parse).collect::<Result<_, _>>().map(Self)
+    }
+
+    pub(crate) fn contains(&self, address: IpAddr) -> bool {
+        self.0.iter().any(|subnet| subnet.contains(address))
+    }
+
+    /// Returns the address of the caller whose request arrived on a connection from `peer`.
+    pub(crate) fn caller(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
+        let lines = headers.get_all("x-forwarded-for").iter().rev();
+        let mut hops = lines.flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b','));
+        let mut caller = peer;
+        while self.contains(caller) {
+            match hops.next().and_then(parse_hop) {
+                // Loopback means the proxy's machine here, which must not get the limits of the node's own.
+                Some(address) if !address.is_loopback() => caller = address,
+                _ => break,
+            }
+        }
+        caller
+    }
+}
+
+/// Parses one entry of `X-Forwarded-For`. Some load balancers include the port.
+fn parse_hop(bytes: &[u8]) -> Option<IpAddr> {
+    let text = std::str::from_utf8(bytes).ok()?.trim();
+    let address = text.parse().or_else(|_| text.parse::<SocketAddr>().map(|socket| socket.ip())).ok()?;
+    Some(address.to_canonical())
+}
+
+impl Subnet {
+    fn parse(text: &str) -> Option<Self> {
+        let (address, prefix) = match text.split_once('/') {
+            Some((address, prefix)) => (address, Some(prefix.parse().ok()?)),
+            None => (text, None),
+        };
+        let address: IpAddr = address.parse().ok()?;
+        let width: u32 = if address.is_ipv4() { 32 } else { 128 };
+        Some(Self { address: address.to_canonical(), host_bits: width.checked_sub(prefix.unwrap_or(width))? })
+    }
+
+    fn contains(self, address: IpAddr) -> bool {
+        let differing_bits = match (self.address, address) {
+            (IpAddr::V4(own), IpAddr::V4(other)) => u128::from(own.to_bits() ^ other.to_bits()),
+            (IpAddr::V6(own), IpAddr::V6(other)) => own.to_bits() ^ other.to_bits(),
+            _ => return false,
+        };
+        differing_bits.unbounded_shr(self.host_bits) == 0
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_entries_that_trusted_proxies_wrote_are_believed() {
+        let proxies = TrustedProxies::parse(&["10.0.0.0/24".to_owned(), "2001:db8::1".to_owned()]).unwrap();
+        let cases: [(&str, &[&str], &str); 9] = [
+            ("10.0.1.5", &["192.0.2.1"], "10.0.1.5"),
+            ("2001:db8::2", &["192.0.2.1"], "2001:db8::2"),
+            ("2001:db8::1", &["192.0.2.1:4711"], "192.0.2.1"),
+            ("10.0.0.5", &[], "10.0.0.5"),
+            ("10.0.0.5", &["192.0.2.9, 192.0.2.1, 10.0.0.255"], "192.0.2.1"),
+            ("10.0.0.5", &["192.0.2.9", "192.0.2.1"], "192.0.2.1"),
+            ("10.0.0.5", &["ü, 192.0.2.1"], "192.0.2.1"),
+            ("10.0.0.5", &["192.0.2.9, unknown"], "10.0.0.5"),
+            ("10.0.0.5", &["::ffff:127.0.0.1"], "10.0.0.5"),
+        ];
+        for (peer, lines, caller) in cases {
+            let mut headers = HeaderMap::new();
+            for line in lines {
+                headers.append("x-forwarded-for", line.parse().unwrap());
+            }
+            assert_eq!(proxies.caller(peer.parse().unwrap(), &headers).to_string(), caller, "{lines:?}");
+        }
+    }
+}

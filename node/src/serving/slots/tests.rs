@@ -1,0 +1,139 @@
+//! Tests which connections get a slot, and which are evicted.
+
+#![allow(clippy::unwrap_used)]
+
+use super::*;
+
+fn without_grace(total: usize, per_client: usize) -> Arc<Slots> {
+    let limits =
+        ConnectionLimits { idle_grace: Duration::ZERO, ..ConnectionLimits::new(total, per_client, 8) };
+    Slots::with_limits("a test", limits, TrustedProxies::default())
+}
+
+fn stranger(number: u8) -> IpAddr {
+    IpAddr::from([10, 0, 0, number])
+}
+
+fn home() -> IpAddr {
+    IpAddr::from([127, 0, 0, 1])
+}
+
+/// Whether this connection was told to close.
+fn leaves(slot: &Slot) -> bool {
+    slot.slots.connections().open[&slot.number].leaving
+}
+
+#[test]
+fn the_longest_idle_connection_of_the_address_that_holds_most_gives_way() {
+    let slots = without_grace(5, 5);
+    let single = slots.take(stranger(1)).unwrap();
+    let proxy: Vec<Slot> = (0..4).map(|_| slots.take(home()).unwrap()).collect();
+    // The first one was the last to answer a request, and the second is answering one.
+    drop(proxy[0].request());
+    let _under_way = proxy[1].request();
+    let newcomer = slots.take(stranger(2)).unwrap();
+    let left: Vec<bool> = proxy.iter().map(leaves).collect();
+    assert_eq!(left, [false, false, true, false]);
+    assert!(!leaves(&single) && !leaves(&newcomer));
+}
+
+#[tokio::test]
+async fn requests_long_polls_and_websockets_stay_and_then_newcomers_are_refused() {
+    let slots = without_grace(3, 3);
+    let poll = slots.take(home()).unwrap();
+    let socket = slots.take(home()).unwrap();
+    let idle = slots.take(home()).unwrap();
+    let under_way = poll.request();
+    drop(socket.request());
+    socket.keep();
+    let fourth = slots.take(home()).unwrap();
+    idle.evicted().await;
+    drop(idle);
+    let _answering = fourth.request();
+    assert!(slots.take(home()).is_err());
+    drop(under_way);
+    assert!(slots.take(home()).is_ok());
+    assert!(leaves(&poll) && !leaves(&socket));
+}
+
+#[tokio::test]
+async fn connections_without_a_password_are_evicted_first() {
+    let slots = without_grace(3, 3);
+    let miner = slots.take(home()).unwrap();
+    miner.trust();
+    let first = slots.take(home()).unwrap();
+    let second = slots.take(home()).unwrap();
+    let _third = slots.take(home()).unwrap();
+    first.evicted().await;
+    assert!(miner.is_trusted() && !first.is_trusted() && !leaves(&miner) && !leaves(&second));
+    drop(first);
+    assert_eq!(slots.taken(), 3, "a slot is freed only once");
+}
+
+#[test]
+fn one_address_cannot_take_every_place() {
+    let slots = without_grace(10, 2);
+    let held: Vec<Slot> = (0..5).map(|_| slots.take(stranger(1)).unwrap()).collect();
+    assert_eq!(held.iter().filter(|slot| !leaves(slot)).count(), 2);
+    let _one = held[3].request();
+    let _other = held[4].request();
+    assert!(slots.take(stranger(1)).is_err());
+    assert!(slots.take(stranger(2)).is_ok());
+}
+
+#[test]
+fn evicted_connections_that_do_not_close_are_bounded() {
+    let slots = without_grace(2, 2);
+    let mut held: Vec<Slot> = (0..100).filter_map(|_| slots.take(home()).ok()).collect();
+    assert_eq!(held.len(), 2 + LEAVING);
+    held.remove(0);
+    assert!(slots.take(home()).is_ok());
+}
+
+#[test]
+fn unread_connections_stay_and_only_a_trusted_proxy_exceeds_the_limit_of_an_address() {
+    let limits = ConnectionLimits { idle_grace: Duration::MAX, ..ConnectionLimits::new(3, 1, 8) };
+    let slots =
+        Slots::with_limits("a test", limits, TrustedProxies::parse(&[stranger(2).to_string()]).unwrap());
+    let held = [1, 2, 2].map(|number| slots.take(stranger(number)).unwrap());
+    assert_eq!(slots.take(stranger(1)).err(), Some(Full::Client));
+    assert_eq!(slots.take(stranger(2)).err(), Some(Full::Listener));
+    assert!(!held.iter().any(leaves));
+}
+
+#[test]
+fn a_caller_at_its_limit_waits_in_its_share_of_the_queue_without_blocking_the_proxy() {
+    let slots = without_grace(4, 1);
+    let alice = Client::Named("alice".into());
+    let through_proxy = || {
+        let slot = slots.take(stranger(1)).unwrap();
+        slot.keep();
+        slot
+    };
+    let running = through_proxy();
+    assert!(running.claim(&alice));
+    let [mut first, mut second] = [(); 2].map(|()| {
+        let slot = through_proxy();
+        assert!(!slot.claim(&alice));
+        (slot.park(&alice).unwrap(), slot)
+    });
+    assert!(through_proxy().park(&alice).is_none());
+    let other = through_proxy();
+    assert!(other.claim(&Client::Named("bob".into())));
+    assert!(running.is_awaited() && !other.is_awaited());
+    assert_eq!(slots.resume_parked(), 2);
+    drop(running);
+    assert_eq!(slots.resume_parked(), 1);
+    assert!(first.0.try_recv().is_ok() && second.0.try_recv().is_err());
+}
+
+#[test]
+fn an_answer_that_is_being_sent_keeps_its_connection() {
+    let slots = without_grace(1, 1);
+    let reading = slots.take(home()).unwrap();
+    let unsent = Arc::new(AtomicUsize::new(5));
+    reading.count_unsent(Arc::clone(&unsent));
+    assert!(slots.take(home()).is_err());
+    unsent.store(0, Ordering::Relaxed);
+    assert!(slots.take(home()).is_ok());
+}

@@ -1,0 +1,10 @@
+#!/bin/sh
+# Runs the block that needs the most memory on a node whose memory is capped as docs/chain-rules.md advises.
+# BLOCK_GAS and CODE_BYTES choose other rules than the defaults. Needs Linux, Python 3, and 10 GB of free disk space.
+set -eu
+root="$(cd "$(dirname "$0")/../.." && pwd)"
+unset RPC SYNOD_RPC SYNOD_RPC_TOKEN_FILE
+export BLOCK_GAS="${BLOCK_GAS:-100000000}" CODE_BYTES="${CODE_BYTES:-24576}"
+set -- --ordering paxos --nodes 1 --free --no-sync --code-bytes "$CODE_BYTES" "$@"
+. "$root/testnet/clients/network.sh"
+python3 "$root/testnet/operators/memory.py"
