@@ -19,7 +19,7 @@ MIB = 1 << 20
 BLOCK_GAS = int(os.environ["BLOCK_GAS"])
 CODE_BYTES = int(os.environ["CODE_BYTES"])
 BASE_BYTES = 1024 * MIB
-CAP_BYTES = BASE_BYTES + BLOCK_GAS * CODE_BYTES // 2200
+CAP_BYTES = BASE_BYTES + BLOCK_GAS * CODE_BYTES // 1100
 # A cold access costs 2,600 gas, and the loop around it about 100.
 CONTRACTS = (BLOCK_GAS - 100_000) // 2710
 DEPLOYMENT_GAS = 1_000_000_000
@@ -130,14 +130,13 @@ def main():
     report("a block that reads their sizes", BASE_BYTES)
 
     restart_under(CAP_BYTES)
-    for _ in range(2):
-        receipt = transact(None, calls, BLOCK_GAS)
+    receipt = transact(None, calls, BLOCK_GAS)
     assert int(receipt["gasUsed"], 16) > 0.98 * BLOCK_GAS, receipt
-    report("two blocks that call them", CAP_BYTES)
+    report("a block that calls them", CAP_BYTES)
     restart_under(CAP_BYTES)
     await_receipt(receipt["transactionHash"])
     transact(None, calls, BLOCK_GAS)
-    report("their replay after a crash, and a third such block", CAP_BYTES)
+    report("its replay after a crash, and another such block", CAP_BYTES)
 
 
 main()

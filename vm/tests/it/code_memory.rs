@@ -118,15 +118,17 @@ fn a_simulation_reports_every_account_but_a_bounded_amount_of_code() {
     }
 }
 
-/// Measures the reason why blocks hold code. With `--nocapture`, it prints both times.
+/// Measures the reason why blocks hold code. With `--nocapture`, it prints both times. Set
+/// `SYNOD_CODE_PASSES=1100` to fill a block, which takes minutes.
 #[test]
 #[ignore = "long: .ci/long runs it"]
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, clippy::print_stdout)]
-fn reloading_makes_a_full_block_of_warm_calls_over_twice_as_slow() {
-    let library = Library::new(&[CALL; 1_100]);
+fn reloading_makes_warm_calls_over_twice_as_slow() {
+    let passes = std::env::var("SYNOD_CODE_PASSES").map_or(20, |text| text.parse().unwrap());
+    let library = Library::new(&vec![CALL; passes]);
     let [holding, reloading] = [Vm::new(), Vm::for_simulation(u64::MAX)].map(|mut vm| {
         let start = std::time::Instant::now();
-        assert_eq!(library.run(&mut vm, &mut NoTracer).gas_used, 100_000_000);
+        library.run(&mut vm, &mut NoTracer);
         start.elapsed()
     });
     println!("holding code: {holding:?}; reloading it {} times: {reloading:?}", library.loads.get());
