@@ -42,7 +42,7 @@ def rpc(method, *params):
 
 
 def synod(*words):
-    done = subprocess.run([os.environ["SYNOD"], *words], capture_output=True, text=True)
+    done = subprocess.run([os.environ["SYNOD"], *words], check=False, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
 
 
@@ -101,8 +101,8 @@ def restart_under(cap_bytes):
     synod("testnet", "stop", "0", "--kill")
     node = subprocess.Popen(
         [os.environ["SYNOD"], "node", "--config", FOLDER / "node.toml", "--log-level", "error"],
-        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (cap_bytes, cap_bytes)),
     )
+    resource.prlimit(node.pid, resource.RLIMIT_DATA, (cap_bytes, cap_bytes))
     atexit.register(node.kill)
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while not is_ready():

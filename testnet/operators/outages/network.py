@@ -1,4 +1,4 @@
-"""A production network of four nodes under load. A test network would hide faults behind its short timeouts."""
+"""A production network under load. A test network would hide faults behind its short timeouts."""
 
 import os
 import subprocess
@@ -10,7 +10,6 @@ from random import Random
 from load import Client, mine_block, repeating
 from node import PEER_PORT, SYNOD, Node
 
-NODE_COUNT = 4
 BLOCK_SECONDS = 2
 
 
@@ -19,12 +18,14 @@ class Network:
         self.is_mined = ordering == "pow"
         directory = Path(ordering, "data").absolute()
         directory.parent.mkdir()
-        self.nodes = [cleanup.enter_context(closing(Node(directory / f"node{index}"))) for index in range(NODE_COUNT)]
+        # Each committee can spare exactly one member.
+        node_count = 3 if ordering in ("paxos", "zab") else 4
+        self.nodes = [cleanup.enter_context(closing(Node(directory / f"node{index}"))) for index in range(node_count)]
         self.clients = [Client(node) for node in self.nodes]
         self._create(directory, ordering)
         for client in self.clients:
             client.node.start()
-            cleanup.enter_context(repeating(client.pay, NODE_COUNT / rate))
+            cleanup.enter_context(repeating(client.pay, node_count / rate))
         if self.is_mined:
             cleanup.enter_context(repeating(partial(mine_block, self.nodes, Random(seed)), BLOCK_SECONDS))
 

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from network import NODE_COUNT, Network
+from network import Network
 from node import Node, NoResult
 
 MEMBER_RECONNECTION_SECONDS = 15
@@ -28,6 +28,7 @@ class Recovery:
 class Oracle:
     def __init__(self, network: Network) -> None:
         self.network = network
+        self.expected_peers = len(network.nodes) - 1
         self.block = "latest" if network.is_mined else "settled"
         self.final_blocks: dict[int, str] = {}
 
@@ -79,13 +80,13 @@ class Oracle:
             if node.process and node.process.poll() is not None:
                 raise Violation(f"{node.name} has exited with code {node.process.returncode}")
             peer_count = node.status()["peers"]
-            if peer_count < NODE_COUNT - 1:
-                return f"{node.name} has {peer_count} of {NODE_COUNT - 1} peers"
+            if peer_count < self.expected_peers:
+                return f"{node.name} has {peer_count} of {self.expected_peers} peers"
         return None
 
     def _find_missing_gossip(self) -> str | None:
         for node in self.network.nodes:
-            if node.gossip_peers() < NODE_COUNT - 1:
+            if node.gossip_peers() < self.expected_peers:
                 return f"{node.name} does not gossip with all its peers"
         return None
 
