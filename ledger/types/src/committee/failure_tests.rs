@@ -114,7 +114,7 @@ fn assert_agrees_with_the_decoder(data: &[u8]) {
         (Ok(()), Ok(_)) => {}
         // The rest of the decoder's message depends on the compiler.
         (Err(Defect::InvalidText { .. }), Err(error)) => {
-            assert!(error.to_string().contains("Utf8"), "{error}")
+            assert!(error.to_string().contains("Utf8"), "{error}");
         }
         (Err(_), Err(error)) => assert_eq!(text_of_data(data), Some(error.to_string())),
         results => panic!("{results:?}"),

@@ -111,7 +111,7 @@ impl<P: ViewBased> Moves<P> {
         for group in groups {
             match self.locals[from as usize].group_detours.get(&group) {
                 Some(known) if known.tried & incoming == incoming => {
-                    successors.extend(known.states(incoming))
+                    successors.extend(known.states(incoming));
                 }
                 _ => successors.extend(self.group_detours(from, group, incoming)?.states(incoming)),
             }
