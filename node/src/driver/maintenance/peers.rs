@@ -13,7 +13,8 @@ use synod_ledger::log::sealed::Summary;
 use synod_types::{Block, BlockHash, Genesis, Header, Height, codec};
 use tokio::runtime::Handle;
 
-use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, Answer, Query, ask};
+use crate::driver::committee::catch_up::queries::{ANSWER_LIMIT, Answer, Query};
+use crate::driver::committee::catch_up::slow_peers::SlowPeers;
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
 use crate::driver::storage::headers;
@@ -28,6 +29,7 @@ const HEADERS_AT_ONCE: u64 = 2_000;
 pub(in crate::driver) struct Peers {
     network: Network,
     table: PeerTable,
+    slow: SlowPeers,
     runtime: Handle,
     pub(in crate::driver) stop: Stop,
 }
@@ -37,19 +39,22 @@ impl Peers {
         Self {
             network: network.clone(),
             table: table.clone(),
+            slow: SlowPeers::default(),
             runtime: Handle::current(),
             stop: stop.clone(),
         }
     }
 
-    /// Iterates over the connected peers' IDs, ending early if the node is stopping.
+    /// Iterates over the connected peers' IDs, slow peers last, ending early if the node is stopping.
     pub(in crate::driver) fn each(&self) -> impl Iterator<Item = PeerName> {
-        self.network.peers().into_iter().map(|peer| peer.name).take_while(|_| !self.stop.is_stopping())
+        let mut peers: Vec<_> = self.network.peers().into_iter().map(|peer| peer.name).collect();
+        peers.sort_by_cached_key(|peer| self.slow.contains(*peer));
+        peers.into_iter().take_while(|_| !self.stop.is_stopping())
     }
 
     /// Requests chain data from a peer, on a network with a committee.
     pub(in crate::driver) fn request(&self, peer: PeerName, query: Query) -> Option<Bytes> {
-        match ask(&self.network, &self.runtime, peer, query)? {
+        match self.runtime.block_on(self.slow.request(&self.network, peer, query))? {
             Answer::Here(answer) => Some(answer),
             Answer::Pruned(_) | Answer::None => None,
         }

@@ -13,7 +13,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded, select};
@@ -24,9 +24,8 @@ use synod_types::block::HEADER_LENGTH;
 use synod_types::codec::{self, BLOCK_LIMIT};
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::runtime::Handle;
-use tokio::time::timeout;
 
-use super::queries::{ANSWER_LIMIT, Answer, HEADERS, Query, request};
+use super::queries::{ANSWER_LIMIT, Answer, HEADERS, Query};
 use super::slow_peers::SlowPeers;
 use super::snapshot_sync::{Servers, fetch_snapshot};
 use crate::config::SyncConfig;
@@ -312,12 +311,7 @@ impl Servers for Fetching {
     }
 
     fn ask(&self, peer: PeerName, query: Query) -> Option<Answer> {
-        let begun = Instant::now();
-        let time_limit = self.slow_peers.time_limit(peer);
-        let answer =
-            self.runtime.block_on(async { timeout(time_limit, request(&self.network, peer, query)).await });
-        self.slow_peers.record(peer, query, begun.elapsed());
-        answer.ok().flatten()
+        self.runtime.block_on(self.slow_peers.request(&self.network, peer, query))
     }
 
     fn is_slow(&self, peer: PeerName) -> bool {

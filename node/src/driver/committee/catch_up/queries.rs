@@ -3,7 +3,6 @@
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
 use synod_types::{Height, codec};
-use tokio::runtime::Handle;
 
 use crate::network::{Demerit, Network, PeerName};
 
@@ -68,18 +67,8 @@ impl Answer {
     }
 }
 
-/// Sends a request to a peer and blocks until it responds. Returns `None` if the request fails or the
+/// Sends a request to a peer and waits for its response. Returns `None` if the request fails or the
 /// response is malformed.
-pub(in crate::driver) fn ask(
-    network: &Network,
-    runtime: &Handle,
-    peer: PeerName,
-    query: Query,
-) -> Option<Answer> {
-    runtime.block_on(request(network, peer, query))
-}
-
-/// Like [`ask`], without blocking.
 pub(super) async fn request(network: &Network, peer: PeerName, query: Query) -> Option<Answer> {
     match network.request(peer, Bytes::from(codec::encode(&query))).await {
         Ok(answer) => {
