@@ -30,22 +30,16 @@ class Oracle:
         self.network = network
         self.expected_peers = len(network.nodes) - 1
         self.block = "latest" if network.is_mined else "settled"
+        self.newest_connection = 0.0
         self.final_blocks: dict[int, str] = {}
 
     def await_recovery(self) -> Recovery:
         healed = time.monotonic()
-        connected = 0.0
         find_missing = self._expect_transactions(self.network.nodes)
-
-        def find_problem() -> str | None:
-            nonlocal connected
-            if problem := attempt(self._find_disconnected):
-                connected = time.monotonic() - healed
-                return problem
-            return find_missing()
-
-        await_no_problem(find_problem)
-        recovery = Recovery(connected, time.monotonic() - healed)
+        await_no_problem(self._find_disconnected)
+        await_no_problem(lambda: find_missing() or self._find_disconnected())
+        caught_up = time.monotonic() - healed
+        recovery = Recovery(max(0.0, self.newest_connection - healed), caught_up)
         await_no_problem(self._find_fork)
         await_no_problem(self._find_missing_gossip)
         return recovery
@@ -79,7 +73,12 @@ class Oracle:
         for node in self.network.nodes:
             if node.process and node.process.poll() is not None:
                 raise Violation(f"{node.name} has exited with code {node.process.returncode}")
-            peer_count = node.status()["peers"]
+            asked = time.monotonic()
+            peers = node.call("synod_peers")
+            # A dead connection can be replaced between two polls, so only its successor's age shows the time.
+            for peer in peers:
+                self.newest_connection = max(self.newest_connection, asked - peer["connected_ms"] / 1000)
+            peer_count = len(peers)
             if peer_count < self.expected_peers:
                 return f"{node.name} has {peer_count} of {self.expected_peers} peers"
         return None
