@@ -132,6 +132,11 @@ impl Config {
     /// Returns warnings about settings that are valid but that the operator should review.
     pub fn warnings(&self, genesis: &Genesis) -> Vec<String> {
         let mut warnings = Vec::new();
+        if self.rpc.trusted_proxies.iter().any(|entry| entry.ends_with("/0")) {
+            let warning = "rpc.trusted_proxies trusts every address, so any client can evade the limits for one \
+                           caller; list only your proxies";
+            warnings.push(warning.to_owned());
+        }
         let peers = self.p2p.peers.len();
         // The only peers of a small committee's member are the other members.
         let others = genesis.members.len().saturating_sub(1);
