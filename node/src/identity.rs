@@ -149,8 +149,11 @@ impl KeyPaths {
     /// turn a member into a follower.
     pub(crate) fn check(&self, testnet: bool) -> Result<(), IdentityError> {
         self.check_node(testnet)?;
-        if self.configured.validator.is_some() && self.validator_files()?.iter().next().is_none() {
-            return Err(IdentityError::NotAtConfiguredPath(self.validator()));
+        if self.configured.validator.is_some() {
+            let files = self.validator_files()?;
+            if files.current.is_none() && files.pending.is_empty() && !self.validator().exists() {
+                return Err(IdentityError::NotAtConfiguredPath(self.validator()));
+            }
         }
         Ok(())
     }

@@ -82,12 +82,27 @@ impl ChangePassword {
         Ok(())
     }
 
-    /// Reads the encrypted key files in the data directory and at configured paths. Fails if there are none.
+    /// Reads the encrypted key files in the data directory. Fails if there are none.
     fn sealed_files(&self) -> Outcome<Vec<(PathBuf, KeyFile)>> {
         let failed = |error: std::io::Error| {
             Failure::file(&self.folder, &error).hint("specify the node's data directory")
         };
         let mut paths = KeyPaths::of_folder(&self.folder).all();
+        // This directory may be a copy, whose configuration points to the keys of a running node.
+        let folder = self.folder.canonicalize().map_err(failed)?;
+        let is_outside = |path: &&PathBuf| {
+            path.parent()
+                .and_then(|parent| parent.canonicalize().ok())
+                .is_some_and(|parent| !parent.starts_with(&folder))
+        };
+        if let Some(path) = paths.iter().filter(|path| path.exists()).find(is_outside) {
+            let problem =
+                format!("the key {} is outside this data directory, so nothing was changed", path.display());
+            return Err(Failure::usage("external_key", problem).hint(
+                "copy only the key files to an empty directory, with names that end in .key; change their password \
+                 there, and then replace the originals",
+            ));
+        }
         for entry in std::fs::read_dir(&self.folder).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
             if path.extension().is_some_and(|extension| extension == "key") {

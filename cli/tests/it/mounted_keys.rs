@@ -24,6 +24,7 @@ fn a_member_with_read_only_keys_rotates_twice_and_then_signs_a_change() {
         fs::rename(folder.join(format!("{name}.key")), secrets.join(name)).unwrap();
         fs::set_permissions(secrets.join(name), fs::Permissions::from_mode(0o400)).unwrap();
     }
+    net.refuses(&["node", "password", member], "outside this data directory");
     let first_key = fs::read(secrets.join("validator")).unwrap();
     net.json(&["testnet", "start", "0"]);
 
@@ -59,4 +60,17 @@ fn a_member_with_read_only_keys_rotates_twice_and_then_signs_a_change() {
     assert_eq!(fs::read(secrets.join("validator")).unwrap(), first_key);
     assert_eq!(fs::read_dir(&secrets).unwrap().count(), 3);
     assert!(!folder.join("node.key").exists() && !folder.join("validator.key").exists());
+
+    // A retired key must not hide a forgotten mount.
+    net.json(&["testnet", "down"]);
+    let without_keys = fs::read_to_string(&config).unwrap();
+    fs::write(&config, format!("{without_keys}\n{keys}")).unwrap();
+    fs::remove_file(secrets.join("validator")).unwrap();
+    fs::rename(folder.join("validator.next.key"), folder.join("validator.key")).unwrap();
+    net.refuses(&["node", "--check", "--config", config.to_str().unwrap()], "mount it");
+
+    // Commands find keys that were moved back before the node has started again.
+    fs::write(&config, without_keys).unwrap();
+    fs::rename(secrets.join("node"), folder.join("node.key")).unwrap();
+    net.json(&["validator", "key", member, "--next"]);
 }

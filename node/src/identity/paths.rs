@@ -31,7 +31,13 @@ impl KeyPaths {
         let configured = match Config::read_with(&folder.join("node.toml"), |_| None) {
             Ok(config) if !config.keys.is_default() => config.keys,
             _ => {
-                files::read_json(&folder.join(RECORDED_PATHS_FILE), RECORDED_PATHS_LIMIT).unwrap_or_default()
+                let mut recorded: KeysConfig =
+                    files::read_json(&folder.join(RECORDED_PATHS_FILE), RECORDED_PATHS_LIMIT)
+                        .unwrap_or_default();
+                // The keys may have been moved back since the last start.
+                recorded.node.take_if(|path| !path.exists() && folder.join(NODE_KEY_FILE).exists());
+                recorded.validator.take_if(|path| !path.exists() && folder.join(VALIDATOR_KEY_FILE).exists());
+                recorded
             }
         };
         Self { folder: folder.to_owned(), configured }

@@ -114,7 +114,16 @@ fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
 /// Implements `synod validator key --next`, which generates the member's replacement key if needed and prints
 /// its public key.
 pub(super) fn show_next_key(context: &Context, folder: &Path, password: &PasswordSource) -> Outcome<()> {
+    let is_reused =
+        KeyPaths::of_folder(folder).validator_files().is_ok_and(|files| !files.pending.is_empty());
     let (key, file) = keeping_owner(folder, || next_key(folder, password))?;
+    // After a restore without `validator.json`, a retired and possibly stolen key looks like a pending one.
+    if is_reused {
+        context.output.warning(format_args!(
+            "{} existed already; if this member has used that key before, move the file away and run the command again",
+            file.display()
+        ));
+    }
     let name =
         Config::read(&folder.join("node.toml")).map_or_else(|_| "NAME".to_owned(), |config| config.name);
     if !has_votes(folder) {
