@@ -54,7 +54,7 @@ pub(crate) struct NodeCommand {
     check: bool,
     /// Check whether the running node is ready; exits with 0 if it is, 1 if it is not, and 4 if it does not
     /// respond. Without KIND, checks that the node serves clients
-    #[arg(long, value_name = "KIND", conflicts_with = "check")]
+    #[arg(long, value_name = "KIND", ignore_case = true, conflicts_with = "check")]
     probe: Option<Option<ProbeKind>>,
     /// Serve the explorer on non-loopback addresses too (internal, for `synod testnet up`)
     #[arg(long, hide = true)]
