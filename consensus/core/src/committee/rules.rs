@@ -257,9 +257,9 @@ impl<R: Rules> Protocol for R {
         let from = committee.member(from).ok_or(Fault::NotAMember)?;
         if let Some(attestation) = message.as_attestation() {
             check_speaker(from, attestation.member)?;
-            if !attestation.is_valid(committee) {
-                return Err(Fault::BadSignature(from));
-            }
+            config.horizon.check_once("attestation", attestation, || {
+                if attestation.is_valid(committee) { Ok(()) } else { Err(Fault::BadSignature(from)) }
+            })?;
         }
         <R as Rules>::check(config, from, &message)?;
         if let Some(payload) = message.payload() {

@@ -64,6 +64,10 @@ fn check_vote(config: &Config, from: MemberIndex, vote: &Vote) -> Result<(), Fau
     if mutant!("pbft-16-trust-links") {
         return Ok(());
     }
+    check_signature(config, vote)
+}
+
+fn check_signature(config: &Config, vote: &Vote) -> Result<(), Fault> {
     config.horizon.check_once("vote", vote, || {
         if vote.is_signed(&config.committee) { Ok(()) } else { Err(Fault::BadSignature(vote.member)) }
     })
@@ -94,7 +98,8 @@ fn check_decision(committee: &Committee, decision: &Decision) -> Result<(), Faul
 
 /// Checks a prepared certificate: the primary's pre-prepare, and enough prepares from backups to complete a
 /// quorum (PBFT-3, PBFT-7).
-fn check_prepared(committee: &Committee, prepared: &Prepared) -> Result<(), Fault> {
+fn check_prepared(config: &Config, prepared: &Prepared) -> Result<(), Fault> {
+    let committee = &config.committee;
     let Prepared { pre_prepare, prepares } = prepared;
     let primary = pre_prepare.choice.view.primary(committee);
     if pre_prepare.phase != Phase::PrePrepare || pre_prepare.member != primary {
@@ -106,11 +111,11 @@ fn check_prepared(committee: &Committee, prepared: &Prepared) -> Result<(), Faul
             "a prepared certificate contains a prepare from the primary",
         ));
     }
-    if !pre_prepare.is_signed(committee) {
-        return Err(Fault::BadSignature(primary));
-    }
-    let content = codec::encode(&pre_prepare.choice);
-    Ok(prepares.verify(committee, Phase::Prepare.tag(), &content, committee.quorum() - 1)?)
+    config.horizon.check_once("prepared", prepared, || {
+        check_signature(config, pre_prepare)?;
+        let content = codec::encode(&pre_prepare.choice);
+        Ok(prepares.verify(committee, Phase::Prepare.tag(), &content, committee.quorum() - 1)?)
+    })
 }
 
 fn check_view_change(config: &Config, change: &ViewChange) -> Result<(), Fault> {
@@ -132,16 +137,20 @@ fn check_view_change(config: &Config, change: &ViewChange) -> Result<(), Fault> 
         }
         last = slot;
     }
-    if !change.is_signed(committee) {
-        return Err(Fault::BadSignature(change.member));
-    }
-    if let Some(certificate) = &content.stable {
-        certificate.verify(committee)?;
-    }
-    if mutant!("pbft-7-unchecked") {
-        return Ok(());
-    }
-    content.prepared.iter().try_for_each(|prepared| check_prepared(committee, prepared))
+    // A VIEW-CHANGE can hold hundreds of signatures, and is retransmitted several times a second. Verifying
+    // each copy can take longer than the pause between copies, so that the view change would never finish.
+    config.horizon.check_once("view change", change, || {
+        if !change.is_signed(committee) {
+            return Err(Fault::BadSignature(change.member));
+        }
+        if let Some(certificate) = &content.stable {
+            certificate.verify(committee)?;
+        }
+        if mutant!("pbft-7-unchecked") {
+            return Ok(());
+        }
+        content.prepared.iter().try_for_each(|prepared| check_prepared(config, prepared))
+    })
 }
 
 /// Checks that a NEW-VIEW contains a quorum of valid view changes (the paper's V), and exactly the
@@ -176,9 +185,7 @@ fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
         if vote.phase != Phase::PrePrepare || vote.member != primary || vote.choice.slot == Slot(0) {
             return Err(Fault::wrong("new view", "a proposal is not a valid pre-prepare from the primary"));
         }
-        if !vote.is_signed(committee) {
-            return Err(Fault::BadSignature(primary));
-        }
+        check_signature(config, vote)?;
     }
     Ok(())
 }

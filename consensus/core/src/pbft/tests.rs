@@ -443,3 +443,21 @@ fn cry_4_messages_and_records_have_one_encoding() {
     let vote = synod_types::codec::encode(&Message::Commit(stage.vote(0, Phase::Commit, null(3, 4))));
     assert_eq!(vote.len(), 4 + 4 + 8 + 8 + 1 + 1 + 64, "a vote's bytes");
 }
+
+#[test]
+fn pbft_17_a_retransmitted_view_change_is_verified_once() {
+    let mut stage = Stage::new(3);
+    let prepared: Vec<_> = (1..=10).map(|slot| stage.prepared(null(0, slot))).collect();
+    let change = stage.change(2, 1, prepared.clone());
+    for _ in 0..5 {
+        stage.hear(2, Message::ViewChange(change.clone()));
+    }
+    assert_eq!(stage.config.horizon.checked(), 21, "the message, ten certificates and ten proposals");
+
+    stage.hear(2, Message::ViewChange(stage.change(2, 2, prepared.clone())));
+    assert_eq!(stage.config.horizon.checked(), 22, "the next view carries the same certificates");
+
+    let mut forged = prepared;
+    forged[0].prepares = forged[1].prepares.clone();
+    assert!(stage.is_refused(2, Message::ViewChange(stage.change(2, 3, forged))));
+}

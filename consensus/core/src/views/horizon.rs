@@ -1,4 +1,4 @@
-//! Avoids needless signature checks in the Byzantine-fault-tolerant protocols (PBFT-5, PBFT-17).
+//! Avoids needless signature checks in the committee protocols (PBFT-5, PBFT-17).
 //!
 //! A signature check takes about fifty microseconds, while a comparison is almost free. After each step, the
 //! state machine therefore publishes its *horizon*: the range of slots for which it keeps statements. The
