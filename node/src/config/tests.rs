@@ -72,6 +72,15 @@ fn p2p_11_few_peers_are_warned_of_on_real_networks_alone() {
 }
 
 #[test]
+fn trusting_every_address_as_a_proxy_causes_a_warning() {
+    let genesis = synod_types::Genesis { testnet: true, ..synod_ledger::testing::genesis() };
+    for (subnet, count) in [("0.0.0.0/0", 1), ("::/0", 1), ("10.0.0.0/8", 0)] {
+        let config = load(&format!("[rpc]\ntrusted_proxies = [\"{subnet}\"]"), &[]).expect("valid");
+        assert_eq!(config.warnings(&genesis).len(), count, "{subnet}");
+    }
+}
+
+#[test]
 fn an_address_that_nobody_can_reach_is_not_announced() {
     let announcing = |place: &str| load(&format!("[p2p]\nannounce = [{place:?}]"), &[]);
     for place in ["203.0.113.5:30300", "paris.example:30300", "[2001:db8::7]:30300"] {

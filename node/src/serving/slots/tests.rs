@@ -10,7 +10,7 @@ fn without_grace(total: usize, per_client: usize) -> Arc<Slots> {
     Slots::with_limits("a test", limits, TrustedProxies::default())
 }
 
-fn stranger(number: u8) -> IpAddr {
+fn remote_address(number: u8) -> IpAddr {
     IpAddr::from([10, 0, 0, number])
 }
 
@@ -26,12 +26,12 @@ fn leaves(slot: &Slot) -> bool {
 #[test]
 fn the_longest_idle_connection_of_the_address_that_holds_most_gives_way() {
     let slots = without_grace(5, 5);
-    let single = slots.take(stranger(1)).unwrap();
+    let single = slots.take(remote_address(1)).unwrap();
     let proxy: Vec<Slot> = (0..4).map(|_| slots.take(home()).unwrap()).collect();
     // The first one was the last to answer a request, and the second is answering one.
     drop(proxy[0].request());
     let _under_way = proxy[1].request();
-    let newcomer = slots.take(stranger(2)).unwrap();
+    let newcomer = slots.take(remote_address(2)).unwrap();
     let left: Vec<bool> = proxy.iter().map(leaves).collect();
     assert_eq!(left, [false, false, true, false]);
     assert!(!leaves(&single) && !leaves(&newcomer));
@@ -73,12 +73,12 @@ async fn connections_without_a_password_are_evicted_first() {
 #[test]
 fn one_address_cannot_take_every_place() {
     let slots = without_grace(10, 2);
-    let held: Vec<Slot> = (0..5).map(|_| slots.take(stranger(1)).unwrap()).collect();
+    let held: Vec<Slot> = (0..5).map(|_| slots.take(remote_address(1)).unwrap()).collect();
     assert_eq!(held.iter().filter(|slot| !leaves(slot)).count(), 2);
     let _one = held[3].request();
     let _other = held[4].request();
-    assert!(slots.take(stranger(1)).is_err());
-    assert!(slots.take(stranger(2)).is_ok());
+    assert!(slots.take(remote_address(1)).is_err());
+    assert!(slots.take(remote_address(2)).is_ok());
 }
 
 #[test]
@@ -93,11 +93,14 @@ fn evicted_connections_that_do_not_close_are_bounded() {
 #[test]
 fn unread_connections_stay_and_only_a_trusted_proxy_exceeds_the_limit_of_an_address() {
     let limits = ConnectionLimits { idle_grace: Duration::MAX, ..ConnectionLimits::new(3, 1, 8) };
-    let slots =
-        Slots::with_limits("a test", limits, TrustedProxies::parse(&[stranger(2).to_string()]).unwrap());
-    let held = [1, 2, 2].map(|number| slots.take(stranger(number)).unwrap());
-    assert_eq!(slots.take(stranger(1)).err(), Some(Full::Client));
-    assert_eq!(slots.take(stranger(2)).err(), Some(Full::Listener));
+    let slots = Slots::with_limits(
+        "a test",
+        limits,
+        TrustedProxies::parse(&[remote_address(2).to_string()]).unwrap(),
+    );
+    let held = [1, 2, 2].map(|number| slots.take(remote_address(number)).unwrap());
+    assert_eq!(slots.take(remote_address(1)).err(), Some(Full::Client));
+    assert_eq!(slots.take(remote_address(2)).err(), Some(Full::Listener));
     assert!(!held.iter().any(leaves));
 }
 
@@ -106,7 +109,7 @@ fn a_caller_at_its_limit_waits_in_its_share_of_the_queue_without_blocking_the_pr
     let slots = without_grace(4, 1);
     let alice = Client::Named("alice".into());
     let through_proxy = || {
-        let slot = slots.take(stranger(1)).unwrap();
+        let slot = slots.take(remote_address(1)).unwrap();
         slot.keep();
         slot
     };
