@@ -11,6 +11,7 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{quoted, shell_word};
 use crate::table::ranges;
 use crate::wallet::list::RunPayment;
+use crate::wallet::list::matching::{pending_twins, twins};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::payments::record::Status;
 use crate::wallet::recipients::Recipients;
@@ -36,9 +37,8 @@ impl Paying<'_> {
             return Ok(());
         };
         let is_held = |payment: &RunPayment<'_>| payment.key.nonce < account.pending_nonce;
-        let twins = twins(list, |payment| {
-            payment.status == Status::Pending && (is_held(payment) || !self.command.force)
-        });
+        let twins =
+            pending_twins(list.payer.journal(), &list.entries, account.pending_nonce, self.command.force);
         let Some((_, first)) = twins.first() else { return Ok(()) };
         let run = &first.origin.run;
         let rows = Vec::from_iter(twins.iter().map(|(row, _)| *row));
@@ -132,7 +132,9 @@ impl Paying<'_> {
 /// batch of payments). Returns their row numbers, grouped by the most recent such run.
 pub(super) fn equal_payments(list: &List<'_>) -> BTreeMap<String, Vec<usize>> {
     let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-    for (row, twin) in twins(list, |payment| payment.origin.run != list.origin.run) {
+    for (row, twin) in
+        twins(list.payer.journal(), &list.entries, |payment| payment.origin.run != list.origin.run)
+    {
         rows.entry(twin.origin.run.clone()).or_default().push(row);
     }
     rows
@@ -157,14 +159,6 @@ fn runs<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> String {
         0..=NAMED_RUNS => format!("runs {named}"),
         _ => format!("runs {named} and others"),
     }
-}
-
-/// Pairs each unpaid row of a payment list with the most recent payment that has the same recipient, token
-/// and amount, and that satisfies the predicate `fits`.
-fn twins<'a>(list: &'a List<'_>, fits: impl Fn(&RunPayment<'_>) -> bool) -> Vec<(usize, RunPayment<'a>)> {
-    let newest: HashMap<_, _> = list.bound().filter(|one| fits(one)).map(|one| (one.transfer, one)).collect();
-    let due = list.entries.iter().filter(|entry| entry.payment.is_none());
-    due.filter_map(|entry| Some((entry.row, *newest.get(&entry.transfer)?))).collect()
 }
 
 /// Returns a warning about rows whose amount appears to have been edited after payment. The wallet pays such

@@ -3,6 +3,7 @@
 //! A run is a named execution of a list, in which each row is paid once. [`runs`] chooses the run and finds
 //! the rows that were already paid. The payment engine then pays the remaining rows.
 
+pub mod matching;
 pub mod runs;
 
 use synod_files::keyfile::AccountKey;
@@ -77,6 +78,12 @@ impl<'a> RunPayment<'a> {
     pub fn all(journal: &'a Journal) -> impl DoubleEndedIterator<Item = Self> {
         journal.slots().flat_map(Slot::keys).filter_map(|key| Self::new(journal, key))
     }
+
+    /// Returns the loaded transfers that were executed or still may be.
+    fn bound(journal: &'a Journal) -> impl DoubleEndedIterator<Item = Self> {
+        Self::all(journal)
+            .filter(|payment| !payment.status.allows_retry() && payment.record.call.transfer().is_some())
+    }
 }
 
 impl<'a> List<'a> {
@@ -122,8 +129,7 @@ impl<'a> List<'a> {
     /// Returns the earlier transfers that must not be retried, because they were executed or still may be.
     /// Covers the loaded payments that come from a payment list or have an idempotency key.
     pub fn bound(&self) -> impl DoubleEndedIterator<Item = RunPayment<'_>> {
-        RunPayment::all(self.payer.journal())
-            .filter(|payment| !payment.status.allows_retry() && payment.record.call.transfer().is_some())
+        RunPayment::bound(self.payer.journal())
     }
 
     /// If the row's payment belongs to a different run (named execution of a payment list) than the current

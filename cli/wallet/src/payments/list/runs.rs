@@ -5,16 +5,17 @@
 //! has paid it, and the remaining rows are paid in a run named after the file. Repeating the command with
 //! that run's name therefore pays exactly the rows that were skipped.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
 use synod_client::failure::Outcome;
 use synod_types::hash::sha256;
 
+use super::matching::RowMatcher;
 use super::{Entry, List, RunPayment};
 use crate::names::as_meant;
-use crate::payments::record::{Call, Origin, PaymentKey, Slot, Status};
-use crate::payments::store::Key;
+use crate::payments::record::{Call, Origin, Slot};
+use crate::payments::store::{Key, Store};
 use crate::text::{date, shown};
 use crate::tokens::asset::Transfer;
 
@@ -208,66 +209,14 @@ impl List<'_> {
     }
 
     fn counts(&self, payment: &RunPayment<'_>, scope: Scope<'_>) -> bool {
-        match scope {
-            Scope::Run(_) => payment.origin.run == self.origin.run,
-            _ if payment.origin.is_single() => false,
-            Scope::All => !payment.record.is_repeated,
-            Scope::Again => !payment.record.is_repeated && self.payer.store.is_repeating(&payment.transfer),
-        }
+        matcher(&self.payer.store, &self.origin.run, scope).counts(payment)
     }
 
-    /// Matches each row of the list with an earlier, identical payment within `scope`. Returns the number of
-    /// rows that were matched.
     fn assign_payments(&mut self, scope: Scope<'_>) -> usize {
-        let mut equal: HashMap<Transfer, (Vec<RunPayment<'_>>, Vec<usize>)> = HashMap::new();
-        for payment in self.bound().rev().filter(|payment| self.counts(payment, scope)) {
-            equal.entry(payment.transfer).or_default().0.push(payment);
-        }
-        for (index, entry) in self.entries.iter().enumerate() {
-            equal.entry(entry.transfer).and_modify(|(_, indexes)| indexes.push(index));
-        }
-        let pairs: Vec<_> =
-            equal.into_values().flat_map(|(payments, indexes)| self.pair(payments, indexes, scope)).collect();
-        for entry in &mut self.entries {
-            entry.payment = None;
-            entry.is_skipped = false;
-        }
-        for (index, key) in &pairs {
-            let entry = &mut self.entries[*index];
-            entry.payment = Some(*key);
-            entry.is_skipped =
-                !matches!(self.payer.journal().status(*key), Status::Pending | Status::Failed(_));
-        }
-        pairs.len()
+        matcher(&self.payer.store, &self.origin.run, scope).assign_payments(&mut self.entries)
     }
+}
 
-    /// Pairs list rows (`indexes`) one-to-one with earlier `payments`, where all have the same token,
-    /// recipient and amount. `payments` must be sorted newest first.
-    fn pair(
-        &self,
-        mut payments: Vec<RunPayment<'_>>,
-        mut indexes: Vec<usize>,
-        scope: Scope<'_>,
-    ) -> Vec<(usize, PaymentKey)> {
-        payments.sort_by_key(|payment| (payment.origin.run != self.origin.run, !payment.status.is_paid()));
-        payments.truncate(indexes.len());
-        payments.sort_by_key(|payment| payment.key);
-        let mut pairs = HashMap::new();
-        // The notes tell which of several equal invoices a run has paid.
-        if indexes.len() > 1 && matches!(scope, Scope::Run(_)) {
-            let mut by_note: HashMap<&str, VecDeque<usize>> = HashMap::new();
-            for index in &indexes {
-                by_note.entry(&self.entries[*index].note).or_default().push_back(*index);
-            }
-            payments.retain(|payment| {
-                let index = by_note.get_mut(payment.record.note.as_str()).and_then(VecDeque::pop_front);
-                if let Some(index) = index {
-                    pairs.insert(index, payment.key);
-                }
-                index.is_none()
-            });
-            indexes.retain(|index| !pairs.contains_key(index));
-        }
-        indexes.into_iter().zip(payments.iter().map(|payment| payment.key)).chain(pairs).collect()
-    }
+fn matcher<'a>(store: &'a Store, run: &'a str, scope: Scope<'a>) -> RowMatcher<'a> {
+    RowMatcher { journal: store.journal(), run, scope, repeating: store.repeating() }
 }

@@ -228,8 +228,12 @@ impl Store {
         Ok(runs)
     }
 
-    /// Returns true if an `--again` command has started to pay `transfer` again, and has not finished.
-    pub(super) fn is_repeating(&self, transfer: &Transfer) -> bool {
+    /// Returns the transfers that an unfinished `--again` command has started to pay again.
+    pub(super) fn repeating(&self) -> &BTreeSet<Transfer> {
+        &self.repeating
+    }
+
+    fn is_repeating(&self, transfer: &Transfer) -> bool {
         self.repeating.contains(transfer)
     }
 

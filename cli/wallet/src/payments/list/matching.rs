@@ -1,0 +1,112 @@
+//! Matches the rows of a payment list with earlier payments. This module does no I/O, so the model checker
+//! runs it, too.
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+
+use super::runs::Scope;
+use super::{Entry, RunPayment};
+use crate::payments::journal::Journal;
+use crate::payments::record::{PaymentKey, Status};
+use crate::tokens::asset::Transfer;
+
+/// Finds the payments that a list's rows already have. The candidates must be loaded in the journal.
+pub(crate) struct RowMatcher<'a> {
+    pub(crate) journal: &'a Journal,
+    pub(crate) run: &'a str,
+    pub(crate) scope: Scope<'a>,
+    /// The transfers that an unfinished repeat of a list has started to pay again.
+    pub(crate) repeating: &'a BTreeSet<Transfer>,
+}
+
+impl RowMatcher<'_> {
+    /// Returns true if `payment` may stand for an equal row of the list.
+    pub(super) fn counts(&self, payment: &RunPayment<'_>) -> bool {
+        match self.scope {
+            Scope::Run(_) => payment.origin.run == self.run,
+            _ if payment.origin.is_single() => false,
+            Scope::All => !payment.record.is_repeated,
+            Scope::Again => !payment.record.is_repeated && self.repeating.contains(&payment.transfer),
+        }
+    }
+
+    /// Matches each row of the list with an earlier, identical payment within the scope. Returns the number of
+    /// rows that were matched.
+    pub(crate) fn assign_payments(&self, entries: &mut [Entry]) -> usize {
+        let mut equal: HashMap<Transfer, (Vec<RunPayment<'_>>, Vec<usize>)> = HashMap::new();
+        for payment in RunPayment::bound(self.journal).rev().filter(|payment| self.counts(payment)) {
+            equal.entry(payment.transfer).or_default().0.push(payment);
+        }
+        for (index, entry) in entries.iter().enumerate() {
+            equal.entry(entry.transfer).and_modify(|(_, indexes)| indexes.push(index));
+        }
+        let pairs: Vec<_> = equal
+            .into_values()
+            .flat_map(|(payments, indexes)| self.pair(payments, indexes, entries))
+            .collect();
+        for entry in entries.iter_mut() {
+            entry.payment = None;
+            entry.is_skipped = false;
+        }
+        for (index, key) in &pairs {
+            let entry = &mut entries[*index];
+            entry.payment = Some(*key);
+            entry.is_skipped = !matches!(self.journal.status(*key), Status::Pending | Status::Failed(_));
+        }
+        pairs.len()
+    }
+
+    /// Pairs list rows (`indexes`) one-to-one with earlier `payments`, where all have the same token,
+    /// recipient and amount. `payments` must be sorted newest first.
+    fn pair(
+        &self,
+        mut payments: Vec<RunPayment<'_>>,
+        mut indexes: Vec<usize>,
+        entries: &[Entry],
+    ) -> Vec<(usize, PaymentKey)> {
+        payments.sort_by_key(|payment| (payment.origin.run != self.run, !payment.status.is_paid()));
+        payments.truncate(indexes.len());
+        payments.sort_by_key(|payment| payment.key);
+        let mut pairs = HashMap::new();
+        // The notes tell which of several equal invoices a run has paid.
+        if indexes.len() > 1 && matches!(self.scope, Scope::Run(_)) {
+            let mut by_note: HashMap<&str, VecDeque<usize>> = HashMap::new();
+            for index in &indexes {
+                by_note.entry(&entries[*index].note).or_default().push_back(*index);
+            }
+            payments.retain(|payment| {
+                let index = by_note.get_mut(payment.record.note.as_str()).and_then(VecDeque::pop_front);
+                if let Some(index) = index {
+                    pairs.insert(index, payment.key);
+                }
+                index.is_none()
+            });
+            indexes.retain(|index| !pairs.contains_key(index));
+        }
+        indexes.into_iter().zip(payments.iter().map(|payment| payment.key)).chain(pairs).collect()
+    }
+}
+
+/// Pairs the number of each unpaid row with the most recent equal payment that satisfies `fits`.
+pub fn twins<'a>(
+    journal: &'a Journal,
+    entries: &[Entry],
+    fits: impl Fn(&RunPayment<'_>) -> bool,
+) -> Vec<(usize, RunPayment<'a>)> {
+    let fitting = RunPayment::bound(journal).filter(|payment| fits(payment));
+    let newest: HashMap<_, _> = fitting.map(|payment| (payment.transfer, payment)).collect();
+    let due = entries.iter().filter(|entry| entry.payment.is_none());
+    due.filter_map(|entry| Some((entry.row, *newest.get(&entry.transfer)?))).collect()
+}
+
+/// Returns the pending payments that keep a new run from starting, because its name may be mistyped. A forced
+/// run ignores the payments from `pending_nonce` onwards, which the node cannot execute.
+pub fn pending_twins<'a>(
+    journal: &'a Journal,
+    entries: &[Entry],
+    pending_nonce: u64,
+    is_forced: bool,
+) -> Vec<(usize, RunPayment<'a>)> {
+    twins(journal, entries, |payment| {
+        payment.status == Status::Pending && (payment.key.nonce < pending_nonce || !is_forced)
+    })
+}
