@@ -1,20 +1,17 @@
-//! Simulates a chain and two nodes for model-checking the payment engine.
+//! Simulates a chain and its nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_api::types::ErrorCode;
 use synod_types::amount::GWEI;
-use synod_types::{Address, B256, Height, TransactionId, U256};
+use synod_types::{Address, B256, BlockHash, Height, TransactionId, U256};
 
-use super::Event;
-use super::user::Replacement;
 use crate::payments::engine::{Observation, Query, Response, SettledAccount, Sign, Signed};
 use crate::payments::fees::Fees;
 use crate::payments::record::{Call, Inclusion};
 
-/// The `valid_until` height of all expiring transactions in the model. [`Event::Expire`] moves the simulated
-/// chain past this height.
-pub(super) const EXPIRY: Height = Height(50);
+/// The `valid_until` height of all expiring transactions. Only [`ChainEvent::Expire`] reaches it.
+pub(super) const EXPIRY: Height = Height(1_024);
 
 /// A simulated transaction, with only the fields needed to distinguish it from other transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -22,51 +19,82 @@ pub(super) struct Transaction {
     nonce: u8,
     /// The amount transferred. It is 0 for a transaction that cancels a payment or fills a nonce gap.
     amount: u8,
-    fee_gwei: u8,
+    fee_gwei: u16,
     expires: bool,
     salt: u8,
 }
 
-/// The kind of simulated node that responds to the wallet's query about its account.
+/// The nodes that respond to the wallet's query about its account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Source {
     Honest,
-    /// A lagging node, which has only the given number of blocks.
+    /// A lagging node, which has only the given number of the account's transactions.
     Lagging(usize),
     /// A node that proves the account's nonce, but has pruned or withholds the executed transactions.
     Pruned,
-    /// A Byzantine node that reveals only the given number of blocks, and claims to have every transaction in
-    /// its mempool.
+    /// A pruned node responds, while a second node is too slow.
+    PrunedAndSlow,
+    /// A Byzantine node that lags, and claims to have every transaction in its mempool.
     Boasting(usize),
     /// Three nodes respond to the same query: one lagging, one pruned and one up to date.
     All,
 }
 
-/// The way in which the simulated nodes handle a submitted transaction.
+/// The way in which the nodes handle a submitted transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Delivery {
     Honest,
+    /// The honest node rejects this amount for lack of funds, and handles other transactions normally.
+    Unaffordable(u8),
     /// The wallet reaches a single node, which returns this response but does not relay the transaction for
     /// now.
     Withheld(Response),
     RejectedAndHonest,
+    /// One node rejects the transaction. A second node admits it, but responds too late.
+    RejectedAndSlow,
+    /// A proxy sends the request twice. The node admits the first copy, and the wallet sees a rejection.
+    Duplicated,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ChainEvent {
+    Execute(Transaction),
+    Fail(Transaction),
+    Settle,
+    BumpOutside(Transaction),
+    CancelOutside(Transaction),
+    LoseMempool,
+    Reorganise,
+    Expire,
+    /// All nodes lose their settled blocks after the first `kept` transactions. If the chain `regrows`, empty
+    /// blocks restore its height.
+    RollBack {
+        kept: usize,
+        regrows: bool,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+struct Block {
+    transaction: Transaction,
+    succeeded: bool,
+    height: Height,
+    /// The number of earlier rollbacks, which distinguishes blocks of the same height.
+    branch: u8,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Network {
     pub(super) has_committee: bool,
-    /// The executed transactions, and whether each succeeded.
-    chain: Vec<(Transaction, bool)>,
+    /// The blocks with the account's transactions.
+    chain: Vec<Block>,
+    height: Height,
     settled_count: usize,
-    pub(super) has_expired: bool,
-    /// The transactions that have left a wallet, and that the simulated chain may therefore still execute.
+    rollbacks: u8,
+    /// The transactions that have left a wallet, and that the chain may therefore still execute.
     released: BTreeSet<Transaction>,
     /// The honest node's mempool.
     mempool: BTreeMap<u8, Transaction>,
-    /// Maps each transaction to the intended payment (`Wish`) for which it was first signed, and to that
-    /// payment's retry count at the time. This is the model's ground truth, which the payment engine never
-    /// sees.
-    pub(super) owners: BTreeMap<Transaction, (usize, u8)>,
 }
 
 /// A mock signing key, shared by both simulated wallets.
@@ -77,7 +105,7 @@ impl Sign for Key {
         let transaction = Transaction {
             nonce: nonce as u8,
             amount: call.value.to(),
-            fee_gwei: fees.max_fee.div_ceil(GWEI) as u8,
+            fee_gwei: fees.max_fee.div_ceil(GWEI) as u16,
             expires: fees.expiry().is_some(),
             salt: fees.valid_until.unwrap_or_default().0 as u8 ^ fees.max_fee as u8,
         };
@@ -97,18 +125,24 @@ pub(super) fn call(amount: u8) -> Call {
 }
 
 impl Transaction {
-    /// Decodes a simulated transaction from its raw bytes or from its id. In the model, the id is just the
-    /// padded encoding.
     pub(super) fn decode(bytes: &[u8]) -> Self {
-        Self { nonce: bytes[0], amount: bytes[1], fee_gwei: bytes[2], expires: bytes[3] == 1, salt: bytes[4] }
+        let fee_gwei = u16::from_be_bytes([bytes[2], bytes[3]]);
+        Self { nonce: bytes[0], amount: bytes[1], fee_gwei, expires: bytes[4] == 1, salt: bytes[5] }
     }
 
+    /// Returns the transaction's id, which in the model is the padded encoding.
     pub(super) fn id(self) -> TransactionId {
         TransactionId(B256::right_padding_from(&self.encode()))
     }
 
-    fn encode(self) -> [u8; 5] {
-        [self.nonce, self.amount, self.fee_gwei, self.expires.into(), self.salt]
+    /// Returns the fee bump that an outside tool would sign.
+    pub(super) fn bumped(self) -> Self {
+        Self { fee_gwei: self.fee_gwei + 1_000, ..self }
+    }
+
+    fn encode(self) -> [u8; 6] {
+        let [high, low] = self.fee_gwei.to_be_bytes();
+        [self.nonce, self.amount, high, low, self.expires.into(), self.salt]
     }
 }
 
@@ -121,167 +155,205 @@ impl Network {
         self.chain.len() as u64
     }
 
-    /// Returns the index of the intended payment (`Wish`) for which the transaction `id` was signed.
-    pub(super) fn owner(&self, id: TransactionId) -> Option<usize> {
-        self.owners.get(&Transaction::decode(id.0.as_slice())).map(|(wish, _)| *wish)
+    pub(super) fn has_expired(&self) -> bool {
+        self.height >= EXPIRY
     }
 
-    /// Returns the successfully executed transactions for the intended payment `wish`. Each comes with the
-    /// payment's retry count at the time of signing.
-    pub(super) fn successes(&self, wish: usize) -> impl Iterator<Item = (Transaction, u8)> {
-        self.chain.iter().filter_map(move |(transaction, succeeded)| {
-            let (owner, generation) = *self.owners.get(transaction)?;
-            (*succeeded && owner == wish).then_some((*transaction, generation))
-        })
+    /// Returns the transactions that have succeeded on the current chain.
+    pub(super) fn successes(&self) -> impl Iterator<Item = TransactionId> {
+        self.chain.iter().filter(|block| block.succeeded).map(|block| block.transaction.id())
     }
 
-    pub(super) fn events(&self) -> Vec<Event> {
+    pub(super) fn pending_nonce(&self) -> u64 {
+        let mut nonce = self.next_nonce();
+        while self.mempool.contains_key(&(nonce as u8)) {
+            nonce += 1;
+        }
+        nonce
+    }
+
+    /// Returns the transactions in the honest mempool, and whether each waits behind a nonce gap.
+    pub(super) fn mempool(&self) -> BTreeMap<TransactionId, bool> {
+        let gap = self.pending_nonce();
+        self.mempool.values().map(|held| (held.id(), u64::from(held.nonce) > gap)).collect()
+    }
+
+    pub(super) fn events(&self) -> Vec<ChainEvent> {
         let mut events = Vec::new();
-        for transaction in self
-            .released
-            .iter()
-            .copied()
-            .filter(|transaction| u64::from(transaction.nonce) == self.next_nonce())
-        {
-            events.push(Event::Execute { transaction, succeeds: true });
-            if transaction.amount > 0 {
-                events.push(Event::Execute { transaction, succeeds: false });
-                events.extend(
-                    [Replacement::Bump, Replacement::Cancel]
-                        .map(|how| Event::ReplaceOutside(transaction, how)),
-                );
+        for next in self.released.iter().copied().filter(|next| u64::from(next.nonce) == self.next_nonce()) {
+            events.push(ChainEvent::Execute(next));
+            if next.amount > 0 {
+                events.extend([
+                    ChainEvent::Fail(next),
+                    ChainEvent::BumpOutside(next),
+                    ChainEvent::CancelOutside(next),
+                ]);
             }
         }
+        if !self.mempool.is_empty() {
+            events.push(ChainEvent::LoseMempool);
+        }
         if self.settled_count < self.chain.len() {
-            events.extend([Event::Settle, Event::Reorganise]);
-        } else if !self.has_expired && self.owners.keys().any(|transaction| transaction.expires) {
-            events.push(Event::Expire);
+            events.extend([ChainEvent::Settle, ChainEvent::Reorganise]);
+        } else if self.released.iter().any(|transaction| transaction.expires) {
+            events.push(ChainEvent::Expire);
         }
         events
     }
 
-    pub(super) fn apply(&mut self, event: Event) {
+    /// Returns the possible rollbacks of the last one or two settled transactions.
+    pub(super) fn rollbacks(&self) -> Vec<ChainEvent> {
+        let kept = self.settled_count.saturating_sub(2)..self.settled_count;
+        kept.flat_map(|kept| [false, true].map(|regrows| ChainEvent::RollBack { kept, regrows })).collect()
+    }
+
+    pub(super) fn apply(&mut self, event: ChainEvent) {
         match event {
-            Event::Execute { transaction, succeeds } => {
-                self.chain.push((transaction, succeeds));
+            ChainEvent::Execute(transaction) | ChainEvent::Fail(transaction) => {
+                let succeeded = matches!(event, ChainEvent::Execute(_));
+                self.height.0 += 1;
+                self.chain.push(Block {
+                    transaction,
+                    succeeded,
+                    height: self.height,
+                    branch: self.rollbacks,
+                });
                 self.mempool.remove(&transaction.nonce);
                 self.settled_count += usize::from(self.has_committee);
             }
-            Event::ReplaceOutside(original, how) => {
-                let amount = if how == Replacement::Bump { original.amount } else { 0 };
-                let replacement = Transaction { amount, fee_gwei: original.fee_gwei + 10, ..original };
-                if how == Replacement::Bump {
-                    self.owners.insert(replacement, self.owners[&original]);
-                }
-                self.admit(replacement);
+            ChainEvent::BumpOutside(original) => {
+                self.admit(original.bumped());
             }
-            Event::Settle => self.settled_count += 1,
-            Event::Reorganise => self.chain.truncate(self.chain.len() - 1),
-            Event::Expire => self.has_expired = true,
-            _ => unreachable!("{event:?} is not an event of the network"),
+            ChainEvent::CancelOutside(original) => {
+                self.admit(Transaction { amount: 0, ..original.bumped() });
+            }
+            ChainEvent::Settle => self.settled_count += 1,
+            ChainEvent::LoseMempool => self.mempool.clear(),
+            ChainEvent::Reorganise => self.chain.truncate(self.chain.len() - 1),
+            ChainEvent::Expire => self.height = EXPIRY,
+            ChainEvent::RollBack { kept, regrows } => {
+                let lost = self.chain.split_off(kept);
+                self.released
+                    .extend(lost.iter().filter(|block| block.succeeded).map(|block| block.transaction));
+                self.mempool.clear();
+                self.settled_count = kept;
+                self.rollbacks += 1;
+                if !regrows {
+                    self.height = self.height_after(kept);
+                }
+            }
         }
         self.forget_dead_transactions();
     }
 
-    /// Fills a nonce gap by submitting and executing a zero-value transaction, as if the user had signed it
-    /// offline.
-    pub(super) fn fill_next_nonce(&mut self) {
-        self.admit(Transaction {
-            nonce: self.chain.len() as u8,
-            amount: 0,
-            fee_gwei: 1,
-            expires: false,
-            salt: 0,
-        });
-        self.execute_mempool();
-    }
-
-    /// Executes the transactions in the honest node's mempool in nonce order, and makes all blocks
-    /// irreversible.
+    /// Executes the honest mempool in nonce order, and makes all blocks irreversible.
     pub(super) fn execute_mempool(&mut self) {
         while let Some(transaction) = self.mempool.get(&(self.chain.len() as u8)).copied() {
-            self.apply(Event::Execute { transaction, succeeds: true });
+            self.apply(ChainEvent::Execute(transaction));
         }
         self.settled_count = self.chain.len();
     }
 
     pub(super) fn sources(&self) -> Vec<Source> {
-        let mut sources = vec![Source::Honest, Source::Pruned, Source::All];
-        sources.extend((0..=self.chain.len()).map(Source::Lagging));
+        let lags = self.chain.len().saturating_sub(2)..=self.chain.len();
+        let mut sources = vec![Source::Honest, Source::All];
+        sources.extend(lags.clone().map(Source::Lagging));
+        // Missing data can hide a rollback from any wallet.
+        if self.rollbacks == 0 {
+            sources.extend([Source::Pruned, Source::PrunedAndSlow]);
+        }
         if self.has_committee {
-            sources.extend((0..=self.chain.len()).map(Source::Boasting));
+            sources.extend(lags.map(Source::Boasting));
         }
         sources
     }
 
     pub(super) fn deliveries(&self) -> Vec<Delivery> {
-        let mut responses =
-            vec![Response::Accepted, Response::Silent, Response::Rejected(ErrorCode::FeeTooLow)];
+        let mut deliveries = vec![
+            Delivery::Honest,
+            Delivery::Unaffordable(1),
+            Delivery::Unaffordable(2),
+            Delivery::RejectedAndHonest,
+            Delivery::RejectedAndSlow,
+            Delivery::Duplicated,
+            Delivery::Withheld(Response::Accepted),
+            Delivery::Withheld(Response::Silent),
+            Delivery::Withheld(Response::Rejected(ErrorCode::FeeTooLow)),
+        ];
         if self.has_committee {
-            responses.push(Response::Rejected(ErrorCode::NonceTooLow));
+            deliveries.push(Delivery::Withheld(Response::Rejected(ErrorCode::NonceTooLow)));
         }
-        [Delivery::Honest, Delivery::RejectedAndHonest]
-            .into_iter()
-            .chain(responses.into_iter().map(Delivery::Withheld))
-            .collect()
+        deliveries
     }
 
     pub(super) fn observe(&self, query: &Query, source: Source) -> Vec<Observation> {
-        let block_count = match source {
+        let (count, is_current) = match source {
             Source::All => {
-                return [Source::Lagging(0), Source::Pruned, Source::Honest]
-                    .map(|one| self.observe(query, one))
-                    .concat();
+                let sources = [Source::Lagging(0), Source::Pruned, Source::Honest];
+                return sources.map(|one| self.observe(query, one)).concat();
             }
-            Source::Lagging(count) | Source::Boasting(count) => count,
-            Source::Honest | Source::Pruned => self.chain.len(),
+            Source::Lagging(count) | Source::Boasting(count) => (count, false),
+            Source::Honest | Source::Pruned | Source::PrunedAndSlow => (self.chain.len(), true),
         };
-        let nonce = block_count as u64;
-        let is_current = matches!(source, Source::Honest | Source::Pruned);
-        let mut seen =
-            Observation { height: Height(nonce), nonce, pending_nonce: nonce, ..Observation::default() };
-        if is_current && self.has_expired {
-            seen.height.0 += EXPIRY.0;
-            seen.settled =
-                Some(SettledAccount { height: EXPIRY, nonce: self.settled_count as u64, epoch: 0 });
-        }
-        while is_current && self.mempool.contains_key(&(seen.pending_nonce as u8)) {
-            seen.pending.insert(seen.pending_nonce);
-            seen.pending_nonce += 1;
+        let nonce = count as u64;
+        let mut seen = Observation {
+            height: self.height_after(count),
+            nonce,
+            pending_nonce: nonce,
+            ..Observation::default()
+        };
+        if is_current {
+            seen.height = self.height;
+            seen.pending_nonce = self.pending_nonce();
+            seen.pending.extend(nonce..seen.pending_nonce);
+            seen.settled = Some(self.settled_account());
         }
         if let Source::Boasting(_) = source {
             seen.pending = self.released.iter().map(|transaction| transaction.nonce.into()).collect();
             seen.pending_nonce = u64::MAX;
         }
-        for (nonce, (transaction, succeeded)) in
-            (0..).zip(&self.chain[..block_count]).filter(|(nonce, _)| query.nonces.contains_key(nonce))
-        {
-            let settled = nonce < self.settled_count as u64;
-            if source == Source::Pruned && settled {
-                seen.hidden.insert(nonce);
-                seen.pruned_height = Height(nonce + 1);
+        for (nonce, wanted) in query.nonces.range(..nonce) {
+            let block = self.chain[*nonce as usize];
+            let settled = *nonce < self.settled_count as u64;
+            if wanted.skip_until_settled > Some(self.settled_account().height) {
+                continue;
+            }
+            if matches!(source, Source::Pruned | Source::PrunedAndSlow) && settled {
+                seen.hidden.insert(*nonce);
+                seen.pruned_height = block.height;
                 continue;
             }
             let inclusion = Inclusion {
-                id: transaction.id(),
-                call: call(transaction.amount).digest(),
-                height: Height(nonce + 1),
-                succeeded: *succeeded,
+                id: block.transaction.id(),
+                call: call(block.transaction.amount).digest(),
+                height: block.height,
+                block_hash: Some(BlockHash(B256::with_last_byte(block.branch))),
+                succeeded: block.succeeded,
                 settled,
                 checked: self.has_committee,
                 ..Inclusion::default()
             };
-            seen.inclusions.insert(nonce, inclusion);
+            seen.inclusions.insert(*nonce, inclusion);
         }
         vec![seen]
     }
 
     pub(super) fn deliver(&mut self, transaction: Transaction, delivery: Delivery) -> Vec<Response> {
+        let rejection = Response::Rejected(ErrorCode::FeeTooLow);
         let responses = match delivery {
-            Delivery::Honest => vec![self.admit(transaction)],
+            Delivery::Unaffordable(amount) if amount == transaction.amount => {
+                vec![Response::Rejected(ErrorCode::InsufficientFunds)]
+            }
+            Delivery::Honest | Delivery::Unaffordable(_) => vec![self.admit(transaction)],
             Delivery::Withheld(response) => vec![response],
-            Delivery::RejectedAndHonest => {
-                vec![Response::Rejected(ErrorCode::FeeTooLow), self.admit(transaction)]
+            Delivery::RejectedAndHonest => vec![rejection, self.admit(transaction)],
+            Delivery::RejectedAndSlow => {
+                self.admit(transaction);
+                vec![rejection, Response::Silent]
+            }
+            Delivery::Duplicated => {
+                self.admit(transaction);
+                vec![Response::Rejected(ErrorCode::NonceTooLow)]
             }
         };
         // Under proof of work the user's own nodes do not keep what they reject.
@@ -292,14 +364,24 @@ impl Network {
         responses
     }
 
-    /// Submits a transaction to the simulated honest node's mempool, and returns that node's response.
+    fn height_after(&self, count: usize) -> Height {
+        self.chain[..count].last().map_or(Height(0), |block| block.height)
+    }
+
+    fn settled_account(&self) -> SettledAccount {
+        let first_unsettled = self.chain.get(self.settled_count);
+        let height = first_unsettled.map_or(self.height, |block| Height(block.height.0 - 1));
+        SettledAccount { height, nonce: self.settled_count as u64, epoch: 0 }
+    }
+
+    /// Submits a transaction to the honest node's mempool, and returns that node's response.
     fn admit(&mut self, transaction: Transaction) -> Response {
-        let executed = self.chain.get(usize::from(transaction.nonce)).map(|(executed, _)| executed);
+        let executed = self.chain.get(usize::from(transaction.nonce)).map(|block| &block.transaction);
         let rival = self.mempool.get(&transaction.nonce);
         if executed.or(rival) == Some(&transaction) {
             return Response::Accepted;
         }
-        if transaction.expires && self.has_expired {
+        if transaction.expires && self.has_expired() {
             return Response::Rejected(ErrorCode::Expired);
         }
         if executed.is_some() {
@@ -316,8 +398,9 @@ impl Network {
     /// Drops the transactions that can never execute. The model checker can then merge states that differ
     /// only in such transactions.
     fn forget_dead_transactions(&mut self) {
+        let has_expired = self.has_expired();
         let is_alive = |transaction: &Transaction| {
-            usize::from(transaction.nonce) >= self.settled_count && !(transaction.expires && self.has_expired)
+            usize::from(transaction.nonce) >= self.settled_count && !(transaction.expires && has_expired)
         };
         self.released.retain(is_alive);
         self.mempool.retain(|_, transaction| is_alive(transaction));

@@ -1,281 +1,248 @@
-//! Simulates a user for the model checker. The user runs the payment engine as the CLI does, and believes
-//! what it reports.
+//! The simulated user, who labels each command with an *intention*: a payment that is meant to be made once.
+//!
+//! A new name, `--again`, or a plain repeat after a success that was not retracted is a new intention. Retries,
+//! manual payments of owed rows and forced replacements are not. The user never sees the chain. The journal
+//! is read only to learn what a command has signed or would print.
 
-use synod_types::amount::GWEI;
-use synod_types::{Gas, TransactionId};
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::network::{EXPIRY, Key, Transaction, call};
-use super::{Event, World};
-use crate::payments::engine::{Action, Engine, Input, Request, RequestKind, Settings, Sign, Stop, Wait};
-use crate::payments::fees::Fees;
+use synod_types::TransactionId;
+
+use super::commands::{Command, CommandLine, Form, UNNAMED, listing};
+use crate::payments::engine::Notice;
 use crate::payments::journal::{Decision, Journal};
-use crate::payments::record::{Origin, Payment, PaymentKey, Reporting, Slot, Status};
+use crate::payments::record::{Payment, PaymentKey, Slot, Status};
 
-/// A payment that the user wants to make once.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct Wish {
-    home: usize,
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Intention {
+    pub(super) home: usize,
     amount: u8,
-    /// The kind of wallet command that the simulated user repeats until the payment is made.
-    pub(super) form: Form,
-    pub(super) expires: bool,
-    pub(super) outcome: Outcome,
-    /// The number of times that the wallet has told the user that this payment was not made.
-    pub(super) generation: u8,
-    /// True if the nodes rejected the last attempt at this payment. The simulated user may then retry with
-    /// any kind of payment command.
-    was_rejected: bool,
+    /// The reference or the run.
+    name: Option<String>,
+    pub(super) is_row: bool,
+    /// True if the wallet has reported a success, and has not retracted it.
+    pub(super) has_succeeded: bool,
+    pub(super) is_given_up: bool,
+    /// The row that this row replaces by force. Both are the same debt.
+    replaces: Option<usize>,
+    /// The transactions that the user has assigned to this intention.
+    assigned: BTreeSet<TransactionId>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Form {
-    Send,
-    SendAgain,
-    Reference,
-    Row,
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct User {
+    pub(super) intentions: Vec<Intention>,
+    /// The intention for which each transaction was first signed.
+    pub(super) owners: BTreeMap<TransactionId, usize>,
+    /// The transactions that the wallet has reported as finally cancelled.
+    pub(super) cancelled: BTreeSet<TransactionId>,
+    /// The intention of each payment without a name, by home.
+    plain: BTreeMap<(usize, PaymentKey), usize>,
+    /// The intentions that the running command is meant to retry. If there is none, its intention is new.
+    retried: Vec<usize>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Outcome {
-    Owed,
-    Paid(TransactionId),
-    Cancelled,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Replacement {
-    Bump,
-    Cancel,
-}
-
-/// The in-memory state of a running wallet command, which is lost in a simulated crash.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Command {
-    home: usize,
-    /// For each of the command's requests, the index of the intended payment (`Wish`) that it carries out.
-    wishes: Vec<usize>,
-    replacement: Option<Replacement>,
-    engine: Engine,
-    journal: Journal,
-    has_key: bool,
-    pub(super) action: Action,
-}
-
-impl Wish {
-    pub(super) fn new(home: usize, amount: u8, form: Form) -> Self {
-        Self {
-            home,
-            amount,
-            form,
-            expires: false,
-            outcome: Outcome::Owed,
-            generation: 0,
-            was_rejected: false,
-        }
-    }
-}
-
-impl World {
-    /// Returns the indexes of the payments that the simulated user may attempt now. If a wallet owes several
-    /// identical payments, such as each month's rent, only the first is returned.
-    pub(super) fn due_wishes(&self) -> impl Iterator<Item = usize> {
-        (0..self.wishes.len()).filter(|index| {
-            let own = &self.wishes[*index];
-            let is_owed = |wish: &Wish| {
-                wish.outcome == Outcome::Owed && wish.home == own.home && wish.amount == own.amount
+impl User {
+    /// Labels a command before it starts.
+    pub(super) fn begin(&mut self, line: CommandLine) {
+        let is_retried = |intention: &Intention| {
+            let is_owed_row = intention.is_row && !intention.is_given_up;
+            let fits = match line.form {
+                Form::Send(amount) | Form::SendExpiring(amount) => {
+                    intention.amount == amount && (intention.name.is_none() || is_owed_row)
+                }
+                Form::ForcedList(..) => is_owed_row,
+                _ => false,
             };
-            self.wishes.iter().position(is_owed) == Some(*index)
+            fits && intention.home == line.home && !intention.has_succeeded
+        };
+        self.retried =
+            (0..self.intentions.len()).filter(|index| is_retried(&self.intentions[*index])).collect();
+    }
+
+    /// Notes what a running command has signed, and reads its notices from `first_notice` onwards.
+    pub(super) fn follow(&mut self, command: &Command, first_notice: usize) {
+        let Command { journal, line, .. } = command;
+        let known_count = self.intentions.len();
+        self.label_payments(command);
+        if line.form.cancels() {
+            for cancelled in self.cancelled_by(command) {
+                self.intentions[cancelled].is_given_up = true;
+            }
+        } else {
+            for key in command.payments() {
+                let Some(wanted) = self.of_key(line.home, journal, key) else { continue };
+                self.want(wanted);
+                if line.form.list().is_none() {
+                    self.retried = vec![wanted];
+                }
+            }
+        }
+        self.note_replacements(command, first_notice, known_count);
+        for notice in &command.notices[first_notice..] {
+            if let Notice::Dropped(key) | Notice::NotMade(key) = notice
+                && let Some(retracted) = self.of_key(line.home, journal, *key)
+            {
+                self.intentions[retracted].has_succeeded = false;
+            }
+        }
+    }
+
+    /// Believes that a payment has succeeded. Returns false if its transaction belongs to another intention.
+    pub(super) fn believe(&mut self, command: &Command, key: PaymentKey) -> bool {
+        let Command { journal, line, .. } = command;
+        let Some(paid) = self.of_key(line.home, journal, key) else { return true };
+        self.intentions[paid].has_succeeded = true;
+        let requested_name = match line.form {
+            Form::Reference(name, _) | Form::List(name, _) | Form::ForcedList(name, _) => name,
+            _ => UNNAMED,
+        };
+        let has_own_name =
+            requested_name == UNNAMED || self.intentions[paid].name.as_deref() == Some(requested_name);
+        has_own_name && self.is_paid_by(paid, journal.id(key))
+    }
+
+    /// Notes which payments a finished command has reported as finally cancelled.
+    pub(super) fn believe_cancellations(&mut self, command: &Command) {
+        let Command { journal, line, .. } = command;
+        let cancelled = self.cancelled_by(command);
+        for key in journal.slots().flat_map(Slot::keys).filter(|key| journal.status(*key).allows_retry()) {
+            if self.of_key(line.home, journal, key).is_some_and(|intention| cancelled.contains(&intention)) {
+                self.cancelled.extend(journal.slot_of(key).attempts_of(key.index).map(|attempt| attempt.id));
+            }
+        }
+    }
+
+    /// Decides an ambiguous payment. The user knows for what purpose the other transaction was signed.
+    pub(super) fn resolve(&mut self, home: usize, journal: &mut Journal, id: TransactionId) {
+        let Some(key) = journal.find(id) else { return };
+        let (Status::Ambiguous(other), Some(own)) = (journal.status(key), self.of_key(home, journal, key))
+        else {
+            return;
+        };
+        if !self.is_signed_for(own, other.id) {
+            journal.resolve(key, Decision::NotPaid);
+            return;
+        }
+        journal.resolve(key, Decision::Paid);
+        self.intentions[own].assigned.insert(other.id);
+        self.intentions[own].has_succeeded = true;
+    }
+
+    /// Returns true if `id` was signed for `intention`, or for a row that it replaces.
+    pub(super) fn is_signed_for(&self, intention: usize, id: TransactionId) -> bool {
+        let mut chain = std::iter::successors(Some(intention), |later| self.intentions[*later].replaces);
+        self.owners.get(&id).is_some_and(|owner| chain.any(|one| one == *owner))
+    }
+
+    pub(super) fn is_paid_by(&self, intention: usize, id: TransactionId) -> bool {
+        self.owners.get(&id) == Some(&intention) || self.intentions[intention].assigned.contains(&id)
+    }
+
+    /// Returns the intentions that `wallet payments` lists.
+    pub(super) fn listed(&self, home: usize, journal: &Journal) -> Vec<usize> {
+        let listed = listing(journal).into_iter();
+        listed.filter_map(|(id, _)| self.of_id(home, journal, id)).collect()
+    }
+
+    fn of_id(&self, home: usize, journal: &Journal, id: TransactionId) -> Option<usize> {
+        match journal.find(id) {
+            Some(key) => self.of_key(home, journal, key),
+            None => self.owners.get(&id).copied(),
+        }
+    }
+
+    fn of_key(&self, home: usize, journal: &Journal, key: PaymentKey) -> Option<usize> {
+        let payment = journal.payment(key);
+        match &payment.origin {
+            Some(origin) => self.named(home, &origin.run, payment.call.value.to()),
+            None => self.plain.get(&(home, key)).copied(),
+        }
+    }
+
+    fn named(&self, home: usize, name: &str, amount: u8) -> Option<usize> {
+        let fits =
+            |one: &Intention| one.home == home && one.amount == amount && one.name.as_deref() == Some(name);
+        self.intentions.iter().position(fits)
+    }
+
+    fn label_payments(&mut self, command: &Command) {
+        let Command { journal, line, .. } = command;
+        for key in command.payments() {
+            let payment = journal.payment(key);
+            if payment.call.is_empty() {
+                continue;
+            }
+            let intention =
+                self.of_key(line.home, journal, key).unwrap_or_else(|| self.label(command, payment));
+            if payment.origin.is_none() {
+                self.plain.insert((line.home, key), intention);
+            }
+            for attempt in journal.slot_of(key).attempts_of(key.index) {
+                self.owners.entry(attempt.id).or_insert(intention);
+            }
+        }
+        // A list's rows are intended as soon as the wallet has recorded them, even without a transaction.
+        if line.form.list().is_some() {
+            for (id, payment) in listing(journal).into_iter().filter(|(id, _)| journal.find(*id).is_none()) {
+                let intention = self.label(command, payment);
+                self.owners.insert(id, intention);
+                self.want(intention);
+            }
+        }
+    }
+
+    /// Finds or creates the intention of a new payment.
+    fn label(&mut self, command: &Command, payment: &Payment) -> usize {
+        let home = command.line.home;
+        let amount = payment.call.value.to();
+        let known = match &payment.origin {
+            Some(origin) => self.named(home, &origin.run, amount),
+            None => {
+                // Equal plain payments are interchangeable, so the wallet may choose which one it retries.
+                let listed = self.listed(home, &command.journal);
+                self.retried.iter().copied().min_by_key(|index| {
+                    let intention = &self.intentions[*index];
+                    (intention.is_row, listed.contains(index), intention.is_given_up)
+                })
+            }
+        };
+        known.unwrap_or_else(|| {
+            let name = payment.origin.as_ref().map(|origin| origin.run.clone());
+            let is_row = payment.origin.as_ref().is_some_and(|origin| !origin.is_single());
+            self.intentions.push(Intention { home, amount, name, is_row, ..Intention::default() });
+            self.intentions.len() - 1
         })
     }
 
-    pub(super) fn user_events(&self) -> Vec<Event> {
-        let mut events = Vec::new();
-        for index in self.due_wishes() {
-            let wish = &self.wishes[index];
-            let forms = [Form::Send, Form::SendAgain, Form::Reference, Form::Row].into_iter();
-            events.extend(
-                forms
-                    .filter(|form| wish.was_rejected || *form == wish.form)
-                    .map(|form| Event::Begin(index, form)),
-            );
-            if self.pending_payment(index).is_some() {
-                events.extend([Replacement::Bump, Replacement::Cancel].map(|how| Event::Replace(index, how)));
+    /// Notes that the user wants a payment, even if it was given up or replaced before.
+    fn want(&mut self, wanted: usize) {
+        self.intentions[wanted].is_given_up = false;
+        for intention in &mut self.intentions {
+            intention.replaces.take_if(|replaced| *replaced == wanted);
+        }
+    }
+
+    /// Links each new row of a forced list with the row that it replaces.
+    fn note_replacements(&mut self, command: &Command, _first_notice: usize, known_count: usize) {
+        let CommandLine { home, form: Form::ForcedList(run, amounts), .. } = command.line else { return };
+        for amount in amounts {
+            let Some(new) = self.named(home, run, *amount) else { continue };
+            let expected = self.retried.iter().copied().filter(|_| new >= known_count);
+            let mut equal = expected.filter(|old| self.intentions[*old].amount == *amount);
+            if let Some(old) = equal.next() {
+                self.intentions[new].replaces = Some(old);
+                self.intentions[old].is_given_up = true;
             }
         }
-        events
     }
 
-    /// Returns the pending journal entry for the intended payment `wish`, as the user would find it with
-    /// `synod wallet payments`.
-    pub(super) fn pending_payment(&self, wish: usize) -> Option<PaymentKey> {
-        let journal = &self.homes[self.wishes[wish].home];
-        journal.unresolved().find(|key| {
-            journal.status(*key) == Status::Pending && self.network.owner(journal.id(*key)) == Some(wish)
-        })
-    }
-
-    /// Starts a simulated command that makes the intended payment `wish`. With `Form::Row`, the command also
-    /// pays all other list rows that are due in the same wallet.
-    pub(super) fn begin(&mut self, wish: usize, form: Form) {
-        // Every hint says to leave out --again when the command is repeated.
-        self.wishes[wish].form = if form == Form::SendAgain { Form::Send } else { form };
-        let is_in_list =
-            |other: &Wish| form == Form::Row && other.form == form && other.home == self.wishes[wish].home;
-        let wishes: Vec<_> =
-            self.due_wishes().filter(|index| *index == wish || is_in_list(&self.wishes[*index])).collect();
-        let requests = wishes.iter().map(|index| self.request(*index, form)).collect();
-        let mut settings = self.settings(wishes[0]);
-        if form == Form::Row {
-            settings.is_persistent = true;
-            settings.wait = Wait::Final;
+    fn cancelled_by(&self, command: &Command) -> Vec<usize> {
+        let home = command.line.home;
+        match command.line.form {
+            _ if command.request_count == 0 => Vec::new(),
+            Form::Cancel(id) => Vec::from_iter(self.of_id(home, &command.journal, id)),
+            _ => Vec::new(),
         }
-        self.start(wishes, None, Engine::new(settings, requests));
-    }
-
-    /// Starts a simulated `wallet bump` or `wallet cancel` command for a pending payment.
-    pub(super) fn replace(&mut self, wish: usize, how: Replacement) {
-        let key = self.pending_payment(wish).expect("the wish has a pending payment");
-        let journal = &self.homes[self.wishes[wish].home];
-        let original = Key.sign(key.nonce, &journal.payment(key).call, &journal.latest_attempt(key).fees);
-        let call = if how == Replacement::Bump { original.call.clone() } else { call(0) };
-        let transaction =
-            Key.sign(key.nonce, &call, &Fees { max_fee: original.fees.max_fee + GWEI, ..original.fees });
-        let kind =
-            RequestKind::Signed { transaction: Box::new(transaction), replaces: Some(Box::new(original)) };
-        let request = Request { payment: Payment { call, ..Payment::default() }, gas_limit: Gas(0), kind };
-        self.start(vec![wish], Some(how), Engine::new(self.settings(wish), vec![request]));
-    }
-
-    /// Passes `input` to the running command's payment engine, and copies the journal's changes to the
-    /// simulated disk.
-    pub(super) fn step(&mut self, input: Input) {
-        let command = self.command.as_mut().expect("a command is running");
-        let key = command.has_key.then_some(&Key as &dyn Sign);
-        command.action = command.engine.step(&mut command.journal, input, key);
-        command.engine.take_notices();
-        persist(&mut command.journal, &mut self.homes[command.home]);
-        for slot in command.journal.slots() {
-            for attempt in &slot.attempts {
-                let amount = slot.payments[attempt.payment].call.value;
-                if let Some(wish) = command.wishes.iter().find(|wish| amount == self.wishes[**wish].amount) {
-                    let transaction = Transaction::decode(attempt.id.0.as_slice());
-                    self.network.owners.entry(transaction).or_insert((*wish, self.wishes[*wish].generation));
-                }
-            }
-        }
-        // A single payment runs without a key, then with the key, and then waits without it.
-        match command.action {
-            Action::Finish(Err(Stop::NeedsKey)) => {
-                let request = command.engine.request(0).cloned();
-                command.engine = Engine::new(command.engine.settings.clone(), request.into_iter().collect());
-                command.has_key = true;
-            }
-            Action::Finish(Ok(())) if command.engine.settings.wait == Wait::Submitted => {
-                let key = command.engine.payment(0).expect("a finished request has a payment");
-                let status = command.journal.status(key);
-                if status != Status::Pending && status.inclusion().is_none() {
-                    return;
-                }
-                command.engine.watch(Wait::Final);
-                command.has_key = false;
-            }
-            _ => return,
-        }
-        self.step(Input::Poll);
-    }
-
-    /// Ends the running command. The simulated user takes note of each reported outcome, and resolves
-    /// ambiguous payments as the CLI would advise.
-    pub(super) fn report(&mut self) {
-        let Command { home, wishes, replacement, engine, mut journal, action, .. } =
-            self.command.take().expect("a command is running");
-        for (request, index) in wishes.into_iter().enumerate() {
-            let Some(key) = engine.payment(request) else { continue };
-            let wish = &mut self.wishes[index];
-            let status = journal.status(key);
-            match (&action, replacement) {
-                (Action::Finish(Ok(())), Some(Replacement::Cancel))
-                    if status.is_paid() && status.inclusion().is_some() =>
-                {
-                    wish.outcome = Outcome::Cancelled;
-                    wish.generation += 1;
-                }
-                (_, Some(Replacement::Cancel)) => {}
-                (Action::Finish(Err(Stop::Rejected { payment, .. })), None) if key >= *payment => {
-                    wish.was_rejected = true;
-                    wish.generation += u8::from(status == Status::Unpaid);
-                }
-                (Action::Finish(Ok(())), _) => match status {
-                    Status::Paid(own) => {
-                        wish.outcome = Outcome::Paid(own.id);
-                        journal.mark_reported(key);
-                    }
-                    Status::Unpaid | Status::Failed(_) => {
-                        wish.generation += 1;
-                        journal.mark_reported(key);
-                    }
-                    Status::Ambiguous(other) => {
-                        let is_own = self.network.owner(other.id) == Some(index);
-                        assert!(
-                            journal.resolve(key, if is_own { Decision::Paid } else { Decision::NotPaid })
-                        );
-                    }
-                    _ => {}
-                },
-                _ => {}
-            }
-        }
-        persist(&mut journal, &mut self.homes[home]);
-    }
-
-    fn start(&mut self, wishes: Vec<usize>, replacement: Option<Replacement>, engine: Engine) {
-        for wish in &wishes {
-            self.wishes[*wish].was_rejected = false;
-        }
-        let home = self.wishes[wishes[0]].home;
-        let journal = self.homes[home].clone();
-        let has_key =
-            replacement.is_some() || engine.settings.is_persistent || journal.unresolved().next().is_none();
-        self.command =
-            Some(Command { home, wishes, replacement, engine, journal, has_key, action: Action::Sleep });
-        self.step(Input::Poll);
-    }
-
-    fn request(&self, index: usize, form: Form) -> Request {
-        let wish = &self.wishes[index];
-        let journal = &self.homes[wish.home];
-        let origin = Origin { run: format!("{form:?} {index}"), ..Origin::default() };
-        let is_row = |key: &PaymentKey| {
-            journal.payment(*key).is_in_run(&origin.run) && !journal.status(*key).allows_retry()
-        };
-        let (kind, origin) = match form {
-            Form::Send => (RequestKind::Send, None),
-            Form::SendAgain => (RequestKind::SendAgain, None),
-            Form::Reference => (RequestKind::Reference, Some(origin)),
-            Form::Row => (RequestKind::Row(journal.slots().flat_map(Slot::keys).find(is_row)), Some(origin)),
-        };
-        let reporting = if origin.is_some() { Reporting::ByName } else { Reporting::Awaited };
-        Request {
-            payment: Payment { call: call(wish.amount), origin, reporting, ..Payment::default() },
-            gas_limit: Gas(0),
-            kind,
-        }
-    }
-
-    fn settings(&self, index: usize) -> Settings {
-        let wish = &self.wishes[index];
-        let valid_until = Some(EXPIRY).filter(|_| wish.expires && !self.network.has_expired);
-        // A real command draws a new salt. To keep the model finite, the salt changes only after a payment was not made.
-        let generations: u8 =
-            self.wishes.iter().filter(|other| other.home == wish.home).map(|other| other.generation).sum();
-        let salt = 16 * index as u64 + u64::from(generations) + 1;
-        let fees = Fees { max_fee: GWEI, valid_until, ..Fees::default() }.salted(salt, true, 0);
-        Settings { has_committee: self.network.has_committee, fees, ..Settings::default() }
-    }
-}
-
-fn persist(memory: &mut Journal, disk: &mut Journal) {
-    for slot in memory.take_changes() {
-        disk.load(slot.clone());
     }
 }

@@ -1,0 +1,258 @@
+//! Runs the wallet's commands as the CLI does, with the shipped engine and row matching.
+
+use std::collections::BTreeSet;
+
+use synod_types::amount::GWEI;
+use synod_types::{Gas, TransactionId};
+
+use super::network::{EXPIRY, Key, Network, call};
+use crate::payments::engine::{
+    Action, Engine, Input, Notice, Request, RequestKind, Settings, Sign, Stop, Wait,
+};
+use crate::payments::fees::Fees;
+use crate::payments::journal::Journal;
+use crate::payments::list::matching::{RowMatcher, pending_twins};
+use crate::payments::list::runs::Scope;
+use crate::payments::list::{Entry, RunPayment};
+use crate::payments::record::{Origin, Payment, PaymentKey, Reporting, Status};
+
+/// The name that the wallet generates for a list without `--run`.
+pub(super) const UNNAMED: &str = "unnamed";
+
+/// A command and its arguments.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Form {
+    Send(u8),
+    /// A plain payment with `--valid-until`.
+    SendExpiring(u8),
+    SendAgain(u8),
+    Reference(&'static str, u8),
+    List(&'static str, &'static [u8]),
+    ForcedList(&'static str, &'static [u8]),
+    /// `wallet payments`.
+    Look,
+    Bump(TransactionId),
+    Cancel(TransactionId),
+    Resolve(TransactionId),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct CommandLine {
+    pub(super) home: usize,
+    pub(super) form: Form,
+    pub(super) wait: Wait,
+}
+
+/// The memory of a running command, which is lost in a crash.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Command {
+    pub(super) line: CommandLine,
+    pub(super) engine: Engine,
+    pub(super) journal: Journal,
+    pub(super) action: Action,
+    /// Everything that the command has printed so far.
+    pub(super) notices: Vec<Notice>,
+    /// The number of requests. It is 0 while the command only updates its journal, or if a check stops it.
+    pub(super) request_count: usize,
+    settings: Settings,
+    has_key: bool,
+}
+
+impl Form {
+    /// Returns the run and the amounts of a list.
+    pub(super) fn list(self) -> Option<(&'static str, &'static [u8])> {
+        match self {
+            Self::List(run, amounts) | Self::ForcedList(run, amounts) => Some((run, amounts)),
+            _ => None,
+        }
+    }
+
+    pub(super) fn cancels(self) -> bool {
+        matches!(self, Self::Cancel(_))
+    }
+}
+
+impl Command {
+    /// Starts the user's command with the given `number`. Fees rise from command to command, so that a retry
+    /// is able to evict another transaction.
+    pub(super) fn start(line: CommandLine, journal: Journal, network: &Network, number: u8) -> Self {
+        let expires = matches!(line.form, Form::SendExpiring(_)) && !network.has_expired();
+        let max_fee = u128::from(16 + number / 2) * GWEI;
+        let fees = Fees { max_fee, valid_until: expires.then_some(EXPIRY), ..Fees::default() };
+        let settings = Settings {
+            has_committee: network.has_committee,
+            fees: fees.salted(u64::from(number) + 1, true, 0),
+            ..Settings::default()
+        };
+        let mut command = Self {
+            line,
+            engine: Engine::new(settings.clone(), Vec::new()),
+            journal,
+            action: Action::Sleep,
+            notices: Vec::new(),
+            request_count: 0,
+            settings,
+            has_key: false,
+        };
+        command.begin(Vec::from_iter(command.single_request()));
+        command
+    }
+
+    /// Passes `input` to the engine, and starts the command's next phase if the engine has finished.
+    pub(super) fn step(&mut self, input: Input, network: &Network) {
+        self.advance(input);
+        match self.action {
+            Action::Finish(Ok(())) if self.request_count == 0 => {
+                let requests = self.requests_after_update(network);
+                if !requests.is_empty() {
+                    self.has_key = true;
+                    self.begin(requests);
+                }
+            }
+            // A single payment runs without a key, then with the key, and then waits without it.
+            Action::Finish(Err(Stop::NeedsKey)) => {
+                self.has_key = true;
+                self.begin(Vec::from_iter(self.single_request()));
+            }
+            Action::Finish(Ok(())) if self.engine.settings.wait < self.line.wait => {
+                let status = self.journal.status(self.payments()[0]);
+                if status == Status::Pending || status.inclusion().is_some() {
+                    self.engine.watch(self.line.wait);
+                    self.has_key = false;
+                    self.advance(Input::Poll);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the payments of the command's requests.
+    pub(super) fn payments(&self) -> Vec<PaymentKey> {
+        (0..self.request_count).filter_map(|request| self.engine.payment(request)).collect()
+    }
+
+    /// Prints the results of a finished command, and returns the payments that it calls submitted or paid.
+    pub(super) fn print_results(&mut self) -> Vec<PaymentKey> {
+        if self.action != Action::Finish(Ok(())) || self.line.form.cancels() {
+            return Vec::new();
+        }
+        let mut payments = self.payments();
+        if self.line.form.list().is_some() {
+            for key in &payments {
+                if self.journal.status(*key).inclusion().is_some() {
+                    self.journal.mark_reported(*key);
+                }
+            }
+        } else if let [key] = payments[..]
+            && matches!(self.journal.status(key), Status::Pending | Status::Paid(_) | Status::Failed(_))
+        {
+            self.journal.mark_reported(key);
+        }
+        payments.retain(|key| matches!(self.journal.status(*key), Status::Pending | Status::Paid(_)));
+        payments
+    }
+
+    fn begin(&mut self, requests: Vec<Request>) {
+        self.request_count = requests.len();
+        self.engine = Engine::new(self.settings.clone(), requests);
+        self.advance(Input::Poll);
+    }
+
+    fn advance(&mut self, input: Input) {
+        let key = self.has_key.then_some(&Key as &dyn Sign);
+        self.action = self.engine.step(&mut self.journal, input, key);
+        for notice in self.engine.take_notices() {
+            if !self.notices.contains(&notice) {
+                self.notices.push(notice);
+            }
+        }
+    }
+
+    fn single_request(&self) -> Option<Request> {
+        let plain =
+            |amount| Payment { call: call(amount), reporting: Reporting::Awaited, ..Payment::default() };
+        Some(match self.line.form {
+            Form::Send(amount) | Form::SendExpiring(amount) => request(plain(amount), RequestKind::Send),
+            Form::SendAgain(amount) => request(plain(amount), RequestKind::SendAgain),
+            Form::Reference(name, amount) => request(named(name, "", amount), RequestKind::Reference),
+            _ => return None,
+        })
+    }
+
+    fn requests_after_update(&mut self, network: &Network) -> Vec<Request> {
+        match self.line.form {
+            Form::List(run, amounts) => self.rows(run, amounts, false, network),
+            Form::ForcedList(run, amounts) => self.rows(run, amounts, true, network),
+            Form::Bump(id) => Vec::from_iter(self.replacement(id)),
+            Form::Cancel(id) => Vec::from_iter(self.replacement(id)),
+            _ => Vec::new(),
+        }
+    }
+
+    fn rows(&mut self, run: &str, amounts: &[u8], is_forced: bool, network: &Network) -> Vec<Request> {
+        let entry = |amount: &u8| Entry {
+            row: usize::from(*amount),
+            transfer: call(*amount).amount_sent(),
+            note: String::new(),
+            gas: 0,
+            payment: None,
+            is_skipped: false,
+        };
+        let mut entries: Vec<_> = amounts.iter().map(entry).collect();
+        let journal = &self.journal;
+        let scope = if run == UNNAMED { Scope::All } else { Scope::Run(run) };
+        RowMatcher { journal, run, scope, repeating: &BTreeSet::new() }.assign_payments(&mut entries);
+        let is_new_run = run != UNNAMED && RunPayment::all(journal).all(|payment| payment.origin.run != run);
+        if is_new_run && !pending_twins(journal, &entries, network.pending_nonce(), is_forced).is_empty() {
+            return Vec::new();
+        }
+        self.settings.is_persistent = true;
+        self.settings.wait = self.line.wait;
+        self.settings.takes_abandoned_rows = is_forced;
+        let rows = amounts.iter().zip(entries);
+        rows.map(|(amount, entry)| request(named(run, "file", *amount), RequestKind::Row(entry.payment)))
+            .collect()
+    }
+
+    /// Signs the fee bump or the cancellation of one payment.
+    fn replacement(&self, id: TransactionId) -> Option<Request> {
+        let key = self.journal.find(id)?;
+        let slot = self.journal.slot_of(key);
+        let cancels = self.line.form.cancels();
+        let is_displaced = slot.offer().is_some_and(|offer| offer.payment != key.index);
+        if slot.inclusion.is_some() || is_displaced && !cancels {
+            return None;
+        }
+        let mut original = Key.sign(key.nonce, &slot.payments[key.index].call, &Fees::default());
+        original.id = id;
+        let call = if cancels { call(0) } else { original.call.clone() };
+        let max_fee =
+            slot.attempts.iter().map(|attempt| attempt.fees.max_fee).max()?.next_multiple_of(GWEI) + GWEI;
+        let transaction = Key.sign(key.nonce, &call, &Fees { max_fee, ..self.settings.fees });
+        let kind =
+            RequestKind::Signed { transaction: Box::new(transaction), replaces: Some(Box::new(original)) };
+        Some(request(Payment { call, ..Payment::default() }, kind))
+    }
+}
+
+fn request(payment: Payment, kind: RequestKind) -> Request {
+    Request { payment, gas_limit: Gas(0), kind }
+}
+
+fn named(run: &str, list: &str, amount: u8) -> Payment {
+    let origin = Origin { run: run.to_owned(), list: list.to_owned(), row: Some(amount.into()), time: None };
+    Payment { call: call(amount), origin: Some(origin), ..Payment::default() }
+}
+
+/// Returns the payments that `wallet payments` lists.
+pub(super) fn listing(journal: &Journal) -> Vec<(TransactionId, &Payment)> {
+    let payments = journal.unresolved().map(|key| (journal.id(key), journal.payment(key)));
+    payments.filter(|(_, payment)| !payment.call.is_empty()).collect()
+}
+
+/// Copies a command's changes to the simulated disk.
+pub(super) fn persist(memory: &mut Journal, disk: &mut Journal) {
+    for slot in memory.take_changes() {
+        disk.load(slot.clone());
+    }
+}

@@ -1,0 +1,146 @@
+//! The invariants. Unlike the user, they see the chain.
+
+use std::collections::BTreeMap;
+
+use synod_types::TransactionId;
+
+use super::commands::{Command, CommandLine, Form};
+use super::network::{Delivery, Source};
+use super::world::{Event, World};
+use crate::payments::engine::{Action, Wait};
+use crate::payments::record::{PaymentKey, Status};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Violation {
+    /// An intention has executed twice on the current chain.
+    DoublePayment,
+    /// A success shows the transaction of another intention.
+    ForeignReceipt,
+    /// A success shows a transaction that is not on the chain.
+    FalseReceipt,
+    /// An unpaid intention is neither listed nor given up.
+    UnlistedDebt,
+    /// A payment has executed after it was reported as finally cancelled.
+    CancelledButExecuted,
+    /// A cancellation has released a row of a stopped run.
+    HarmfulCancellation,
+    /// A payment has evicted the other home's payment from the mempool.
+    Eviction,
+    /// Without any fault, a command has stopped, or a plain payment has resumed another.
+    NeedlessStop,
+}
+
+impl World {
+    /// Checks the invariants about the current state.
+    pub(super) fn check(&self) -> Option<Violation> {
+        let user = &self.user;
+        for intention in 0..user.intentions.len() {
+            if self.network.successes().filter(|id| user.is_signed_for(intention, *id)).count() > 1 {
+                return Some(Violation::DoublePayment);
+            }
+        }
+        if self.network.successes().any(|id| user.cancelled.contains(&id)) {
+            return Some(Violation::CancelledButExecuted);
+        }
+        self.violation
+    }
+
+    /// Checks the invariants about what a user can do next. No command may be running.
+    pub(super) fn check_future(&self) -> Option<Violation> {
+        let mut world = self.clone();
+        world.has_had_trouble = true;
+        if !world.lists_every_debt() {
+            return Some(Violation::UnlistedDebt);
+        }
+        None
+    }
+
+    /// Checks what a submission has done to the transactions that were in the mempool `before`.
+    pub(super) fn check_submission(&self, before: &BTreeMap<TransactionId, bool>) -> Option<Violation> {
+        let command = self.command.as_ref().filter(|_| !self.is_disturbed)?;
+        let after = self.network.mempool();
+        for (id, was_blocked) in before {
+            let Some(owner) = self.user.owners.get(id) else { continue };
+            let intention = &self.user.intentions[*owner];
+            if intention.home != command.line.home {
+                if !after.contains_key(id) && !matches!(command.line.form, Form::Bump(_) | Form::Cancel(_)) {
+                    return Some(Violation::Eviction);
+                }
+                continue;
+            }
+            let is_released = *was_blocked && after.get(id) == Some(&false);
+            let Some(key) = command.journal.find(*id) else { continue };
+            if !is_released
+                || !intention.is_row
+                || intention.has_succeeded
+                || command.payments().contains(&key)
+            {
+                continue;
+            }
+            if command.line.form.cancels() {
+                return Some(Violation::HarmfulCancellation);
+            }
+        }
+        None
+    }
+
+    /// Checks the results that a finished command has printed.
+    pub(super) fn check_results(&self, command: &Command, successes: &[PaymentKey]) -> Option<Violation> {
+        for key in successes {
+            if let Status::Paid(receipt) = command.journal.status(*key)
+                && !self.is_disturbed
+                && !self.has_lacked_blocks
+                && self.network.successes().all(|id| id != receipt.id)
+            {
+                return Some(Violation::FalseReceipt);
+            }
+        }
+        let is_as_usual = match command.line.form {
+            Form::Send(_) | Form::SendAgain(_) => successes.len() == 1 && !command.engine.is_resumed(0),
+            Form::Reference(..) | Form::List(..) => successes.len() == command.request_count,
+            _ => true,
+        };
+        (!self.has_had_trouble && !is_as_usual).then_some(Violation::NeedlessStop)
+    }
+
+    fn lists_every_debt(&mut self) -> bool {
+        let listed = [0, 1].map(|home| {
+            self.update_journal(home);
+            self.user.listed(home, &self.homes[home])
+        });
+        self.user.intentions.iter().enumerate().all(|(index, intention)| {
+            // The wallet keeps a reported success if no node can show what has used its nonce.
+            let is_assumed = intention.has_succeeded && self.has_lacked_blocks;
+            let is_paid = self.network.successes().any(|id| self.user.is_paid_by(index, id));
+            is_paid || is_assumed || intention.is_given_up || listed[intention.home].contains(&index)
+        })
+    }
+
+    fn update_journal(&mut self, home: usize) {
+        // Resolving no payment only updates the journal.
+        let update = Form::Resolve(TransactionId::default());
+        self.run(home, update);
+    }
+
+    /// Runs a command against an honest node and a node that rejects everything. Returns true on success.
+    fn run(&mut self, home: usize, form: Form) -> bool {
+        self.apply(Event::Begin(CommandLine { home, form, wait: Wait::Final }));
+        let mut retries = 0..4;
+        loop {
+            let command = self.command.as_ref().expect("the command is running");
+            let event = match command.action {
+                Action::Observe(_) => Event::Observe(Source::Honest),
+                Action::Submit(_) => Event::Deliver(Delivery::RejectedAndHonest),
+                Action::Sleep => {
+                    self.network.execute_mempool();
+                    retries.next().map_or(Event::Timeout, |_| Event::Retry)
+                }
+                Action::Finish(result) => {
+                    self.apply(Event::Report);
+                    return result.is_ok();
+                }
+            };
+            self.apply(event);
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! The state of the model, and the events that change it.
+
+use super::commands::{Command, CommandLine, Form, listing, persist};
+use super::invariants::Violation;
+use super::network::{ChainEvent, Delivery, Network, Source, Transaction};
+use super::user::User;
+use crate::payments::engine::{Action, Input};
+use crate::payments::journal::Journal;
+use crate::payments::record::Status;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct World {
+    pub(super) network: Network,
+    /// The stored journals of two wallets that share one key.
+    pub(super) homes: [Journal; 2],
+    pub(super) user: User,
+    pub(super) command: Option<Command>,
+    pub(super) command_count: u8,
+    pub(super) fault_count: u8,
+    /// True after any fault, timeout or cancellation.
+    pub(super) has_had_trouble: bool,
+    /// True if a fault has happened during the running command.
+    pub(super) is_disturbed: bool,
+    /// True once a wallet has had to rely on a pruned node.
+    pub(super) has_lacked_blocks: bool,
+    /// True if no further fault may happen during the running command.
+    is_sheltered: bool,
+    /// The first invariant that an event has broken.
+    pub(super) violation: Option<Violation>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Event {
+    Begin(CommandLine),
+    Observe(Source),
+    Deliver(Delivery),
+    Retry,
+    Timeout,
+    Report,
+    Crash,
+    Chain(ChainEvent),
+}
+
+impl Event {
+    pub(super) fn is_fault(self) -> bool {
+        match self {
+            Self::Begin(_) | Self::Retry | Self::Timeout | Self::Report => false,
+            Self::Observe(source) => source != Source::Honest,
+            Self::Deliver(delivery) => delivery != Delivery::Honest,
+            Self::Chain(event) => !matches!(event, ChainEvent::Execute(_) | ChainEvent::Settle),
+            Self::Crash => true,
+        }
+    }
+}
+
+impl World {
+    pub(super) fn new(has_committee: bool) -> Self {
+        Self { network: Network::new(has_committee), ..Self::default() }
+    }
+
+    /// Returns the possible events, except the start of a command.
+    pub(super) fn events(&self) -> Vec<Event> {
+        // The chain matters to a command only when it talks to a node, so other interleavings lead to no new
+        // outcomes.
+        let mut events: Vec<_> = match self.command.as_ref().map(|command| &command.action) {
+            None => self.network.rollbacks().into_iter().map(Event::Chain).collect(),
+            Some(Action::Observe(_)) => self.network.sources().into_iter().map(Event::Observe).collect(),
+            Some(Action::Submit(_)) => self.network.deliveries().into_iter().map(Event::Deliver).collect(),
+            Some(Action::Sleep) => return vec![Event::Retry, Event::Timeout],
+            Some(Action::Finish(_)) => return vec![Event::Report, Event::Crash],
+        };
+        if self.command.is_some() {
+            events.push(Event::Crash);
+        }
+        events.extend(self.network.events().into_iter().map(Event::Chain));
+        events.retain(|event| !(self.is_sheltered && event.is_fault()));
+        events
+    }
+
+    /// Returns the commands that take the id of a listed payment.
+    pub(super) fn forms_with_ids(&self, home: usize) -> Vec<Form> {
+        let journal = &self.homes[home];
+        let mut forms = Vec::new();
+        for (id, _) in listing(journal) {
+            forms.extend([Form::Bump(id), Form::Cancel(id)]);
+            if journal.find(id).is_some_and(|key| matches!(journal.status(key), Status::Ambiguous(_))) {
+                forms.push(Form::Resolve(id));
+            }
+        }
+        forms
+    }
+
+    pub(super) fn apply(&mut self, event: Event) {
+        self.fault_count += u8::from(event.is_fault());
+        self.is_disturbed |= event.is_fault() && self.command.is_some();
+        self.has_had_trouble |= event.is_fault() || event == Event::Timeout;
+        match event {
+            Event::Begin(line) => self.begin(line),
+            Event::Observe(source) => self.observe(source),
+            Event::Deliver(delivery) => self.deliver(delivery),
+            Event::Retry => self.step(Input::Retry),
+            Event::Timeout => self.step(Input::Timeout),
+            Event::Report => self.report(),
+            Event::Crash => self.command = None,
+            Event::Chain(event) => self.change_chain(event),
+        }
+        if self.command.is_none() {
+            self.is_disturbed = false;
+            self.is_sheltered = false;
+        }
+    }
+
+    fn begin(&mut self, line: CommandLine) {
+        self.has_had_trouble |= line.form.cancels();
+        self.user.begin(line);
+        let journal = self.homes[line.home].clone();
+        self.command = Some(Command::start(line, journal, &self.network, self.command_count));
+        self.command_count += 1;
+    }
+
+    fn observe(&mut self, source: Source) {
+        let Some(Command { action: Action::Observe(query), .. }) = &self.command else {
+            unreachable!("no command has a query")
+        };
+        self.has_lacked_blocks |= source == Source::Pruned;
+        let observations = self.network.observe(query, source);
+        self.step(Input::Observed { observations, is_complete: source != Source::PrunedAndSlow });
+    }
+
+    fn deliver(&mut self, delivery: Delivery) {
+        let Some(Command { action: Action::Submit(batch), .. }) = &self.command else {
+            unreachable!("no command submits")
+        };
+        // Under proof of work, the wallet relies on its own nodes to show a transaction that they have admitted.
+        self.is_sheltered |= delivery == Delivery::Duplicated && !self.network.has_committee;
+        let before = self.network.mempool();
+        let responses =
+            batch.iter().map(|raw| self.network.deliver(Transaction::decode(raw), delivery)).collect();
+        self.violation = self.violation.or(self.check_submission(&before));
+        self.step(Input::Submitted(responses));
+    }
+
+    fn step(&mut self, input: Input) {
+        let command = self.command.as_mut().expect("a command is running");
+        let first_notice = command.notices.len();
+        command.step(input, &self.network);
+        self.user.follow(command, first_notice);
+        let disk = &mut self.homes[command.line.home];
+        if command.line.form != Form::Look {
+            persist(&mut command.journal, disk);
+        }
+    }
+
+    fn report(&mut self) {
+        let mut command = self.command.take().expect("a command is running");
+        let CommandLine { home, form, .. } = command.line;
+        let successes = command.print_results();
+        self.violation = self.violation.or(self.check_results(&command, &successes));
+        for key in successes {
+            if !self.user.believe(&command, key) {
+                self.violation.get_or_insert(Violation::ForeignReceipt);
+            }
+        }
+        match form {
+            _ if command.action != Action::Finish(Ok(())) => return,
+            Form::Look => return,
+            Form::Resolve(id) => self.user.resolve(home, &mut command.journal, id),
+            _ => self.user.believe_cancellations(&command),
+        }
+        persist(&mut command.journal, &mut self.homes[home]);
+    }
+
+    fn change_chain(&mut self, event: ChainEvent) {
+        match event {
+            ChainEvent::BumpOutside(original) => {
+                self.user.owners.insert(original.bumped().id(), self.user.owners[&original.id()]);
+            }
+            ChainEvent::RollBack { .. } => self.user.cancelled.clear(),
+            _ => {}
+        }
+        self.network.apply(event);
+    }
+}
