@@ -92,8 +92,11 @@ class Node(Machine):
             height = self.final_block["height"]
             head = self.status()["head"]["height"]
             require(head >= height, f"lost final block: {self.name} reported block {height}, and restarted at {head}")
-            block = self.call("synod_block", height)
-            require(block["hash"] == self.final_block["hash"], f"lost final block: {self.name} changed block {height}")
+            block = self.poll("synod_block", height)
+            # A pruning node may have moved on since its report. The scenario checks which blocks it must keep.
+            is_pruned = block is None and height <= self.status()["base_height"]
+            is_same = block is not None and block["hash"] == self.final_block["hash"]
+            require(is_pruned or is_same, f"lost final block: {self.name} changed block {height}")
         for identifier in sorted(self.acknowledged):
             require(self.knows(identifier), f"lost transaction: {self.name} acknowledged {identifier}")
 
