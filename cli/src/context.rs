@@ -291,6 +291,37 @@ impl Context {
         Ok(Reading { node, status, unpinned })
     }
 
+    /// Selects a node as [`Self::reading`] does, but prefers the node of `--rpc` that has the highest block.
+    pub(crate) fn reading_newest(&self) -> Outcome<Reading> {
+        let mut reading = self.reading()?;
+        if self.rpc.len() > 1 {
+            reading.node.use_all(&mut reading.status);
+        }
+        Ok(reading)
+    }
+
+    /// Runs a command that only reads. If the node lacks the data, tries the other nodes of `--rpc` that belong
+    /// to the same network. If all lack it, returns the first error.
+    pub(crate) fn at_any_node(&self, read: impl Fn(&Self) -> Outcome<()>) -> Outcome<()> {
+        let lacks_data = |failure: &Failure| matches!(failure.code(), "not_found" | "pruned" | "not_checked");
+        let failure = match read(self) {
+            Err(failure) if lacks_data(&failure) && self.rpc.len() > 1 => failure,
+            result => return result,
+        };
+        let network = self.prefer_pinned(self.answering()?)?.status.genesis_hash;
+        for url in &self.rpc {
+            let other = Self::new(self.output, vec![url.clone()], self.access.clone(), self.checking);
+            if !other.node()?.status_within(TIMEOUT).is_ok_and(|status| status.genesis_hash == network) {
+                continue;
+            }
+            match read(&other) {
+                Err(failure) if failure.code() != "replaced" => {}
+                result => return result,
+            }
+        }
+        Err(failure)
+    }
+
     fn pinned(&self) -> Option<B256> {
         Some(Pin::new(&self.wallet().ok()?).read().ok()??.genesis_hash)
     }

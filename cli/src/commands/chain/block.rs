@@ -49,8 +49,8 @@ struct Shown {
 }
 
 impl Block {
-    pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let Reading { node, status, unpinned } = context.reading()?;
+    pub(super) fn run(&self, context: &Context) -> Outcome<()> {
+        let Reading { node, status, unpinned } = context.reading_newest()?;
         let Checked { value: block, check } = node.checked_block(self.reference, self.full)?;
         let check = unpinned.unwrap_or(check);
         context.checking.admit(&check)?;

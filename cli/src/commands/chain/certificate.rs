@@ -39,7 +39,7 @@ struct Shown {
 }
 
 impl Certificate {
-    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+    pub(super) fn run(&self, context: &Context) -> Outcome<()> {
         let at = self.height.map(|height| BlockReference::Height(Height(height)));
         let node = context.node()?;
         let view = node.certificate(at).settle()?;

@@ -67,11 +67,11 @@ struct Fetched {
 }
 
 impl Proof {
-    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+    pub(super) fn run(&self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         let proof = self.fetch(&session)?;
         let text = proof.text + "\n";
-        let Some(path) = self.out else {
+        let Some(path) = self.out.clone() else {
             context.output.text(&text);
             return Ok(());
         };

@@ -63,8 +63,8 @@ struct Shown {
 }
 
 impl Tx {
-    pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let Reading { node, status, unpinned } = context.reading()?;
+    pub(super) fn run(&self, context: &Context) -> Outcome<()> {
+        let Reading { node, status, unpinned } = context.reading_newest()?;
         let Checked { value: view, check } = node.checked_transaction(self.id)?;
         if view.status == TransactionStatus::Unknown {
             return Err(self.missing(context, &node, &status, view.replaced_by)?);

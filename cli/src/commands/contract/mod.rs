@@ -50,7 +50,7 @@ impl Contract {
             Self::Call(command) => command.run(context),
             Self::Send(command) => command.run(context),
             Self::Events(command) => command.run(context),
-            Self::Trace(command) => command.run(context),
+            Self::Trace(command) => context.at_any_node(|context| command.run(context)),
             Self::List(command) => command.run(context),
             Self::Add(command) => command.run(context),
             Self::Remove(command) => command.run(context),

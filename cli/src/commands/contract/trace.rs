@@ -69,7 +69,7 @@ struct Decoded {
 }
 
 impl Trace {
-    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+    pub(super) fn run(&self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::open(context)?;
         let more: Vec<JsonAbi> =
             self.abi.iter().map(|artifact| interface_of(artifact)).collect::<Outcome<_>>()?;
